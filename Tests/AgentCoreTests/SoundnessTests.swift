@@ -24,4 +24,17 @@ import Testing
         agent.health[task.id] = HealthMonitor(Healthcheck(test: ["CMD", "x"]), startedAt: Instant(nanoseconds: 1))
         #expect(agent.contradiction?.hasPrefix("the health of task") == true)
     }
+
+    @Test func contradictionsInAPlainContainerAreFound() throws {
+        let id = ContainerID(high: 1, low: 2)
+        var sound = Engine()
+        _ = try sound.create(.init(id: id, name: "web", created: .zero, rule: .no, isRemovedAtEnd: false), seed: 1)
+        #expect(sound.contradiction == nil)
+        var engine = sound
+        engine.containers[id]?.isPaused = true
+        #expect(engine.contradiction == "container web is resting, but paused")
+        engine = sound
+        engine.containers[id]?.phase = .starting
+        #expect(engine.contradiction == "container web is starting, but its record says that it is down")
+    }
 }

@@ -13,7 +13,7 @@ import Testing
         var record = PlainContainer.Record(
             id: id, name: "web", created: .zero, rule: rule, isRemovedAtEnd: isRemovedAtEnd)
         record.healthcheck = check
-        var engine = Engine()
+        var engine = Engine() { didSet { engine.assertSound() } }
         _ = try engine.create(record, seed: 1)
         return engine
     }
@@ -21,8 +21,17 @@ import Testing
     private func end(_ code: Int32) -> ContainerExit { .init(code: code, finishedAt: .zero) }
     private func at(_ milliseconds: Int) -> Instant { Instant(nanoseconds: 1) + .milliseconds(milliseconds) }
 
+    @Test func aPauseThatArrivesAfterTheExitDoesNotBlockTheNextStart() throws {
+        var engine = try engine() { didSet { engine.assertSound() } }
+        _ = try engine.start(id, now: at(0))
+        _ = engine.onStarted(id, now: at(0), wallClock: .zero)
+        _ = engine.onEnded(id, end(0), now: at(1))
+        engine.onPaused(id, true)
+        #expect(try engine.start(id, now: at(2)).contains(.start(id)))
+    }
+
     @Test func pausesDoubleUpToAMinuteAndBeginAnewAfterASteadyRun() throws {
-        var engine = try engine(.always)
+        var engine = try engine(.always) { didSet { engine.assertSound() } }
         var now = at(0)
         var pauses: [Int64] = []
         _ = try engine.start(id, now: now)
@@ -42,7 +51,7 @@ import Testing
     }
 
     @Test func onFailureGivesUpAfterItsAttempts() throws {
-        var engine = try engine(.onFailure(maximum: 2))
+        var engine = try engine(.onFailure(maximum: 2)) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         for attempt in 0...2 {
             _ = engine.onStarted(id, now: at(attempt), wallClock: .zero)
@@ -56,7 +65,7 @@ import Testing
 
     /// `docker ps` would call it created otherwise: what is on the disk was written before its start.
     @Test func whatEndedWithoutTheDaemonHasRun() throws {
-        var first = try engine()
+        var first = try engine() { didSet { first.assertSound() } }
         guard case .save(let record)? = try first.start(id, now: at(0)).first else {
             Issue.record("nothing is kept of a start")
             return
@@ -65,7 +74,7 @@ import Testing
         let started = Timestamp(nanoseconds: 7)
         let seen = ContainerExit(code: 0, startedAt: started, finishedAt: Timestamp(nanoseconds: 9))
         for (found, expected) in [(RestoredContainer.exited(seen), started), (.none, record.created)] {
-            var next = Engine()
+            var next = Engine() { didSet { next.assertSound() } }
             _ = next.onRestored(record, found, now: at(1), wallClock: Timestamp(nanoseconds: 10))
             #expect(next[id]?.record.startedAt == expected)
         }
@@ -73,7 +82,7 @@ import Testing
 
     /// What a user starts and cannot be started is told and left; what the rule starts is tried again.
     @Test func aFailedStartIsTriedAgainByTheRuleAlone() throws {
-        var engine = try engine(.always)
+        var engine = try engine(.always) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         #expect(engine.onStartFailed(id, end(127), now: at(0)).last == .tell(id, .startFailed(end(127))))
         #expect(engine.nextWakeUp == nil)
@@ -86,7 +95,7 @@ import Testing
     }
 
     @Test func aStopThatHangsCanBeMadeShorter() throws {
-        var engine = try engine()
+        var engine = try engine() { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         let patient = StopOrder(signal: nil, seconds: -1)
@@ -98,7 +107,7 @@ import Testing
 
     /// `docker events` has die, stop, start and restart.
     @Test func aRestartIsAStopToo() throws {
-        var engine = try engine()
+        var engine = try engine() { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         _ = try engine.restart(id, StopOrder(), now: at(1))
@@ -115,7 +124,7 @@ import Testing
     /// `docker wait` would wait for ever.
     @Test func whoWaitsHearsThatAContainerIsNotStartedAgain() throws {
         func waiting() throws -> Engine {
-            var engine = try engine(.always)
+            var engine = try engine(.always) { didSet { engine.assertSound() } }
             _ = try engine.start(id, now: at(0))
             _ = engine.onStarted(id, now: at(0), wallClock: .zero)
             _ = engine.onEnded(id, end(3), now: at(1))
@@ -130,7 +139,7 @@ import Testing
     }
 
     @Test func aStopDoesNotKeepWhatIsBeingRemoved() throws {
-        var engine = try engine()
+        var engine = try engine() { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         let removal = try engine.remove(id, isForced: true, withVolumes: false, now: at(1))
@@ -142,7 +151,7 @@ import Testing
     }
 
     @Test func waitersAreToldBeforeAContainerRemovesItself() throws {
-        var engine = try engine(isRemovedAtEnd: true)
+        var engine = try engine(isRemovedAtEnd: true) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         #expect(
@@ -154,7 +163,7 @@ import Testing
 
     /// As they do when it ends: a client that goes before the start left them for good.
     @Test func volumesWithoutANameGoWithAContainerThatWouldRemoveItself() throws {
-        var engine = try engine(isRemovedAtEnd: true)
+        var engine = try engine(isRemovedAtEnd: true) { didSet { engine.assertSound() } }
         let removal = try engine.remove(id, isForced: true, withVolumes: false, now: at(0))
         #expect(removal.last == .remove(id, withVolumes: true))
     }
@@ -162,7 +171,7 @@ import Testing
     /// The check is killed with everything else in the container.
     @Test func aCheckThatIsCutOffByTheContainersStopIsNoFailure() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(1), retries: 1)
-        var engine = try engine(check: check)
+        var engine = try engine(check: check) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         #expect(engine.onTick(now: at(1_000)) == [.probe(id, timeout: .seconds(30))])
@@ -173,7 +182,7 @@ import Testing
 
     @Test func anUnhealthyContainerGoesOn() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(1), retries: 2)
-        var engine = try engine(.always, check: check)
+        var engine = try engine(.always, check: check) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         var told: [Engine.Directive] = []
@@ -190,13 +199,13 @@ import Testing
     /// Proxies take containers out of service that are starting.
     @Test func aHealthyContainerStaysSoThroughARestartOfTheDaemon() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(60))
-        var engine = try engine(check: check)
+        var engine = try engine(check: check) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         _ = engine.onTick(now: at(60_000))
         let directives = engine.onHealthResult(id, exitCode: 0, now: at(60_000))
         guard case .save(let record) = directives.first else { throw Failure(.internal, "its health is not kept") }
-        var next = Engine()
+        var next = Engine() { didSet { next.assertSound() } }
         _ = next.onRestored(
             record, .running(ContainerStatus(containerID: "\(id)"), since: .zero), now: at(0), wallClock: .zero)
         #expect(next[id]?.health?.state == .healthy)
@@ -211,7 +220,7 @@ import Testing
     /// Whoever is woken for what is not due would be woken again at once.
     @Test func nobodyIsWokenForTheHealthOfWhatEndsOrStands() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(1))
-        var engine = try engine(check: check)
+        var engine = try engine(check: check) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         #expect(engine.nextWakeUp == nil)
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
@@ -229,7 +238,7 @@ import Testing
     }
 
     @Test func aNameIsFreeOnceItsOwnerHasAnotherOneOrIsGone() throws {
-        var engine = try engine()
+        var engine = try engine() { didSet { engine.assertSound() } }
         let other = ContainerID(high: 2, low: 0)
         func create(_ name: String) throws {
             _ = try engine.create(
@@ -246,7 +255,7 @@ import Testing
     }
 
     @Test func whatCannotBeIsRefused() throws {
-        var engine = try engine()
+        var engine = try engine() { didSet { engine.assertSound() } }
         func refusal(_ body: () throws -> Void) -> Failure.Code? {
             do { try body() } catch { return (error as? Failure)?.code }
             return nil
@@ -283,7 +292,7 @@ import Testing
     }
 
     @Test func madeUpNamesAreUnique() throws {
-        var engine = Engine()
+        var engine = Engine() { didSet { engine.assertSound() } }
         for number in 0..<100 {
             let record = PlainContainer.Record(
                 id: ContainerID(high: UInt128(number), low: 0), name: "", created: .zero, rule: .no,

@@ -9,7 +9,7 @@ import Testing
 
     /// - Returns: the engine, and the record that was kept last.
     private func shutDown(_ rule: RestartRule, exitCode: Int32) throws -> (Engine, PlainContainer.Record) {
-        var engine = Engine()
+        var engine = Engine() { didSet { engine.assertSound() } }
         let record = PlainContainer.Record(id: id, name: "web", created: .zero, rule: rule, isRemovedAtEnd: false)
         _ = try engine.create(record, seed: 1)
         _ = try engine.start(id, now: now)
@@ -31,7 +31,7 @@ import Testing
         let (_, record) = try shutDown(rule, exitCode: exitCode)
         // The shutdown is no failure that counts.
         #expect(record.restarts == 0)
-        var next = Engine()
+        var next = Engine() { didSet { next.assertSound() } }
         let directives = next.onRestored(
             record, .exited(.init(code: exitCode, finishedAt: .zero)), now: now, wallClock: .zero)
         #expect(directives.contains(.start(id)) == comesBack)

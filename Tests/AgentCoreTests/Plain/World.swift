@@ -23,7 +23,7 @@ struct World {
     }
 
     var random: SeededRandom
-    var engine = Engine()
+    var engine = Engine() { didSet { engine.assertSound() } }
     var now = Instant(nanoseconds: 1)
     var directives: [Engine.Directive] = []
     /// Requests whose answer may come once so many directives are done: what they promise is durable then.

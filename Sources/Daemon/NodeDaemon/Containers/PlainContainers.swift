@@ -329,6 +329,7 @@ actor PlainContainers {
     // MARK: Time
 
     func setAlarm() {
+        engine.assertSound()
         alarm.set(for: engine.nextWakeUp) { [weak self] in await self?.ring() }
     }
 

@@ -31,4 +31,11 @@ struct ContainerTable: Sendable {
     func due(at now: Instant) -> [PlainContainer] {
         wakeUps.filter { $0.value <= now }.keys.sorted().compactMap { entries[$0] }
     }
+
+    /// The first index that disagrees with the entries, or nil.
+    var contradiction: String? {
+        if wakeUps != entries.compactMapValues(\.wakeUp) { return "the index of timers is outdated" }
+        let names = Dictionary(grouping: entries) { $0.value.record.name }.mapValues { Set($0.map(\.key)) }
+        return owners == names ? nil : "the index of names is outdated"
+    }
 }

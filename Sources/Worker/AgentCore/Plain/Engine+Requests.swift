@@ -137,7 +137,10 @@ extension Engine {
     }
 
     /// It stands still, or goes on; its health is not asked for meanwhile.
-    public mutating func onPaused(_ id: ContainerID, _ isPaused: Bool) { containers[id]?.isPaused = isPaused }
+    public mutating func onPaused(_ id: ContainerID, _ isPaused: Bool) {
+        // The container may have exited since: marked as paused, it could never be started again.
+        if containers[id]?.hasProcess == true { containers[id]?.isPaused = isPaused }
+    }
 
     private func find(_ id: ContainerID) throws(Failure) -> PlainContainer {
         guard let container = containers[id] else { throw ContainerNames.unknown("\(id)") }

@@ -84,6 +84,8 @@ public struct PlainContainer: Hashable, Sendable {
     /// It runs, or is about to; what waits to be started again does not.
     public var isUp: Bool { [.starting, .running, .stopping].contains(phase) }
 
+    var hasProcess: Bool { phase == .running || phase == .stopping }
+
     /// It could not be removed so far.
     public var isRemovalFailing: Bool { phase == .removing && retry.failures > 0 }
 
