@@ -64,6 +64,29 @@ extension AppTests {
             try AppTests.remove("pausing")
         }
 
+        @Test func anUnhealthyTaskShowsWhatItsChecksPrinted() throws {
+            let lab = try AppTests.lab()
+            try lab.on(
+                "n1", "service", "create", "--no-resolve-image", "--detach", "--name", "ailing", "--constraint",
+                "node.hostname==n1", "--restart-condition", "none", "--health-cmd", "echo no database; exit 3",
+                "--health-interval", "100ms", "--health-retries", "6", "--stop-grace-period", "1s", "box:1", "sleep",
+                "1000")
+            let label = "label=com.docker.swarm.service.name=ailing"
+            var container = ""
+            try lab.waitUntil("the task has exited") {
+                container = try lab.on("n1", "ps", "--all", "--quiet", "--filter", label, "--filter", "status=exited")
+                    .trimmingCharacters(in: .whitespacesAndNewlines)
+                return !container.isEmpty
+            }
+            let format = "{{with .State.Health}}{{.Status}} {{.FailingStreak}} {{len .Log}} {{json .Log}}{{end}}"
+            let health = try lab.on("n1", "inspect", "--format", format, container)
+            #expect(health.hasPrefix("unhealthy 6 5 ") && health.contains("no database"), "\(health)")
+            let events = try lab.on(
+                "n1", "events", "--since", "5m", "--until", "0s", "--filter", label, "--format", "{{.Action}}")
+            #expect(events.contains("health_status: unhealthy"), "\(events)")
+            try AppTests.remove("ailing")
+        }
+
         @Test func anUnhealthyVersionIsRolledBackWhereThatIsAskedFor() throws {
             let lab = try AppTests.lab()
             try create("returning", port: 8092, "--replicas", "2", "--update-failure-action", "rollback")

@@ -54,6 +54,7 @@ public struct Agent: Sendable {
 
     public var tasks: [TaskRecord] { records.values.sorted { $0.task.id < $1.task.id } }
     public subscript(task: TaskID) -> TaskRecord? { records[task] }
+    public func healthMonitor(of task: TaskID) -> HealthMonitor? { health[task] }
 
     /// The next time at which ``onTick(now:wallClock:)`` has something to do.
     public var nextWakeUp: Instant? {

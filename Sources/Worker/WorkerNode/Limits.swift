@@ -39,6 +39,8 @@ enum WorkerLimits {
     static let graceAfterHooks = Duration.seconds(1)
     /// Of what a hook, a health check or a readiness probe writes.
     static let programOutputBytes = 4096
+    /// Health check results that `docker inspect` shows.
+    static let healthLogProbes = 5
     /// Of a blob for another node, in one message.
     static let blobPieceBytes = 256 << 10
     /// Lines of a log in one message to a manager.

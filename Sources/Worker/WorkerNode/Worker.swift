@@ -252,8 +252,7 @@ public actor Worker {
             run { [runtime] in
                 // One that has ended is heard of by its exit.
                 guard let result = await runtime.probe(id, check, timeout: timeout) else { return }
-                let code = result.ExitCode < 0 ? nil : result.ExitCode
-                await self.act { $0.onHealthResult(id, exitCode: code, now: $1, wallClock: $2) }
+                await self.probed(id, result)
             }
         case .ask(let id, let readiness):
             run { [runtime] in
@@ -335,6 +334,13 @@ public actor Worker {
     private func started(_ id: TaskID, _ result: Result<ContainerStatus, Failure>) {
         act { $0.onStarted(id, result, now: $1, wallClock: $2) }
         if case .success = result { watch(id) }
+    }
+
+    private func probed(_ id: TaskID, _ probe: Docker.Health.Probe) {
+        let before = agent.healthMonitor(of: id)?.state
+        act { $0.onHealthResult(id, exitCode: probe.completedExitCode, now: $1, wallClock: $2) }
+        guard let monitor = agent.healthMonitor(of: id) else { return }
+        runtime.note(probe, of: id, monitor, hasChanged: monitor.state != before)
     }
 
     private func watch(_ id: TaskID) {

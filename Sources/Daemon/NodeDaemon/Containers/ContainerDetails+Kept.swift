@@ -82,8 +82,7 @@ extension PlainContainers {
     func health(of id: ContainerID) -> Docker.Health? {
         let last = kept[id]?.health
         guard let health = engine[id]?.health else { return last }
-        return Docker.Health(
-            Status: health.state.dockerName, FailingStreak: health.failures, Log: last?.Log ?? [])
+        return Docker.Health(health, log: last?.Log ?? [])
     }
 }
 

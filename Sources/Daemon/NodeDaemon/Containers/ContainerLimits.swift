@@ -2,8 +2,6 @@
 enum ContainerLimits {
     /// A request's JSON has 4 MiB at most.
     static let recordBytes = 16 << 20
-    /// Results of a health check that `docker inspect` shows.
-    static let probesKept = 5
     /// Events that wait for one reader.
     static let eventsWaiting = 4096
     /// Programs that have ended and can still be inspected, of all containers.

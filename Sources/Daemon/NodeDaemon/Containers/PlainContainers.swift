@@ -317,11 +317,10 @@ actor PlainContainers {
         let result = await maker.host.probe(
             process, config.Healthcheck?.Test ?? [], shell: shell.isEmpty ? nil : shell, timeout: timeout)
         guard let result, running[id] === process, engine[id]?.phase == .running else { return }
-        let directives = engine.onHealthResult(
-            id, exitCode: result.ExitCode < 0 ? nil : result.ExitCode, now: Clock.now)
-        if var health = health(of: id) {
-            health.Log = health.Log.suffix(ContainerLimits.probesKept - 1) + [result]
-            kept[id]?.health = health
+        let directives = engine.onHealthResult(id, exitCode: result.completedExitCode, now: Clock.now)
+        if let monitor = engine[id]?.health {
+            let probes = (kept[id]?.health?.Log ?? []) + [result]
+            kept[id]?.health = Docker.Health(monitor, log: probes)
         }
         perform(directives)
     }

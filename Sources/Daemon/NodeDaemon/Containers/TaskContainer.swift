@@ -74,7 +74,9 @@ struct TaskContainer: Sendable {
         var state = ContainerState(phase: phase, pid: isRunning ? status?.pid ?? 0 : 0)
         state.exitCode = isRunning ? 0 : status?.exitCode ?? 0
         state.error = record.status.error
-        if let health = status?.health, health != .none { state.health = Docker.Health(Status: health.dockerName) }
+        if let health = status?.health, health != .none {
+            state.health = tasks.health(of: task.id) ?? Docker.Health(Status: health.dockerName)
+        }
         if isRunning {
             state.isReady = status?.isReady
             let container = tasks.container(of: task.id)
@@ -168,6 +170,7 @@ extension NodeEvent {
         switch notice {
         case .created: return [NodeEvent("create", of: task)]
         case .started(let time): return [NodeEvent("start", of: task, at: time)]
+        case .health(let state): return [NodeEvent("health_status: \(state.dockerName)", of: task)]
         case .ended(let exit):
             return (exit.wasOutOfMemory ? [NodeEvent("oom", of: task)] : [])
                 + [NodeEvent("die", of: task, end(exit.exitCode, exit.startedAt, exit.finishedAt))]

@@ -1,7 +1,7 @@
 public import AgentCore
 public import ClusterModel
 public import ContainerRuntime
-import DockerSchema
+public import DockerSchema
 public import ImageStore
 public import LaunchProtocol
 import LinuxSystem
@@ -24,6 +24,7 @@ public final class ContainerTasks: Sendable {
     private let tell: @Sendable (ClusterTask, Notice) -> Void
     let log: Logger
     let containers = Mutex<[TaskID: Container]>([:])
+    private let healthLogs = Mutex<[TaskID: Docker.Health]>([:])
     private let networks = Mutex<[NetworkID: Network]>([:])
 
     /// What happens to a task's container.
@@ -31,6 +32,7 @@ public final class ContainerTasks: Sendable {
         case created, removed
         /// Before its first line: clients ask for its log since then.
         case started(Timestamp?)
+        case health(HealthState)
         case ended(ExitRecord)
     }
 
@@ -212,6 +214,17 @@ public final class ContainerTasks: Sendable {
         return await host.probe(container, check.test, timeout: timeout)
     }
 
+    func note(_ probe: Docker.Health.Probe, of task: TaskID, _ monitor: HealthMonitor, hasChanged: Bool) {
+        healthLogs.withLock { logs in
+            let probes = (logs[task]?.Log ?? []) + [probe]
+            logs[task] = Docker.Health(monitor, log: probes)
+        }
+        if hasChanged, let record = records[task] { tell(record.task, .health(monitor.state)) }
+    }
+
+    /// The latest health checks since swarmd started. They stay after the task's exit, until its container is removed.
+    public func health(of task: TaskID) -> Docker.Health? { healthLogs.withLock { $0[task] } }
+
     /// Signals, waits for the grace period, kills.
     func stop(_ task: TaskID, signal: String, grace: Duration) async throws {
         guard let container = container(of: task) else { return }
@@ -229,6 +242,7 @@ public final class ContainerTasks: Sendable {
     func remove(_ task: TaskID) async throws {
         let id = ContainerTasks.containerID(of: task)
         containers.withLock { _ = $0.removeValue(forKey: task) }
+        healthLogs.withLock { $0[task] = nil }
         await host.leaveNetworks(task)
         try await host.remove(id)
         // Only tasks of removed services are told to go for good, or go without a word.
