@@ -21,9 +21,6 @@ extension ClusterTask {
     /// It takes, or is about to take, a node's resources.
     var takesResources: Bool { !status.state.isTerminal }
 
-    /// It ended, and nobody had asked it to.
-    var hasEndedByItself: Bool { status.state.isTerminal && isActive }
-
     var hasFailed: Bool { status.state == .failed || status.state == .rejected }
 
     /// The same with another desired state.

@@ -16,6 +16,4 @@ public enum MessageLimits {
     public static let snapshotRecordBytes = 8 << 20
     /// Records are gathered into one piece up to about this size.
     public static let snapshotBatchBytes = 64 << 10
-    /// Of an id on the wire.
-    public static let identifierBytes = 16
 }
