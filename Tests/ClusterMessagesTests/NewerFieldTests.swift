@@ -67,4 +67,20 @@ import Testing
         #expect(transaction.encoded().first == 4)
         #expect(try Transaction(encoded: transaction.encoded()) == transaction)
     }
+
+    /// Otherwise any worker could put an entry into the log that older managers refuse.
+    @Test func anAgentsReportNeverRaisesTheFormat() {
+        let status = TaskStatus(state: .running, container: ContainerStatus(containerID: "c", isReady: true))
+        let report = Change.observeTask(TaskID(value: 1), status)
+        let removal = Change.delete(.task(TaskID(value: 2)), version: nil)
+        for changes in [[report], [report, removal]] {
+            let transaction = Transaction(changes, time: .zero)
+            #expect(transaction.features.isEmpty)
+            #expect(transaction.encoded().first == 1)
+        }
+        let task = ClusterTask(
+            id: TaskID(value: 1), serviceID: ServiceID(value: 1), slot: 1, name: "t", serviceName: "web",
+            serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "v1")), status: status)
+        #expect(Transaction([.create(.task(task))], time: .zero).features == [StoredFeature.readiness])
+    }
 }

@@ -238,6 +238,8 @@ extension ClusterTask.Fields: StructMessage {
         coder.uses(.genericResource, if: !genericResources.isEmpty)
         coder.uses(.rebalance, if: awaitsSuccessor || preferredNode != nil)
         coder.uses(.job, if: isOfJob)
+        // Not in the status itself: an agent's report must not decide a transaction's format.
+        coder.uses(.readiness, if: status.container?.isReady != nil)
         if let ownSpec {
             sharedSpec = ownSpec
         } else if coder.isReading {
@@ -367,7 +369,6 @@ extension ContainerStatus: StructMessage {
         try coder.field(4, "health", &health)
         try coder.field(5, "is_ready", &isReady)
         try coder.field(6, "running_since", &runningSince)
-        coder.uses(.readiness, if: isReady != nil)
     }
 }
 
