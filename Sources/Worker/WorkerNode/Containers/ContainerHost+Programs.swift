@@ -30,8 +30,10 @@ extension ContainerHost {
             }
         } catch { output = "\(error)" }
         // A check that ends with its container is killed shortly before the container's end is known.
-        if code == 128 + Signal.kill { _ = try? await container.wait(upTo: WorkerLimits.containerEndWait) }
-        guard container.process.isAlive else { return nil }
+        if code == 128 + Signal.kill || !container.process.isAlive {
+            // `isAlive` is also false when swarmd cannot open files, or the main thread has exited. Without a result no further check runs.
+            if (try? await container.wait(upTo: WorkerLimits.containerEndWait)) != nil { return nil }
+        }
         runtime.figures.noteHealthCheck(hasFailed: code != 0)
         return Docker.Health.Probe(
             Start: start.rfc3339, End: Clock.wallTime.rfc3339, ExitCode: code, Output: output)
