@@ -102,7 +102,10 @@ actor PlainContainers {
         perform(directives)
         for id in try await maker.host.removeAll(except: unreadable.union(containers.map(\.id))) {
             // A build's was in a network, too.
-            if let id = ContainerID(id) { try await maker.networks.release(container: id.task) }
+            guard let task = ContainerID(id)?.task else { continue }
+            do {
+                try await maker.networks.release(container: task)
+            } catch { log.error("cannot remove container \(id) from its networks: \(error)") }
         }
     }
 

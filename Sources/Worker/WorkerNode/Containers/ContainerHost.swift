@@ -227,14 +227,17 @@ public struct ContainerHost: Sendable {
 
     /// Removes containers that nobody owns: an earlier run of the daemon was about to keep or to remove them.
     ///
-    /// - Returns: their ids.
+    /// - Returns: the ids of the removed containers.
     public func removeAll(except known: Set<String>) async throws -> [String] {
-        let others = try await runtime.list().filter { !known.contains($0) }
-        for id in others {
+        var removed: [String] = []
+        for id in try await runtime.list() where !known.contains(id) {
             log.info("removing container \(id), which nobody owns")
-            do { try await runtime.remove(id) } catch { log.error("cannot remove container \(id): \(error)") }
+            do {
+                try await runtime.remove(id)
+                removed.append(id)
+            } catch { log.error("cannot remove container \(id): \(error)") }
         }
-        return others
+        return removed
     }
 }
 
