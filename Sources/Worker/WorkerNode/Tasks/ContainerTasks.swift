@@ -186,8 +186,9 @@ public final class ContainerTasks: Sendable {
     /// Returns when the container has ended.
     func waitForExit(of id: TaskID) async throws -> ContainerExit {
         let (container, record) = try find(id)
+        // The `die` event precedes the unmounts, which may wait for a volume plugin. `awaitEnd` throws the same error again.
+        if let exit = try? await container.wait() { tell(record.task, .ended(exit)) }
         let exit = try await host.awaitEnd(of: container, id, named: record.task.name)
-        tell(record.task, .ended(exit))
         return ContainerExit(exit)
     }
 
