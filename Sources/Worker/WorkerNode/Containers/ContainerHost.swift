@@ -119,7 +119,10 @@ public struct ContainerHost: Sendable {
     public func end(_ container: Container, of task: TaskID) async -> ExitRecord? {
         var exit: ExitRecord?
         do { exit = try await container.kill() } catch {
-            log.error("cannot end container \(container.id), which was not started: \(error)")
+            // Cancellation interrupts only the wait; the signal has been sent.
+            if !(error is CancellationError) {
+                log.error("cannot end container \(container.id), which was not started: \(error)")
+            }
         }
         await leaveNetworks(task)
         await container.startedAt == nil ? volumes.withdraw(container.id) : volumes.unmount(for: container.id)
