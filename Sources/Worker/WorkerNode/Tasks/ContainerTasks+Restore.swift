@@ -24,6 +24,12 @@ extension ContainerTasks {
             if case .running(let container) = found, record.isRunningStartHooks {
                 log.warning("task \(record.task.name) ends: nobody has seen how its post_start hooks have ended")
                 found = await host.end(container, of: record.task.id).map { .exited($0) } ?? .lost
+                if case .lost = found {
+                    // Managers replace a lost task, so its container must not keep running.
+                    do { try await runtime.kill(container.id) } catch {
+                        log.error("cannot end the container of task \(record.task.name): \(error)")
+                    }
+                }
             }
             switch found {
             case .running(let container):
