@@ -12,11 +12,11 @@ public struct ComposeFile: Hashable, Sendable {
     }
 }
 
-/// Compose files as one.
+/// The result of merging compose files.
 public struct MergedFiles: Hashable, Sendable {
     /// A YAML text that loads as the same stack.
     public var text: String
-    /// What would be said of it at a deployment, faults included that another file may mend.
+    /// The warnings of a deployment, plus the errors that another file could still fix.
     public var warnings: [ComposeWarning]
 }
 
@@ -24,15 +24,15 @@ public struct MergedFiles: Hashable, Sendable {
 public struct ComposeLoader: Sendable {
     /// The stack's name; nil takes the file's `name:`.
     public var stack: String?
-    /// The variables of the caller.
+    /// The caller's environment variables.
     public var environment: [String: String]
-    /// The folder that relative paths start from: the first compose file's. Absolute.
+    /// Absolute directory of the first compose file, against which relative paths are resolved.
     public var folder: String
-    /// Services with one of these profiles are taken, too; where there is none, those of the variable COMPOSE_PROFILES.
+    /// The active profiles. If empty, COMPOSE_PROFILES applies.
     public var profiles: [String] = []
-    /// Gives the bytes of an absolute path, or throws ``UnreadableFile``.
+    /// Returns the content of the file at an absolute path, or throws ``UnreadableFile``.
     public var readFile: @Sendable (String) throws -> [UInt8]
-    /// About the files of variables.
+    /// Warnings about the `.env` files.
     private var diagnostics = Diagnostics()
 
     public init(
@@ -45,9 +45,9 @@ public struct ComposeLoader: Sendable {
         self.readFile = readFile
     }
 
-    /// What the files together ask for.
+    /// Merges the files and returns the stack they describe.
     ///
-    /// - Throws: ``ComposeError`` for the first thing that is wrong, with its place.
+    /// - Throws: ``ComposeError`` for the first error, with its position.
     public func load(_ files: [ComposeFile]) throws(ComposeError) -> StackPlan {
         let loader = knowingName(in: files)
         let project = try loader.project(files)
@@ -56,9 +56,10 @@ public struct ComposeLoader: Sendable {
         return try reader.read(project.root)
     }
 
-    /// The files as one, variables replaced. They need not be whole: an override may name no image, and a secret's file be elsewhere.
+    /// Merges and interpolates the files. They may be incomplete: an override may have no image, and a secret's file
+    /// may be missing.
     ///
-    /// - Throws: ``ComposeError`` for the first thing that is wrong in any case, with its place.
+    /// - Throws: ``ComposeError`` for the first error that no other file could fix, with its position.
     public func merge(_ files: [ComposeFile]) throws(ComposeError) -> MergedFiles {
         let loader = knowingName(in: files)
         let project = try loader.project(files)
@@ -73,7 +74,7 @@ public struct ComposeLoader: Sendable {
         return MergedFiles(text: root.yaml, warnings: plan.warnings + faults)
     }
 
-    /// The specification's variable for the stack's name.
+    /// Returns a loader with COMPOSE_PROJECT_NAME set to the stack name, as the specification requires.
     private func knowingName(in files: [ComposeFile]) -> ComposeLoader {
         let given = stack ?? files.reversed().lazy.compactMap { YAMLReader.name(of: $0, variables: environment) }.first
         var loader = self
@@ -122,10 +123,11 @@ public struct ComposeLoader: Sendable {
     }
 }
 
-// MARK: - Files of variables
+// MARK: - .env files
 
 extension ComposeLoader {
-    /// Adds the variables of `.env` files: a later file's win over an earlier one's, the caller's over both.
+    /// Adds the variables of `.env` files. Later files override earlier ones, and the caller's environment overrides
+    /// all.
     ///
     /// - Throws: ``ComposeError`` with line and column.
     public mutating func addEnvironment(dotEnv files: [ComposeFile]) throws(ComposeError) {
@@ -133,8 +135,8 @@ extension ComposeLoader {
         environment.merge(added) { own, _ in own }
     }
 
-    /// Adds the variables of the file `.env` beside the first compose file, if there is one. Nobody asked for it, so that a line that cannot
-    /// be read is a warning.
+    /// Adds the variables of the `.env` file next to the first compose file, if it exists. The user did not ask for
+    /// this file, so an invalid line is only a warning.
     public mutating func addEnvironment(beside file: String) throws(ComposeError) {
         var notes = diagnostics
         let found = dotEnvironment(in: folder, shown: ProjectFolder(path: folder, file: file), &notes)
@@ -144,7 +146,7 @@ extension ComposeLoader {
         environment.merge(added) { own, _ in own }
     }
 
-    /// - Returns: nil where there is no such file, or a folder of that name, as Python's tools make.
+    /// - Returns: nil if `.env` is missing or is a directory, such as a Python virtual environment.
     func dotEnvironment(
         in folder: String, shown project: ProjectFolder, _ diagnostics: inout Diagnostics
     ) -> ComposeFile? {
@@ -180,7 +182,7 @@ extension ComposeLoader {
     }
 }
 
-/// Names of the cluster's objects.
+/// Validates the names of cluster objects.
 enum Names {
     /// Letters and digits, with - and _ inside.
     static func isLabel(_ name: String) -> Bool { isName(name, inside: "-_") }

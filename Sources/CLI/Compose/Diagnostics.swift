@@ -1,6 +1,6 @@
-/// Where something stands in a file.
+/// A position in a file.
 public struct Place: Hashable, Sendable, CustomStringConvertible {
-    /// As the user named it.
+    /// The path as the user wrote it.
     public var file: String
     /// Counted from 1; 0 is the file as a whole.
     public var line: Int
@@ -22,7 +22,7 @@ public struct Place: Hashable, Sendable, CustomStringConvertible {
 /// Why a compose file cannot be deployed.
 public struct ComposeError: Error, Hashable, Sendable, CustomStringConvertible {
     public var place: Place
-    /// One line, without the place.
+    /// A single line, without the position.
     public var message: String
 
     public init(_ message: String, at place: Place) {
@@ -34,14 +34,14 @@ public struct ComposeError: Error, Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(place): \(message)" }
 }
 
-/// Something in a compose file that is not done, or done otherwise than asked for.
+/// A setting that is ignored, or applied differently than requested.
 public struct ComposeWarning: Hashable, Sendable, CustomStringConvertible {
-    /// Warnings that say the same of other places are printed as one line.
+    /// Warnings of the same kind are printed as one line.
     enum Kind: Hashable, Sendable {
         /// The message without the service's name.
         case like(String)
         case unsetVariables
-        /// In files of variables, where passwords have dollar signs.
+        /// Unset variables in env files, where the cause is often a dollar sign in a password.
         case unsetInValues
         case unsetEnvironment
 
@@ -57,10 +57,10 @@ public struct ComposeWarning: Hashable, Sendable, CustomStringConvertible {
     }
 
     public var place: Place
-    /// One line, without the place.
+    /// A single line, without the position.
     public var message: String
     var kind: Kind
-    /// What the kind does not name: a variable.
+    /// The variable that the warning is about, if any.
     var subject = ""
 
     public init(_ message: String, at place: Place) {
@@ -73,7 +73,7 @@ public struct ComposeWarning: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(place.lineDescription): \(message)" }
 }
 
-/// The warnings so far, each once, in the order of the file's sections.
+/// Collects warnings without duplicates, in the order of the file's sections.
 struct Diagnostics {
     private(set) var warnings: [ComposeWarning] = []
     private var seen: Set<ComposeWarning> = []
@@ -92,19 +92,19 @@ struct Diagnostics {
     }
 
     mutating func add(_ warning: ComposeWarning) {
-        // An alias leads to the same place again.
+        // A YAML alias visits the same position again.
         if seen.insert(warning).inserted { warnings.append(warning) }
     }
 
-    /// An `x-` key is the user's own and needs no word.
+    /// Warns about an unsupported key, except for `x-` extension keys.
     mutating func unsupported(_ field: Field, advice: String = "") {
         guard !field.key.hasPrefix("x-") else { return }
         let advice = advice.isEmpty ? KnownKeys.advice(for: field) : advice
         warn("\(field.path) is not supported and ignored" + advice, at: field.keyPlace)
     }
 
-    /// Names the variables that were replaced by nothing in what is left of all files, those in keys, where none is replaced, and quotes of
-    /// web pages, which are none.
+    /// Warns about unset variables in the merged files, about variables in keys, which are not interpolated, and about
+    /// typographic quotes, which YAML does not treat as quotes.
     mutating func unsetVariables(in element: Element, path: String) {
         switch element.content {
         case .null: break
@@ -124,7 +124,7 @@ struct Diagnostics {
         }
     }
 
-    /// - Parameter path: of the setting whose value has the variable; nil in a file of variables.
+    /// - Parameter path: the setting that uses the variable; nil in an env file.
     mutating func unset(_ variable: String, in path: String?, at place: Place) {
         let text = "the variable \(variable) is not set and replaced by nothing"
         if let path {

@@ -4,7 +4,7 @@ import Primitives
 
 /// The Compose Specification's keys, to tell a misspelt one from one that is not supported.
 enum KnownKeys {
-    /// `; did you mean environment?`, where one key alone is near; empty for a key that exists.
+    /// Returns `; did you mean environment?` if exactly one known key is similar. Empty for a valid key.
     static func advice(for field: Field) -> String {
         let keys = keys(below: parent(of: field.path)) ?? []
         guard !keys.contains(field.key) else { return "" }
@@ -17,8 +17,8 @@ enum KnownKeys {
         String(path[..<(path.lastIndex(of: ".") ?? path.startIndex)])
     }
 
-    /// - Parameter path: of a map: `services.web.volumes[0]`.
-    /// - Returns: nil where the keys are the user's, or nobody lists them.
+    /// - Parameter path: the path of a map, such as `services.web.volumes[0]`.
+    /// - Returns: nil if the keys are user-defined or not listed here.
     fileprivate static func keys(below path: String) -> [String]? {
         if path.isEmpty { return sections }
         let parts = path.split(separator: ".", omittingEmptySubsequences: false).map { part in
@@ -36,7 +36,7 @@ enum KnownKeys {
         "configs", "include", "models", "name", "networks", "secrets", "services", "version", "volumes",
     ]
 
-    /// By section, and the key that they stand below.
+    /// Keys of the other sections, by section and parent key.
     private static let other: [String: [String]] = [
         "networks": [
             "attachable", "driver", "driver_opts", "enable_ipv4", "enable_ipv6", "external", "internal", "ipam",
@@ -69,7 +69,7 @@ enum KnownKeys {
     private static let file = ["gid", "mode", "source", "target", "uid"]
     private static let hook = ["command", "environment", "privileged", "user", "working_dir"]
 
-    /// By the path below the service; `*` is a name of the user's.
+    /// Keys by their parent's path below the service; `*` is a user-defined name.
     private static let nested: [String: [String]] = [
         "blkio_config": [
             "device_read_bps", "device_read_iops", "device_write_bps", "device_write_iops", "weight", "weight_device",
@@ -120,7 +120,7 @@ enum KnownKeys {
 }
 
 extension Diagnostics {
-    /// Names keys without a value that nobody knows. Readers skip keys without a value: `key:` is as if it were not there.
+    /// Warns about unknown keys without a value. The readers miss them, because they treat `key:` as absent.
     mutating func unknownEmptyKeys(in field: Field) {
         switch field.element.content {
         case .null, .scalar: break
@@ -137,7 +137,7 @@ extension Diagnostics {
         }
     }
 
-    /// For `{cpus: 0,5}`, whose comma begins another key.
+    /// Suggests a decimal point for `{cpus: 0,5}`, where the comma starts another key.
     private static func advice(for member: Field, after former: Field) -> String {
         guard let whole = former.element.text, Int(whole) != nil, Int(member.key) != nil else { return "" }
         return "; did you mean \(former.key): \(whole).\(member.key)?"

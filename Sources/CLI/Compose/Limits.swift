@@ -1,14 +1,14 @@
-/// Every bound of this module.
+/// All limits of this module.
 enum ComposeLimits {
-    /// One compose file or env_file.
+    /// Size of a compose file or env_file.
     static let fileBytes = 4 << 20
-    /// Compose files of one stack, with what they include and extend; documents of one file.
+    /// Compose files per stack, counting `include` and `extends`; also YAML documents per file.
     static let files = 64
-    /// Services that extend one another.
+    /// Length of an `extends` chain.
     static let extendedLevels = 32
-    /// Lists and maps inside each other, aliases followed.
+    /// Nesting depth of lists and maps, with aliases expanded.
     static let nestingLevels = 100
-    /// Values of one file with every alias written out, so that a few lines cannot grow into gigabytes.
+    /// Values per file with aliases expanded, so that a few lines cannot grow into gigabytes.
     static let fileValues = 200_000
     /// All text of one file after interpolation.
     static let interpolatedBytes = 16 << 20
@@ -16,10 +16,10 @@ enum ComposeLimits {
     static let nestedVariables = 16
     /// Hexadecimal digits of a content's hash in an object's name.
     static let versionDigits = 8
-    /// Ports of one service, ranges counted out.
+    /// Ports per service, with ranges expanded.
     static let servicePorts = 4096
-    /// The kernel's, of processor time in a period.
+    /// The kernel's maximum CPU time per period.
     static let processorMicroseconds: Int64 = 1 << 44 - 1
-    /// Places of one kind of warning that are printed.
+    /// Positions printed per kind of warning.
     static let warningPlaces = 100
 }

@@ -1,7 +1,7 @@
 public import ClusterModel
 public import Primitives
 
-/// What a stack's compose files ask for, with names where the cluster's ids belong.
+/// The stack that the compose files describe. It refers to cluster objects by name, not by ID.
 public struct StackPlan: Hashable, Sendable {
     public var name: String
     /// Ordered by name.
@@ -13,42 +13,42 @@ public struct StackPlan: Hashable, Sendable {
     /// Ordered by name.
     public var configs: [PayloadPlan]
     public var warnings: [ComposeWarning]
-    /// Log drivers that are not supported, by the service's name: errors, but where the service has the same one already.
+    /// Unsupported log drivers by service name. Each is an error unless the service already has the same driver.
     public var logFaults: [String: ComposeError]
-    /// Volumes that are more than folders: nothing is deployed where one has been a folder until now. Ordered by name.
+    /// Volumes with a driver or driver options, sorted by name. The deployment fails if one already exists as a plain
+    /// directory.
     public var volumeMoves: [VolumeMove]
-    /// The files say `services: {}`: whoever prunes wants all of them to go.
+    /// Whether the files say `services: {}`, so that pruning may remove all services.
     public var hasNoServicesOnPurpose = false
 }
 
-/// Labels that make objects part of a stack; Docker's, so that its tools see the same stacks.
+/// Labels that assign objects to a stack. They are Docker's, so that its tools see the same stacks.
 public enum StackLabels {
-    /// On everything of a stack: its name.
+    /// The stack name, on every object of the stack.
     public static let namespace = "com.docker.stack.namespace"
     /// On a service: its image as the file has it, without a digest.
     public static let image = "com.docker.stack.image"
-    /// On a secret or config with a name of the user's own: the first digits of its content's hash, because a
-    /// secret's content cannot be read back. Not Docker's.
+    /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
+    /// cannot be read back. Not a Docker label.
     public static let content = "swarm.stack.content"
 }
 
 public struct ServicePlan: Hashable, Sendable {
     /// Its key in the file, without the stack's name.
     public var key: String
-    /// Without networks, secrets and configs: these are named below.
+    /// The spec without networks, secrets and configs, which are listed by name below.
     public var spec: ServiceSpec
     public var networks: [NetworkUse]
     public var secrets: [FileUse]
     public var configs: [FileUse]
-    /// What it waits for, ordered by name: services of the same plan, never in a circle.
+    /// Services of the same plan to wait for, sorted by name. Never cyclic.
     public var dependencies: [ServiceDependency]
-    /// Whether each deployment asks the registry what the image's tag means by now: `pull_policy: always`.
+    /// Whether every deployment resolves the image's tag at the registry again: `pull_policy: always`.
     public var looksUpImage: Bool
-    /// What runs before the service is made or changed.
+    /// The command to run before the service is created or updated.
     public var preDeploy: PreDeploy?
-    /// How its image is made, where the file says so.
     public var build: BuildDefinition?
-    /// Whether the file says where its name leads; else a service that is there keeps that.
+    /// Whether the file sets the endpoint mode. If not, an existing service keeps its mode.
     public var choosesEndpointMode = false
 }
 
@@ -57,9 +57,9 @@ public struct NetworkUse: Hashable, Sendable {
     /// The network's name in the cluster.
     public var network: String
     public var aliases: [String]
-    /// Of its one task; nil is any.
+    /// The static address of the service's single task; nil to allocate one.
     public var address: IPv4Address?
-    /// Where the address is asked for.
+    /// The position of the address in the file.
     public var addressPlace: Place?
 
     public init(network: String, aliases: [String], address: IPv4Address? = nil) {
@@ -89,7 +89,7 @@ public struct FileUse: Hashable, Sendable {
 
 public enum NetworkPlan: Hashable, Sendable {
     case created(NetworkSpec)
-    /// Exists already, or the deployment fails.
+    /// Must already exist, or the deployment fails.
     case external(name: String, place: Place)
 
     public var name: String {
@@ -103,16 +103,16 @@ public enum NetworkPlan: Hashable, Sendable {
 /// A secret or a config.
 public struct PayloadPlan: Hashable, Sendable {
     public enum Source: Hashable, Sendable {
-        /// `isVersioned`: the name holds the content's hash, so another content is another object.
+        /// `isVersioned`: the name contains the content's hash, so changed content creates a new object.
         case created(labels: [String: String], data: [UInt8], isVersioned: Bool)
-        /// Exists already, or the deployment fails.
+        /// Must already exist, or the deployment fails.
         case external
     }
 
     /// The object's name in the cluster.
     public var name: String
     public var source: Source
-    /// Its placeholders are filled in for each task: `template_driver: golang`.
+    /// Whether its placeholders are expanded for each task: `template_driver: golang`.
     public var isTemplate = false
     /// Where it is declared.
     public var place: Place

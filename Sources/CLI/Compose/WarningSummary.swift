@@ -1,6 +1,6 @@
-/// Warnings for people: one line a kind, with all places.
+/// Summarizes warnings as one line per kind, with all positions.
 public enum WarningSummary {
-    /// A warning that is alone of its kind as it is, others as `KIND, N times: compose.yml:4, 9`.
+    /// A kind's only warning is printed unchanged; several become `KIND, N times: compose.yml:4, 9`.
     public static func lines(_ warnings: [ComposeWarning]) -> [String] {
         var order: [ComposeWarning.Kind] = []
         var groups: [ComposeWarning.Kind: [ComposeWarning]] = [:]
@@ -15,7 +15,7 @@ public enum WarningSummary {
         }
     }
 
-    /// `compose.yml:4, 9, db.yml:2`; behind its name for each subject: `TAG compose.yml:4, 9; PORT compose.yml:5`.
+    /// Formats `compose.yml:4, 9, db.yml:2`, or grouped by subject: `TAG compose.yml:4, 9; PORT compose.yml:5`.
     private static func places(of warnings: [ComposeWarning]) -> String {
         var order: [String] = []
         var subjects: [String: [Place]] = [:]
@@ -42,7 +42,7 @@ public enum WarningSummary {
         return parts.joined(separator: ", ")
     }
 
-    /// The message for any service and any item of a list: `services.*.volumes[*] …`.
+    /// Replaces object names and list indexes with wildcards: `services.*.volumes[*] …`.
     static func general(_ message: String) -> String {
         let path = message.prefix { !$0.isWhitespace && $0 != ":" }
         var parts = path.split(separator: ".", omittingEmptySubsequences: false).map(String.init)

@@ -1,9 +1,10 @@
-/// Services that run only where one of their profiles is asked for.
+/// Applies `profiles`: a service with profiles is deployed only if one of them is active.
 enum Profiles {
-    /// Leaves out the services whose profiles are not active, and all `profiles`, so that what is left means the same anywhere.
+    /// Removes the services without an active profile, and all `profiles` keys, so that the result does not depend on
+    /// the active profiles.
     ///
-    /// - Parameter asked: the active ones that this deployment names: a warning tells which of them no service has.
-    /// - Returns: the names of those that are left out.
+    /// - Parameter asked: the explicitly requested profiles; each one that no service has causes a warning.
+    /// - Returns: the names of the removed services.
     static func apply(
         _ active: [String], to root: inout Element, asked: [String], _ diagnostics: inout Diagnostics
     ) throws(ComposeError) -> Set<String> {

@@ -1,10 +1,10 @@
 import Primitives
 
-/// The folder of the first compose file.
+/// The directory of the first compose file.
 struct ProjectFolder {
     /// Absolute.
     var path: String
-    /// As the user wrote it before the file's name: `stack/`, or nothing.
+    /// The directory part of the path as the user wrote it: `stack/`, or empty.
     var prefix: String
 
     init(path: String, file: String) {
@@ -12,7 +12,7 @@ struct ProjectFolder {
         prefix = String(file[..<(file.lastIndex(of: "/").map { file.index(after: $0) } ?? file.startIndex)])
     }
 
-    /// An absolute path as it is named in messages: like the first file where it is below its folder.
+    /// Formats an absolute path for messages. Paths below this directory are shown with ``prefix``.
     func shown(_ path: String) -> String {
         let start = self.path.hasSuffix("/") ? self.path : self.path + "/"
         return path.hasPrefix(start) ? prefix + path.dropFirst(start.count) : path
@@ -23,7 +23,7 @@ struct ProjectFolder {
         return parent.isEmpty ? "/" : String(parent)
     }
 
-    /// Without `.`, `..` and doubled slashes.
+    /// Returns the absolute path without `.`, `..` and repeated slashes.
     static func absolute(_ path: String, in folder: String) -> String {
         "/" + (path.hasPrefix("/") ? path : folder + "/" + path).pathNames.joined(separator: "/")
     }

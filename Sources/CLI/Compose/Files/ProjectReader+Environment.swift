@@ -1,6 +1,7 @@
 /// Variables of `environment` that are written without a value.
 extension ProjectReader {
-    /// In a later file such a name takes the caller's value in place of the earlier one, and without one leaves that, as with Docker.
+    /// In an override file, a name without a value replaces the earlier value with the caller's. If the caller has
+    /// none, the earlier value stays, as in Docker.
     func pass(
         _ variables: [String: String], to root: inout Element, over earlier: Element
     ) throws(ComposeError) {
@@ -32,7 +33,7 @@ extension ProjectReader {
         try service.change(["environment"]) { complete(&$0, from: known) }
     }
 
-    /// A name alone takes its value from the variables of its own project.
+    /// Fills in the names without a value from `variables`, the variables of their own project.
     static func complete(_ environment: inout Element, from variables: [String: String]) {
         switch environment.content {
         case .map(var entries):

@@ -1,6 +1,6 @@
 /// `extends`.
 extension ProjectReader {
-    /// The file with each service laid over those that it extends.
+    /// Returns the file with each service merged over the services it extends.
     mutating func withExtendedServices(_ file: Source, _ scope: Scope) throws(ComposeError) -> Element {
         var root = file.root
         guard case .map(var services) = Field(root: root)["services"]?.element.content else { return root }
@@ -20,7 +20,7 @@ extension ProjectReader {
         var service: String
     }
 
-    /// - Parameter trail: the services that extend one another up to this one.
+    /// - Parameter trail: the `extends` chain up to this service.
     private mutating func extended(
         _ service: Field, of file: Source, _ scope: Scope, trail: [Step]
     ) throws(ComposeError) -> Element {
@@ -54,7 +54,7 @@ extension ProjectReader {
         return result
     }
 
-    /// Its relative paths start from its own folder.
+    /// Loads the file that `extends` names. Its relative paths are resolved against its own directory.
     private mutating func extendedFile(
         _ field: Field, from folder: String, _ scope: Scope
     ) throws(ComposeError) -> Source {

@@ -1,6 +1,6 @@
 /// `include`.
 extension ProjectReader {
-    /// The file with what it includes; its own definitions lie over those.
+    /// Merges the included files into the file, whose own definitions take precedence.
     mutating func withIncludedFiles(_ root: Element, _ scope: Scope) throws(ComposeError) -> Element {
         guard let include = Field(root: root)["include"] else { return root }
         var result = root.without("include")
@@ -13,7 +13,7 @@ extension ProjectReader {
 
     private static let sections: Set<String> = ["services", "networks", "volumes", "secrets", "configs"]
 
-    /// What two included files both include is there once.
+    /// Removes definitions that `known` already has, so that a file included twice counts once.
     private static func without(what known: Element, in model: Element) -> Element {
         guard case .map(let sections) = model.content else { return model }
         var result = model
@@ -66,7 +66,7 @@ extension ProjectReader {
         return model
     }
 
-    /// Nothing said, an image is built of its own project's folder.
+    /// Sets the default build context to the directory of the included project.
     private static func addContext(_ folder: String, to build: inout Element) {
         guard case .map(var entries) = build.content, Field(root: build).written("context") == nil else { return }
         entries.removeAll { $0.key == "context" }
@@ -75,7 +75,7 @@ extension ProjectReader {
         build.content = .map(entries)
     }
 
-    /// Those of `env_file`, else of `.env` in the included project's folder.
+    /// Reads the variables of `env_file`, or else of `.env` in the included project's directory.
     private mutating func variables(
         of names: [Field]?, _ scope: Scope, from folder: String
     ) throws(ComposeError) -> [String: String] {

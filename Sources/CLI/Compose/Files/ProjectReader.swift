@@ -1,21 +1,21 @@
-/// The compose files as one, with what they extend and include.
+/// The merged compose files, with `extends` and `include` resolved.
 struct Project {
     var root: Field
     var folder: ProjectFolder
-    /// The variables of included files that have others than the command line's, by the file's name.
+    /// The variables of included files by file name. They can differ from those of the command line.
     var environments: [String: [String: String]]
-    /// Services that their profiles leave out.
+    /// Services that have no active profile.
     var disabled: Set<String>
     var diagnostics: Diagnostics
 }
 
-/// Reads compose files and those that they name.
+/// Reads compose files and the files they refer to.
 struct ProjectReader {
-    /// What files are read with that belong together: those of the command line, or of one `include`.
+    /// The context shared by a group of files: those of the command line, or those of one `include`.
     struct Scope {
         /// 0 is the command line.
         var number = 0
-        /// Where relative paths start from.
+        /// Base directory for relative paths.
         var folder: String
         var environment: [String: String]
         /// The files that are being included, outermost first.
@@ -24,7 +24,7 @@ struct ProjectReader {
 
     /// A file whose services can be extended.
     struct Source {
-        /// As it is shown.
+        /// The name shown in messages.
         var name: String
         var folder: String
         var root: Element
@@ -39,7 +39,7 @@ struct ProjectReader {
     private(set) var environments: [String: [String: String]] = [:]
     private var filesLeft: Int
 
-    /// - Parameter files: how many more may be read.
+    /// - Parameter files: the number of additional files that may be read.
     init(loader: ComposeLoader, folder: ProjectFolder, files: Int, diagnostics: Diagnostics) {
         self.loader = loader
         self.folder = folder
@@ -47,7 +47,7 @@ struct ProjectReader {
         self.diagnostics = diagnostics
     }
 
-    /// Each file laid over the one before.
+    /// Reads the files and merges each over the previous ones.
     mutating func read(_ files: [ComposeFile], in scope: Scope) throws(ComposeError) -> Element {
         var merged: Element?
         for file in files {
@@ -60,7 +60,7 @@ struct ProjectReader {
         return merged?.settled ?? Element(content: .null, place: Place(file: "compose"))
     }
 
-    /// Leaves out what is there for other services alone: `x-base: &base`.
+    /// Removes services that only serve as YAML anchors: `x-base: &base`.
     static func dropTemplates(in root: inout Element) throws(ComposeError) {
         try root.change(["services"]) { services in
             guard case .map(let entries) = services.content else { return }
@@ -77,7 +77,7 @@ struct ProjectReader {
         return root
     }
 
-    /// - Parameter field: what names the file.
+    /// - Parameter field: the setting that refers to the file.
     mutating func file(at path: String, named field: Field) throws(ComposeError) -> ComposeFile {
         guard filesLeft > 0 else { throw field.error("exceeds the limit of \(ComposeLimits.files) compose files") }
         filesLeft -= 1
@@ -89,7 +89,7 @@ struct ProjectReader {
         }
     }
 
-    /// The absolute path of a file or folder that is named in another one.
+    /// Returns the absolute path of the file or directory that `field` refers to.
     func path(_ field: Field, from folder: String) throws(ComposeError) -> String {
         let text = try field.nonEmptyText()
         guard !text.contains("://"), !text.hasPrefix("git@"), !text.hasPrefix("oci:") else {
@@ -100,7 +100,7 @@ struct ProjectReader {
 }
 
 extension ComposeLoader {
-    /// - Parameter field: what has the path; `~` is the caller's home.
+    /// - Parameter field: the setting that contains the path. `~` expands to the caller's home directory.
     func absolutePath(_ path: String, from folder: String, of field: Field) throws(ComposeError) -> String {
         guard path == "~" || path.hasPrefix("~/") else { return ProjectFolder.absolute(path, in: folder) }
         guard let home = environment["HOME"], home.hasPrefix("/") else {

@@ -1,7 +1,8 @@
-/// Paths that a file gives relative to its project's folder. They are made absolute before files of several folders become one, and in what
-/// `stack config` prints, which may be read anywhere.
+/// Makes paths absolute that are relative to their project's directory. This is needed before files from different
+/// directories are merged, and for the output of `stack config`, which may be used anywhere.
 enum RelativePaths {
-    /// - Parameter project: the first compose file's folder, from which the reader resolves what is left.
+    /// - Parameter project: the first compose file's directory, against which the reader resolves any remaining
+    ///   relative paths.
     static func resolve(in root: inout Element, from folder: String, project: String) throws(ComposeError) {
         for key in ["env_file", "label_file"] {
             try root.change(["services", "*", key]) { resolve(files: &$0, from: folder) }
@@ -38,7 +39,7 @@ enum RelativePaths {
         }
     }
 
-    /// Whether what is built from is a folder of this machine, and no repository, image or stage.
+    /// Whether a build context is a local directory rather than a repository, image or stage.
     static func isFolder(_ context: String) -> Bool {
         !context.contains("://") && !context.hasPrefix("git@") && !context.hasPrefix("github.com/")
             && !context.hasPrefix("service:") && !context.isEmpty
@@ -73,7 +74,7 @@ enum RelativePaths {
         value.content = .list(items)
     }
 
-    /// `~` is the caller's home wherever the file is, and nothing is a fault that the reader names.
+    /// Skips `~`, which does not depend on the file's location, and empty values, which the reader reports as errors.
     private static func resolve(_ value: inout Element, from folder: String) {
         guard case .scalar(var scalar) = value.content, !scalar.text.isEmpty, !["/", "~"].contains(scalar.text.first)
         else { return }
@@ -99,7 +100,7 @@ enum RelativePaths {
             try mount.change(["source"]) { resolve(&$0, from: folder) }
             return
         }
-        // `./data:/data`; a single path is one in the container.
+        // `./data:/data`. A path without a colon is a container path.
         guard case .scalar(var scalar) = mount.content, scalar.text.hasPrefix("."),
             let colon = scalar.text.firstIndex(of: ":")
         else { return }

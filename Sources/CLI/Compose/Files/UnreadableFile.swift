@@ -1,4 +1,4 @@
-/// Why ``ComposeLoader/readFile`` has no bytes.
+/// Errors of ``ComposeLoader/readFile``.
 public enum UnreadableFile: Error, Hashable, Sendable, CustomStringConvertible {
     case isMissing
     case isFolder

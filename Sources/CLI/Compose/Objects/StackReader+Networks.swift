@@ -16,7 +16,7 @@ extension StackReader {
                     "\(network.path): the network \(spec.name) always exists: write external: true",
                     at: network.keyPlace)
             }
-            // Before its subnet: one of IPv6 counts where that is asked for.
+            // Read first, because an IPv6 subnet is used only if IPv6 is enabled.
             if let ipv6 = network["enable_ipv6"], try ipv6.bool() { spec.driverOptions[NetworkSpec.ipv6Option] = "" }
             for field in try network.members() {
                 switch field.key {
@@ -39,7 +39,8 @@ extension StackReader {
         return networks
     }
 
-    /// Files for one machine have options of its bridges, such as `com.docker.network.bridge.name`.
+    /// Other options are only a warning: single-host files often have bridge options such as
+    /// `com.docker.network.bridge.name`.
     private mutating func readOptions(_ options: Field, into spec: inout NetworkSpec) throws(ComposeError) {
         for pair in try options.pairs() {
             switch pair.key {
@@ -87,7 +88,7 @@ extension StackReader {
                 return
             }
             spec.ipv6Subnet = subnet
-            // The gateway is there unless IPv4's is another than the first.
+            // The IPv6 gateway is the subnet's first address, unless the IPv4 gateway is not the first of its subnet.
             let gateway = IPv6Address(value: subnet.address.value + 1)
             for other in try item.members() where other.key != "subnet" {
                 if other.key == "gateway", IPv6Address(try other.text()) == gateway { continue }

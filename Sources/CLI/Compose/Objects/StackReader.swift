@@ -1,12 +1,12 @@
 import ClusterModel
 import Primitives
 
-/// Reads a whole file: first what services refer to, then the services.
+/// Reads a whole file: first the objects that services refer to, then the services.
 struct StackReader {
     let loader: ComposeLoader
     let project: Project
     let stack: String
-    /// The files are printed, not deployed: others may come beside them.
+    /// Whether the files are printed rather than deployed, so that other files may still complete them.
     let isPartial: Bool
     var diagnostics: Diagnostics
 
@@ -17,7 +17,7 @@ struct StackReader {
     /// By key.
     private(set) var volumes: [String: (name: String, definition: VolumeDefinition)] = [:]
     private var volumeMoves: [VolumeMove] = []
-    /// Of the services so far.
+    /// The links of the services read so far.
     var links: [ServiceLink] = []
 
     init(loader: ComposeLoader, project: Project, stack: String, isPartial: Bool) {
@@ -28,13 +28,13 @@ struct StackReader {
         diagnostics = project.diagnostics
     }
 
-    /// What another file may bring: a fault where the files are deployed, else a warning.
+    /// Reports something missing that another file could supply: an error in a deployment, otherwise a warning.
     mutating func miss(_ fault: ComposeError) throws(ComposeError) {
         guard isPartial else { throw fault }
         diagnostics.warn(fault.message, at: fault.place)
     }
 
-    /// The variables for what stands there.
+    /// The variables that apply to the file of `place`.
     func environment(at place: Place) -> [String: String] { project.environments[place.file] ?? loader.environment }
 
     mutating func read(_ root: Field) throws(ComposeError) -> StackPlan {
@@ -55,7 +55,7 @@ struct StackReader {
         }
         var services: [ServicePlan] = []
         for service in try root["services"]?.members() ?? [] {
-            // Without an image, one with such a name is there to be extended; else it may be called `x-ui`.
+            // An `x-` service without an image or build is a template. With one it is a real service, such as `x-ui`.
             if service.key.hasPrefix("x-"), service.written("image") == nil, service.written("build") == nil {
                 continue
             }
@@ -68,7 +68,7 @@ struct StackReader {
         dropImpossibleDependencies(of: &services)
         applyLinks(to: &services)
         let used = Set(services.flatMap(\.networks).map(\.network))
-        // A volume that no service uses is never made.
+        // A volume that no service uses is never created.
         let moves = volumeMoves.filter { move in services.contains { $0.spec.mounts(move.volume) } }
         for move in moves {
             do throws(Failure) {
@@ -89,7 +89,7 @@ struct StackReader {
 
     static let defaultNetwork = "default"
 
-    /// The labels of an object: the user's, and the stack's name.
+    /// Returns the user's labels plus the stack's namespace label.
     func labels(_ field: Field? = nil) throws(ComposeError) -> [String: String] {
         var labels = try field?.labels() ?? [:]
         labels[StackLabels.namespace] = stack
@@ -98,7 +98,7 @@ struct StackReader {
 
     func labels() -> [String: String] { [StackLabels.namespace: stack] }
 
-    /// An object's name in the cluster: `name:` as it stands, else the key behind the stack's name.
+    /// An object's name in the cluster: `name:` unchanged, or else the key prefixed with the stack name.
     func objectName(_ object: Field, kind: String) throws(ComposeError) -> String {
         let field = object["name"]
         let name = try givenName(object) ?? "\(stack)_\(object.key)"
@@ -111,19 +111,19 @@ struct StackReader {
         return name
     }
 
-    /// What `name:` says; an empty one, of a variable that is not set, says nothing, as in Docker.
+    /// The value of `name:`. As in Docker, an empty value (from an unset variable) counts as absent.
     private func givenName(_ object: Field) throws(ComposeError) -> String? {
         guard let field = object["name"], !field.element.isNull else { return nil }
         let name = try field.text()
         return name.isEmpty ? nil : name
     }
 
-    /// The name of an object that exists already; nil where the stack makes it.
+    /// The name of an external object; nil if the stack creates it.
     mutating func externalName(_ object: Field) throws(ComposeError) -> String? {
         guard let external = object["external"], !external.element.isNull else { return nil }
         var name = try givenName(object)
         if case .map = external.element.content {
-            // `external: {name: X}`, the older way.
+            // The legacy form, `external: {name: X}`.
             for member in try external.members() {
                 if member.key == "name" {
                     name = try member.nonEmptyText()
@@ -145,7 +145,7 @@ struct StackReader {
         try loader.absolutePath(path, from: loader.folder, of: field)
     }
 
-    /// - Returns: the file's name, too, as messages show it.
+    /// - Returns: the content, and the file name as shown in messages.
     func contents(of field: Field) throws(ComposeError) -> (name: String, bytes: [UInt8]) {
         try contents(of: try field.nonEmptyText(), namedBy: field)
     }
@@ -241,7 +241,7 @@ extension StackReader {
         }
         let isVersioned = try givenName(object) == nil
         var name = try objectName(object, kind: kind.rawValue)
-        // As text it is another content.
+        // A template gets a different version than the same bytes as plain content.
         let version = ContentVersion.of(isTemplate ? Array("template ".utf8) + data : data)
         if !isVersioned {
             objectLabels[StackLabels.content] = version

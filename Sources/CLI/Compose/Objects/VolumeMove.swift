@@ -1,23 +1,24 @@
 public import ClusterModel
 import Primitives
 
-/// A volume that a service uses and that is to be more than a folder of each node: what to do where it has been one until now.
+/// A volume that a service uses and that has a driver or driver options. Explains how to migrate if the volume already
+/// exists as a plain directory on the nodes.
 public struct VolumeMove: Hashable, Sendable {
-    /// Its name on the nodes.
+    /// The volume's name on the nodes.
     public var volume: String
-    /// Its name in the file.
+    /// The volume's key in the file.
     public var key: String
     public var definition: VolumeDefinition
-    /// The setting that says so: `volumes.data.driver_opts`.
+    /// The setting that defines the driver or options: `volumes.data.driver_opts`.
     public var field: String
     public var place: Place
 
-    /// What is in the way, and both ways on.
+    /// Describes the conflict and the two ways to resolve it.
     ///
     /// - Parameters:
-    ///   - folder: the volume's on each node.
-    ///   - nodes: names of those where services have used it.
-    ///   - services: those that use it.
+    ///   - folder: the volume's directory on each node.
+    ///   - nodes: the names of the nodes on which services have used the volume.
+    ///   - services: the services that use it.
     public func message(folder: String, nodes: [String], services: [String]) -> String {
         let isPlugin = !definition.driver.isEmpty
         let type = definition.options["type"].map { " (type \($0))" } ?? ""
@@ -40,13 +41,13 @@ public struct VolumeMove: Hashable, Sendable {
         return lines.joined(separator: "\n")
     }
 
-    /// Nil for memory, which keeps nothing.
+    /// Returns the command that copies the data; nil for tmpfs, which persists nothing.
     private func copy(from folder: String) -> String? {
         let copy = "cp -a \(folder)/. "
         guard definition.driver.isEmpty, let type = definition.options["type"],
             var device = definition.options["device"]
         else {
-            // Where a plugin has its volume is known once it is mounted.
+            // The path of a plugin's volume is only known once it is mounted.
             return copy + "/var/tmp/\(volume)/    # and from there into the volume, once a service uses it"
         }
         if type == "tmpfs" { return nil }
@@ -67,7 +68,7 @@ public struct VolumeMove: Hashable, Sendable {
         (definition.options["o"] ?? "").split(separator: ",").map(String.init)
     }
 
-    /// A word for the shell.
+    /// Quotes `text` for the shell if needed.
     private static func quoted(_ text: String) -> String {
         let isPlain = text.utf8.allSatisfy { $0.isLetterOrDigit || "/_-.:@".utf8.contains($0) }
         return isPlain && !text.isEmpty ? text : "'" + text.replacing("'", with: "'\\''") + "'"
@@ -81,9 +82,9 @@ extension ServiceSpec {
 }
 
 extension StackReader {
-    /// What a volume of the file is made as.
+    /// Reads a volume's definition.
     ///
-    /// - Returns: also where that is described, if it is more than a folder.
+    /// - Returns: the definition, and a ``VolumeMove`` if the volume has a driver or driver options.
     mutating func definition(
         of volume: Field, named name: String
     ) throws(ComposeError) -> (definition: VolumeDefinition, move: VolumeMove?) {

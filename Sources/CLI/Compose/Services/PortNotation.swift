@@ -1,17 +1,17 @@
 import ClusterModel
 import Primitives
 
-/// How published ports are written.
+/// Parses and writes the syntax of published ports.
 enum PortNotation {
-    /// Of the longer form. `app_protocol` is a hint for programs that show it.
+    /// The keys of the long syntax. `app_protocol` is only informational.
     static let keys: Set<String> = ["target", "published", "protocol", "mode", "host_ip", "name", "app_protocol"]
 
-    /// An item of `ports`: one port, or each of a range.
+    /// Parses an item of `ports`, expanding a range.
     static func ports(_ item: Field) throws(ComposeError) -> [PortConfig] {
         item.element.isMap ? try long(item) : try short(item)
     }
 
-    /// A port in the longer form.
+    /// Writes a port in the long syntax.
     static func element(_ port: PortConfig, at place: Place) -> Element {
         var values = [("target", String(port.targetPort)), ("published", String(port.publishedPort))]
         values.append(("protocol", String(describing: port.protocol)))
@@ -55,7 +55,7 @@ enum PortNotation {
         guard let targets = range(last), targets.lowerBound > 0 else { throw malformed() }
         let isChosen = parts.first?.isEmpty ?? true
         guard let published = isChosen ? targets : range(parts[0]) else { throw malformed() }
-        // As in Docker, each port of a range leads to a single one.
+        // As in Docker, a published range may map to a single target port.
         guard published.count == targets.count || targets.count == 1 else {
             throw item.error("has ranges of \(published.count) published and \(targets.count) target ports")
         }
@@ -79,7 +79,7 @@ enum PortNotation {
         text.utf8.allSatisfy { (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) } ? UInt16(text) : nil
     }
 
-    /// nil for every address.
+    /// Returns nil for a wildcard address.
     private static func checkedAddress(_ text: String, _ field: Field) throws(ComposeError) -> String? {
         if text.isEmpty || text == "0.0.0.0" || text == "::" { return nil }
         guard IPv4Address(text) != nil || text.contains(":") else {
@@ -109,10 +109,10 @@ enum PortNotation {
         }
     }
 
-    /// `8080` or `8080-8090`; nothing lets the cluster choose one.
+    /// `8080` or `8080-8090`; an empty value lets the cluster choose a port.
     private static func publishedPorts(_ field: Field) throws(ComposeError) -> ClosedRange<UInt16> {
         let text = try field.text()
-        // Of a variable that is not set.
+        // The value of an unset variable.
         if text.isEmpty { return 0...0 }
         if let range = range(text[...]) { return range }
         let port: UInt16 = try field.integer()
@@ -121,7 +121,7 @@ enum PortNotation {
 }
 
 extension PortConfig {
-    /// Whether both want one port of the nodes.
+    /// Whether both claim the same port on the nodes.
     func collides(with other: PortConfig) -> Bool {
         publishedPort != 0 && publishedPort == other.publishedPort && `protocol` == other.protocol
             && (hostAddress == other.hostAddress || hostAddress == nil || other.hostAddress == nil)

@@ -1,31 +1,31 @@
 import Primitives
 
-/// What runs to its end before a service is made or changed: `x-pre-deploy`.
+/// `x-pre-deploy`: a command that runs to completion before a service is created or updated.
 public struct PreDeploy: Hashable, Sendable {
-    /// In the place of the image's command, behind its entrypoint.
+    /// Replaces the image's command, and is appended to the entrypoint.
     public var command: [String]
-    /// Empty: the service's, or that of another image.
+    /// If empty, the service's entrypoint applies, or that of ``image`` if one is set.
     public var entrypoint: [String] = []
-    /// Nil: what the service is to run.
+    /// If nil, the service's new image.
     public var image: String?
-    /// `KEY=VALUE`, beside and before the service's.
+    /// `KEY=VALUE` pairs that add to and override the service's.
     public var environment: [String] = []
-    /// Nil: as long as a deployment waits.
+    /// If nil, the deployment's timeout applies.
     public var timeout: Duration?
-    /// What runs, as the file has it, where variables were replaced in it: their values may be secrets.
+    /// The command before interpolation, if it contains variables. Their values may be secrets.
     public private(set) var written: String?
 
     public init(command: [String]) { self.command = command }
 }
 
 extension PreDeploy {
-    /// What runs, for people.
+    /// The command as shown to the user.
     public var title: String {
         let words = written ?? (entrypoint + command).joined(separator: " ")
         return [image ?? "", words].filter { !$0.isEmpty }.joined(separator: " ")
     }
 
-    /// - Parameter parts: entrypoint and command, as far as they are given.
+    /// - Parameter parts: the entrypoint and the command, if given.
     fileprivate mutating func note(_ parts: [Field]) {
         guard parts.contains(where: { $0.element.written != nil }) else { return }
         written = parts.map { $0.element.written ?? $0.element.words }.joined(separator: " ")
@@ -40,7 +40,7 @@ extension Element {
 }
 
 extension ServiceReader {
-    /// `[./manage, migrate]`, or a map with more.
+    /// Reads a command such as `[./manage, migrate]`, or a map with more options.
     func preDeploy() throws(ComposeError) -> PreDeploy? {
         guard let hook = service.written("x-pre-deploy") else { return nil }
         var result = PreDeploy(command: [])

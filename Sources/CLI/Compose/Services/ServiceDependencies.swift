@@ -1,12 +1,12 @@
-/// Another service of the stack that one waits for: an entry of `depends_on`.
+/// An entry of `depends_on`: another service of the stack to wait for.
 public struct ServiceDependency: Hashable, Sendable {
-    /// What the other service must have come to.
+    /// The state that the other service must reach.
     public enum Condition: Hashable, Sendable {
         /// `service_started`: its tasks run.
         case started
         /// `service_healthy`: its tasks run, and their health checks pass.
         case healthy
-        /// `service_completed_successfully`: its tasks have ended with 0.
+        /// `service_completed_successfully`: its tasks have exited with 0.
         case completed
     }
 
@@ -15,9 +15,8 @@ public struct ServiceDependency: Hashable, Sendable {
     public var condition: Condition
     /// Whether this service is restarted after the other one was updated.
     public var restarts: Bool
-    /// Whether this service is not deployed where the other one does not come to the condition; else that is a warning.
+    /// Whether an unmet condition prevents this service's deployment. Otherwise it is only a warning.
     public var isRequired: Bool
-    /// Where it is asked for.
     public var place: Place
 
     public init(
@@ -30,7 +29,7 @@ public struct ServiceDependency: Hashable, Sendable {
         self.place = place
     }
 
-    /// The same wherever it is written.
+    /// Ignores ``place``.
     public static func == (first: Self, second: Self) -> Bool {
         first.service == second.service && first.condition == second.condition && first.restarts == second.restarts
             && first.isRequired == second.isRequired
@@ -78,8 +77,8 @@ extension ServiceReader {
 }
 
 extension StackReader {
-    /// Leaves out what cannot be waited for: services that are not there, and circles. Such files are deployed by Docker, too, which
-    /// ignores `depends_on`.
+    /// Removes dependencies on missing services, and cycles. They are not errors, because Docker ignores `depends_on`
+    /// and deploys such files.
     mutating func dropImpossibleDependencies(of services: inout [ServicePlan]) {
         let positions = Dictionary(uniqueKeysWithValues: services.enumerated().map { ($1.key, $0) })
         for index in services.indices {
@@ -100,7 +99,7 @@ extension StackReader {
         dropCircles(in: &services, positions)
     }
 
-    /// Depth first, without recursion: a dependency on a service that is still being looked at closes a circle.
+    /// Iterative depth-first search: a dependency on a service on the current path closes a cycle.
     private mutating func dropCircles(in services: inout [ServicePlan], _ positions: [String: Int]) {
         enum Mark { case new, open, done }
         var marks = Array(repeating: Mark.new, count: services.count)

@@ -1,6 +1,6 @@
-/// An entry of `links`: another service, and a further name for it.
+/// An entry of `links`: another service, and an alias for it.
 struct ServiceLink {
-    /// Who links.
+    /// The service that declares the link.
     var service: String
     var other: String
     var alias: String
@@ -8,7 +8,7 @@ struct ServiceLink {
 }
 
 extension ServiceReader {
-    /// `db`, which says nothing here, or `db:database`.
+    /// Reads `db:database`. A plain `db` has no effect.
     func links(_ list: Field) throws(ComposeError) -> [ServiceLink] {
         var links: [ServiceLink] = []
         for item in try list.items() {
@@ -21,8 +21,8 @@ extension ServiceReader {
 }
 
 extension StackReader {
-    /// The other service gets the name as an alias, in the networks that both are in: there it is everybody's, so that it can lead to one
-    /// service alone.
+    /// Adds each alias to the linked service in the networks that both services share. An alias is visible to the whole
+    /// network, so it can refer to only one service.
     mutating func applyLinks(to services: inout [ServicePlan]) {
         for link in links {
             func ignore(_ why: String) {

@@ -1,7 +1,8 @@
 import ClusterModel
 
 extension ServiceReader {
-    /// `x-autoscale: {min: 2, max: 10, cpu: 70%}`, or the labels that say the same to Docker's client.
+    /// Reads `x-autoscale: {min: 2, max: 10, cpu: 70%}`, or the equivalent labels, which also work with Docker's
+    /// client.
     mutating func readAutoscaling() throws(ComposeError) {
         let own = service["x-autoscale"]
         for member in try own?.members() ?? [] where !member.element.isNull {
@@ -27,7 +28,7 @@ extension ServiceReader {
         try settleReplicas(rule)
     }
 
-    /// With how many it begins: the fewest, unless the file says it.
+    /// Sets the initial replica count: the rule's minimum, unless the file gives one.
     private mutating func settleReplicas(_ rule: AutoscaleRule) throws(ComposeError) {
         let written = [service["deploy"]?["replicas"], service["scale"]].compactMap { $0 }.first { !$0.saysNothing }
         guard let written else {

@@ -1,10 +1,10 @@
 import ClusterModel
 
-/// How a service's image is made: `build`.
+/// The `build` section of a service.
 public struct BuildDefinition: Hashable, Sendable {
-    /// An absolute folder, or a git repository.
+    /// An absolute directory path or a git repository.
     public var context: String
-    /// In the context, or absolute.
+    /// Relative to the context, or absolute.
     public var dockerfile: String?
     /// The Dockerfile itself: `dockerfile_inline`.
     public var text: String?
@@ -13,20 +13,20 @@ public struct BuildDefinition: Hashable, Sendable {
     public var target = ""
     public var network = ""
     public var platforms: [String] = []
-    /// Names beside that of the service's image.
+    /// Tags in addition to the service's image name.
     public var tags: [String] = []
     public var ignoresCache = false
     public var pulls = false
     /// Images and caches at registries, as `docker build --cache-from` takes them.
     public var cacheSources: [String] = []
     public var cacheTargets: [String] = []
-    /// By name: absolute folders, git repositories, or images behind `docker-image://`.
+    /// Named contexts: absolute directory paths, git repositories, or `docker-image://` references.
     public var contexts: [String: String] = [:]
     public var secrets: [String: [UInt8]] = [:]
     /// `NAME:ADDRESS`
     public var hosts: [String] = []
     public var sharedMemoryBytes: Int64?
-    /// Whether it is made although there is such an image: `pull_policy: build`, or nothing else says what the image is.
+    /// Whether to build even if the image exists: with `pull_policy: build`, or if the service has no `image`.
     public var isDue = false
     public var place: Place
 
@@ -37,10 +37,10 @@ public struct BuildDefinition: Hashable, Sendable {
 }
 
 extension ServiceReader {
-    /// What the image is called that a service without one builds.
+    /// The name of the built image if the service has no `image`.
     var builtImageName: String { "\(stack.stack)-\(service.key)".lowercased() }
 
-    /// A fault in it ends nothing where the service has an image: that may be there.
+    /// If the service has an `image`, an error in `build` is only a warning, because the image may already exist.
     mutating func readBuild(_ field: Field) throws(ComposeError) -> BuildDefinition? {
         guard !field.element.isNull else { return nil }
         do throws(ComposeError) {
@@ -88,12 +88,12 @@ extension ServiceReader {
         return build
     }
 
-    /// A folder of this machine becomes absolute.
+    /// Makes a local directory path absolute.
     private func address(_ text: String, _ field: Field) throws(ComposeError) -> String {
         try RelativePaths.isFolder(text) ? stack.absolutePath(text, of: field) : text
     }
 
-    /// A name alone has the caller's value, and without one the Dockerfile's.
+    /// A name without a value takes the caller's value, or else keeps the Dockerfile's default.
     private func arguments(_ field: Field) throws(ComposeError) -> [String: String] {
         var arguments: [String: String] = [:]
         for pair in try field.pairs() {

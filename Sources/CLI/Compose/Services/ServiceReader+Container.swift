@@ -3,20 +3,20 @@ import DockerSchema
 import Primitives
 
 extension ServiceReader {
-    /// - Returns: false for a key that is not a single value of the container.
+    /// - Returns: false if the key is not a scalar setting of the container.
     mutating func readContainer(_ field: Field) throws(ComposeError) -> Bool {
-        // `key:` with nothing behind it means: as if it were not there.
+        // `key:` without a value counts as absent.
         if field.element.isNull, Self.singleKeys.contains(field.key) { return true }
         switch field.key {
         case "command":
             spec.task.container.arguments = try field.command()
-            // An entrypoint takes the image's command away, too.
+            // Setting an entrypoint also clears the image's command.
             if spec.task.container.arguments.isEmpty, try service.written("entrypoint")?.command().isEmpty ?? true {
                 stack.diagnostics.warn("\(field.path) is empty: the image's own command stays", at: field.keyPlace)
             }
         case "entrypoint":
             spec.task.container.command = try field.command()
-            // An empty list would leave the image's entrypoint.
+            // An empty list would keep the image's entrypoint.
             if spec.task.container.command.isEmpty { spec.task.container.command = [""] }
         case "stop_grace_period": spec.task.container.stopGracePeriod = try field.duration()
         default: return try readSimple(field)

@@ -47,7 +47,7 @@ extension ServiceReader {
         }
     }
 
-    /// What a job does not have, once its mode is known.
+    /// Rejects or ignores the settings that do not apply to jobs. Needs the mode to be read first.
     mutating func settleJob() throws(ComposeError) {
         guard spec.mode.isJob else { return }
         let deploy = service["deploy"]
@@ -61,13 +61,13 @@ extension ServiceReader {
         spec.adaptToJob()
     }
 
-    /// Where the service's name leads, once its labels and its mode are known.
+    /// Reads `endpoint_mode`. Needs the labels and the mode to be read first.
     ///
-    /// - Returns: whether the file says so.
+    /// - Returns: whether the file sets the endpoint mode explicitly.
     mutating func readEndpointMode() throws(ComposeError) -> Bool {
         guard let field = service["deploy"]?.written("endpoint_mode") else {
             if spec.labels[StableNames.label] != nil { return true }
-            // Others seldom call the tasks of a job.
+            // Jobs rarely receive connections.
             if !spec.mode.isJob { spec.hasStableNames = true }
             return false
         }
@@ -125,7 +125,7 @@ extension ServiceReader {
                 case ("memory", false): spec.task.reservations.memoryBytes = try field.bytes()
                 case ("devices", false): try readDeviceRequests(field)
                 case ("generic_resources", false): spec.task.reservations.generic = try genericResources(field)
-                // -1 is without limit, as 0 is.
+                // Both -1 and 0 mean unlimited.
                 case ("pids", true): spec.task.limits.pids = max(0, try field.integer(in: -1...Int64.max))
                 default: stack.diagnostics.unsupported(field)
                 }
@@ -162,7 +162,7 @@ extension ServiceReader {
                 ])
             case "monitor":
                 let monitor = try field.duration()
-                // 0 is Docker's way to say: the default.
+                // As in Docker, 0 selects the default.
                 if monitor != .zero { result.monitor = monitor }
             case "max_failure_ratio": result.maxFailureRatio = try field.number(in: 0...1)
             case "order":

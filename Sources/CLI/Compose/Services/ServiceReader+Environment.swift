@@ -1,7 +1,8 @@
 import ClusterModel
 
 extension ServiceReader {
-    /// `KEY=VALUE` ordered by key: the env_files in their order, then `environment`. A `KEY` alone takes the image's value away.
+    /// Returns `KEY=VALUE` sorted by key, merged from the env_files in order and then `environment`. A bare `KEY`
+    /// unsets the image's value.
     mutating func environment() throws(ComposeError) -> [String] {
         let pairs = try service["environment"]?.pairs() ?? []
         var known: [String: String] = [:]
@@ -26,7 +27,7 @@ extension ServiceReader {
         return lines.sorted { $0.key < $1.key }.map { $0.key + $0.value }
     }
 
-    /// - Parameter known: variables that values can name, besides those of the caller, which win.
+    /// - Parameter known: additional variables for interpolation. The caller's take precedence.
     private mutating func variables(
         ofFile item: Field, over known: [String: String]
     ) throws(ComposeError) -> [String: String] {
@@ -55,7 +56,7 @@ extension ServiceReader {
         return found
     }
 
-    /// The labels of `label_file`, then `labels`, and the stack's.
+    /// Merges the labels of `label_file`, then `labels`, then the stack's namespace label.
     mutating func containerLabels() throws(ComposeError) -> [String: String] {
         var labels: [String: String] = [:]
         for item in try service["label_file"]?.itemsOrSelf() ?? [] {
@@ -70,7 +71,7 @@ extension ServiceReader {
         return labels
     }
 
-    /// - Returns: nil for a file that is not there and need not be.
+    /// - Returns: nil if the file is missing and not required.
     private mutating func text(
         ofFile path: Field, isRequired: Bool
     ) throws(ComposeError) -> (name: String, text: String)? {

@@ -1,11 +1,11 @@
 import ClusterModel
 
-/// GPUs are a resource of nodes, as others that people name: each task has its own.
+/// GPUs are generic resources of nodes: each task reserves its own.
 extension ServiceReader {
-    /// As docs/placement.md names it.
+    /// The resource kind, see docs/placement.md.
     private static let kind = "gpu"
 
-    /// `all`, or `- {driver: nvidia, count: 2}` each.
+    /// Reads `all`, or a list of `{driver: nvidia, count: 2}`.
     mutating func readGPUs(_ field: Field) throws(ComposeError) {
         if case .scalar = field.element.content {
             gpus += try count(field)
@@ -14,7 +14,7 @@ extension ServiceReader {
         for item in try field.items() { try readRequest(item) }
     }
 
-    /// `deploy.resources.reservations.devices`, where only GPUs can be asked for.
+    /// Reads `deploy.resources.reservations.devices`, which supports only GPUs.
     mutating func readDeviceRequests(_ list: Field) throws(ComposeError) {
         for item in try list.items() {
             guard try item["capabilities"]?.texts().contains("gpu") == true else {
@@ -33,7 +33,7 @@ extension ServiceReader {
             case "device_ids":
                 found = Int64(try field.items().count)
                 ignore(field, because: "tasks cannot choose GPUs; only their number is reserved")
-            // Which driver there is, and what it can do, is the node's.
+            // The node determines the driver and its capabilities.
             case "driver", "capabilities": break
             default: stack.diagnostics.unsupported(field)
             }
@@ -54,7 +54,7 @@ extension ServiceReader {
         return 1
     }
 
-    /// Where `generic_resources` says how many, that counts.
+    /// Adds the GPU reservation, unless `generic_resources` already has one.
     mutating func settleGPUs() {
         guard gpus > 0, !spec.task.reservations.generic.contains(where: { $0.kind == Self.kind }) else { return }
         spec.task.reservations.generic.append(GenericResource(kind: Self.kind, amount: .count(gpus)))

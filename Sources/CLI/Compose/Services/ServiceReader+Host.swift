@@ -1,12 +1,13 @@
 import ClusterModel
 import Primitives
 
-/// What a service's containers have of their nodes, and what is run in them beside their program.
+/// Settings for the containers' access to their host, and lifecycle hooks.
 ///
-/// Docker Swarm ignores all of it: files with what cannot be had are deployed, and it is named. What no Compose would take is refused, and
-/// so is another service's network: a program that is to reach the internet through a VPN must not go there directly.
+/// Docker Swarm ignores all of these, so unsupported values only cause a warning. Values that Compose rejects are
+/// errors. So is using another service's network: a program meant to reach the internet through a VPN must not connect
+/// directly.
 extension ServiceReader {
-    /// - Returns: false for a key that is about something else.
+    /// - Returns: false if the key is not a host setting.
     mutating func readHost(_ field: Field) throws(ComposeError) -> Bool {
         guard Self.hostKeys.contains(field.key) else { return false }
         // `key:`, or a variable that is not set.
@@ -62,7 +63,7 @@ extension ServiceReader {
         "pid", "ipc", "uts", "userns_mode", "cgroup", "network_mode", "runtime", "isolation",
     ]
 
-    /// - Returns: false for a key that is about no namespace.
+    /// - Returns: false if the key is not a namespace setting.
     private mutating func readNamespace(_ field: Field) throws(ComposeError) -> Bool {
         guard Self.namespaceKeys.contains(field.key) else { return false }
         let mode = try field.text()
@@ -76,7 +77,7 @@ extension ServiceReader {
             }
             spec.task.container.host.sharesHostname = true
         case ("network_mode", _) where PredefinedNetwork(rawValue: mode) != nil: try readNetworkMode(field)
-        // So it is in any case.
+        // These values describe the default behavior.
         case ("pid", "private"), ("ipc", "private"), ("ipc", "shareable"), ("userns_mode", "host"),
             ("cgroup", "private"), ("runtime", "runc"), ("isolation", "default"):
             break
@@ -112,7 +113,7 @@ extension ServiceReader {
 
     // MARK: Devices and security
 
-    /// `use_api_socket`: this node's API, where Docker's clients look for it.
+    /// `use_api_socket`: mounts the node's API socket at Docker's default path.
     mutating func mountSocket() throws(ComposeError) {
         let path = "/var/run/docker.sock"
         guard let field = service["use_api_socket"], !field.saysNothing, try field.bool(),
@@ -174,7 +175,7 @@ extension ServiceReader {
         case ("systempaths", "unconfined"):
             spec.task.container.host.maskedPaths = []
             spec.task.container.host.readOnlyPaths = []
-        // There is neither a profile nor a label that would have to be taken away.
+        // Containers have no AppArmor profile or SELinux label to disable.
         case ("apparmor", "unconfined"), ("label", "disable"): break
         default: stack.diagnostics.warn("\(item.path) \(text) is not supported and ignored", at: item.place)
         }
@@ -196,7 +197,7 @@ extension ServiceReader {
 
     // MARK: Limits
 
-    /// It counts the memory, too, of which there must be a limit.
+    /// `memswap_limit` includes the memory, so it requires a memory limit.
     private mutating func readSwap(_ field: Field) throws(ComposeError) {
         let isEndless = try field.text() == "-1"
         let total = isEndless ? -1 : try field.bytes()
@@ -280,7 +281,7 @@ extension ServiceReader {
 }
 
 extension Field {
-    /// Nothing, or an empty text.
+    /// Whether the value is null or an empty string.
     var saysNothing: Bool {
         switch element.content {
         case .null: true
@@ -291,6 +292,6 @@ extension Field {
 }
 
 extension String {
-    /// A mode that shares something with another service or container.
+    /// Whether this mode shares a namespace with another service or container.
     fileprivate var isOfAnother: Bool { hasPrefix("service:") || hasPrefix("container:") }
 }

@@ -1,7 +1,7 @@
 import ClusterModel
 
-/// What Compose has beside `deploy`, for containers of one machine: `scale`, `cpus`, `mem_limit` and their like. They mean the same here for
-/// each task; where `deploy` says another value, that one counts.
+/// Compose's single-host settings outside `deploy`, such as `scale`, `cpus` and `mem_limit`. The limits apply to each
+/// task. If `deploy` has a different value, it takes precedence.
 extension ServiceReader {
     mutating func readServiceLimits() throws(ComposeError) {
         let resources = service["deploy"]?["resources"]
@@ -19,7 +19,7 @@ extension ServiceReader {
             spec.task.reservations.memoryBytes = try field.bytes()
         }
         if let field = try written("pids_limit", unless: limits?["pids"]) {
-            // -1 is without limit, as 0 is.
+            // Both -1 and 0 mean unlimited.
             spec.task.limits.pids = max(0, try field.integer(in: -1...Int64.max))
         }
         if let field = try written("scale", unless: service["deploy"]?["replicas"]) {
@@ -34,7 +34,7 @@ extension ServiceReader {
         try readProcessorTime()
     }
 
-    /// Files with values that no node would take were deployed while these keys were ignored, and still are.
+    /// Out-of-range values are only a warning, so that existing files with such values still deploy.
     private mutating func readProcessorTime() throws(ComposeError) {
         let settings: [(key: String, setting: WritableKeyPath<HostSettings, Int64>, range: ClosedRange<Int64>)] = [
             ("cpu_period", \.cpuPeriod, 1_000...1_000_000),
@@ -66,10 +66,10 @@ extension ServiceReader {
         spec.task.container.host.realtimeRuntime = 0
     }
 
-    /// nil where nothing is written, as by a variable that is not set.
+    /// Returns nil if the setting is absent or empty, as with an unset variable.
     private func said(_ key: String) -> Field? { service[key].flatMap { $0.saysNothing ? nil : $0 } }
 
-    /// A setting of the service, unless `deploy` says it.
+    /// Returns a setting of the service, or nil if `deploy` overrides it.
     private mutating func written(_ key: String, unless deployed: Field?) throws(ComposeError) -> Field? {
         guard let field = said(key) else { return nil }
         guard let deployed, !deployed.element.isNull else { return field }
@@ -77,7 +77,8 @@ extension ServiceReader {
         return nil
     }
 
-    /// `cpu_count`, and `cpu_percent` of it: nodes differ in how many processors they have.
+    /// Returns `cpu_percent` of `cpu_count` in nano-CPUs. The percentage needs `cpu_count`, because nodes differ in
+    /// their number of CPUs.
     private mutating func processors(unless other: Field?) throws(ComposeError) -> Int64? {
         let percent = said("cpu_percent")
         guard let count = try written("cpu_count", unless: other) else {

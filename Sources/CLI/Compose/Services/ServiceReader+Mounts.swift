@@ -32,7 +32,7 @@ extension ServiceReader {
             case ("rw", _): mount.readOnly = false
             case ("nocopy", .volume(let name, _, let definition)):
                 mount.source = .volume(name: name, copiesImageContent: false, definition: definition)
-            // Hints for other systems' file sharing, and labels of SELinux, which containers do not have here.
+            // Ignored: file sharing hints for other platforms, and SELinux labels, which containers do not have here.
             case ("cached", _), ("delegated", _), ("consistent", _), ("z", _), ("Z", _): break
             case (let name, .bind(let path, _, let creates)) where Self.propagation(name) != nil:
                 mount.source = .bind(
@@ -129,7 +129,7 @@ extension ServiceReader {
                 throw option.error("must be one of \(names), not \"\(text)\"")
             }
             mount.recursion = recursion
-        // As `z` in the short form.
+        // Ignored, like `z` in the short syntax.
         case ("selinux", .bind): break
         case ("nocopy", .volume(let name, _, let definition)):
             mount.source = .volume(name: name, copiesImageContent: try !option.bool(), definition: definition)
@@ -159,7 +159,7 @@ extension ServiceReader {
         /// `uid=1000`
         private var owners: [String] = []
 
-        /// - Returns: false for one that is not known.
+        /// - Returns: false for an unknown or invalid option.
         mutating func take(_ option: String) -> Bool {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             switch (parts.first, parts.count > 1 ? parts[1] : nil) {
@@ -181,7 +181,8 @@ extension ServiceReader {
             return true
         }
 
-        /// A tmpfs has a size and a mode. With other options it is a volume of the type tmpfs, which goes with its task as well.
+        /// A tmpfs mount has only a size and a mode. Other options need an anonymous tmpfs volume, which is also
+        /// removed with its task.
         var source: Mount.Source {
             if owners.isEmpty, restrictions.count == 3 { return .tmpfs(sizeBytes: sizeBytes, mode: mode) }
             let size = sizeBytes > 0 ? ["size=\(sizeBytes)"] : []

@@ -44,17 +44,17 @@ extension ServiceReader {
             default: stack.diagnostics.unsupported(setting)
             }
         }
-        // In Docker's own networks containers have no names.
+        // Containers have no DNS names in the predefined networks.
         if predefined == nil { use.aliases.append(service.key) }
         var seen: Set<String> = []
         use.aliases = use.aliases.filter { seen.insert($0).inserted }
         return use
     }
 
-    /// Files with addresses were deployed while these were ignored, and still are: what cannot be had is named.
+    /// An unusable address is only a warning, so that existing files with such addresses still deploy.
     private mutating func address(_ field: Field, in network: NetworkPlan) throws(ComposeError) -> IPv4Address? {
         let text = try field.text()
-        // Of a variable that is not set.
+        // The value of an unset variable.
         if text.isEmpty { return nil }
         guard let address = IPv4Address(text) else {
             ignore(field, because: "\"\(text)\" is not an IPv4 address")
@@ -74,7 +74,7 @@ extension ServiceReader {
         stack.diagnostics.warn("\(field.path) is ignored: \(why)", at: field.keyPlace)
     }
 
-    /// What the managers would refuse, too, without the line.
+    /// Checks network settings that the managers would also reject, but without a line number.
     mutating func checkNetworks() throws(ComposeError) {
         if let why = spec.reasonForSeveralTasks { try ignoreAddresses(because: why) }
         let predefined = uses.lazy.compactMap { PredefinedNetwork(rawValue: $0.network) }.first { $0 != .bridge }
@@ -84,7 +84,7 @@ extension ServiceReader {
         }
         guard !spec.ports.isEmpty, let field = service["ports"] else { return }
         if service["network_mode"]?.element.isNull == false, service["networks"]?.element.isNull != false {
-            // Docker discards them there, too.
+            // Docker also discards ports in this case.
             ignore(field, because: "the service is in the network mode \(name)")
             spec.ports = []
             return

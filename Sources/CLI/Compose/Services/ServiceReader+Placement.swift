@@ -1,8 +1,8 @@
 import ClusterModel
 
-/// What decides on which nodes tasks are, beside constraints and preferences.
+/// Placement settings other than constraints and preferences.
 extension ServiceReader {
-    /// `platform`, and keys that Docker does not know, as the labels that say the same.
+    /// Reads `platform`, and translates the extension keys that Docker lacks into their equivalent labels.
     mutating func readPlacementKeys() throws(ComposeError) {
         if let platform = service["platform"], !platform.saysNothing { try readPlatform(platform) }
         if let affinity = service["x-affinity"] { try readAffinity(affinity) }
@@ -24,14 +24,14 @@ extension ServiceReader {
         try readAutoscaling()
     }
 
-    /// `linux/arm64`, as a constraint: what is known of an image's platforms changes with the image.
+    /// Turns `linux/arm64` into a constraint, because the recorded platforms of the image change with the image.
     private mutating func readPlatform(_ field: Field) throws(ComposeError) {
         let parts = try field.text().lowercased().split(separator: "/").map(String.init)
         guard parts.first == "linux" else {
             return ignore(field, because: "nodes run Linux: write linux/amd64 or linux/arm64")
         }
         guard parts.count > 1 else { return }
-        // Nodes of 64 bits run programs of 32, too.
+        // 64-bit nodes also run 32-bit programs.
         let wanted = ["386": "amd64", "arm": "arm64"][parts[1]] ?? parts[1]
         let constraint = Constraint(key: .architecture, .equal(Platform.goName(ofArchitecture: wanted)))
         if !spec.task.placement.constraints.contains(constraint) {
@@ -56,7 +56,7 @@ extension ServiceReader {
         }
     }
 
-    /// `- discrete_resource_spec: {kind: gpu, value: 2}` each.
+    /// Reads a list of `discrete_resource_spec: {kind: gpu, value: 2}`.
     mutating func genericResources(_ list: Field) throws(ComposeError) -> [GenericResource] {
         var resources: [GenericResource] = []
         for item in try list.items() {

@@ -1,7 +1,8 @@
 import ClusterModel
 import Primitives
 
-/// When tasks take clients. Docker's client drops such keys, so it goes into the labels that also work there.
+/// `x-readiness`: when a task receives traffic. Docker's client drops extension keys, so it is translated into labels,
+/// which work with both clients.
 extension ServiceReader {
     mutating func readReadiness() throws(ComposeError) {
         guard let readiness = service.written("x-readiness") else { return }
@@ -48,7 +49,8 @@ extension ServiceReader {
         note(.http, port + path)
     }
 
-    /// As the test of a health check: a line for a shell, or words for none, with or without `CMD` before them.
+    /// Same syntax as a health check's test: a shell command line, or an argument list with an optional `CMD` or
+    /// `CMD-SHELL` prefix.
     private func command(_ field: Field) throws(ComposeError) -> String {
         guard case .list = field.element.content else { return try field.nonEmptyText() }
         let words = try field.texts()

@@ -2,7 +2,8 @@ import ClusterModel
 import Primitives
 
 extension ServiceReader {
-    /// `x-schedule: "0 3 * * *"`, or a map; Docker's client drops such keys, so it goes into the labels that also work there.
+    /// Reads `x-schedule: "0 3 * * *"`, or a map. Docker's client drops extension keys, so it is translated into
+    /// labels, which work with both clients.
     mutating func readSchedule(_ schedule: Field) throws(ComposeError) {
         var labels: [JobSchedule.Label: String] = [:]
         if case .map = schedule.element.content {

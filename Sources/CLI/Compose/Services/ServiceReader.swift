@@ -6,14 +6,14 @@ struct ServiceReader {
     var stack: StackReader
     let service: Field
     var spec: ServiceSpec
-    /// From `restart`, which yields to `deploy.restart_policy`.
+    /// From `restart`; `deploy.restart_policy` takes precedence.
     private var restart: RestartPolicy?
     var uses: [NetworkUse] = []
     private var secrets: [FileUse] = []
     private var configs: [FileUse] = []
     private var dependencies: [ServiceDependency] = []
     private var looksUpImage = false
-    /// For each task.
+    /// GPUs per task.
     var gpus: Int64 = 0
     private var build: BuildDefinition?
 
@@ -63,7 +63,7 @@ struct ServiceReader {
     }
 
     private mutating func readImage() throws(ComposeError) {
-        // Text has no members: `image:web`.
+        // Rejects a service that is a string, as with `image:web`.
         _ = try service.members()
         guard let image = service.written("image") else {
             if service.written("build") != nil {
@@ -81,7 +81,7 @@ struct ServiceReader {
         spec.task.container.image = text
     }
 
-    /// Nothing is left out, as the tag in `web:`. The nodes know the rest of the rules.
+    /// Checks that no part is empty, like the tag in `web:`. The nodes check the other rules.
     private static func isImageName(_ text: String) -> Bool {
         // `[::1]:5000/web`
         let rest = text.firstIndex(of: "]").map { text[$0...].dropFirst(2) } ?? text[...]
@@ -89,7 +89,7 @@ struct ServiceReader {
             && rest.split(omittingEmptySubsequences: false) { "/:@".contains($0) }.allSatisfy { !$0.isEmpty }
     }
 
-    /// What people mistype, and no node could ever pull.
+    /// Detects common typos that make an image name invalid.
     private static func fault(ofImage text: String) -> String? {
         var parts = text.prefix { $0 != "@" }.split(separator: "/")
         if let host = parts.first, parts.count > 1,
@@ -102,14 +102,14 @@ struct ServiceReader {
         return repository.contains(where: \.isUppercase) ? "the part before the tag must be in lower case" : nil
     }
 
-    /// What names other objects, and what is beside the container.
+    /// Reads references to other objects, and the remaining settings.
     private mutating func readRest(_ field: Field) throws(ComposeError) {
         switch field.key {
         case "deploy": try readDeploy(field)
         case "ports": spec.ports = try ports(field)
         case "volumes": spec.task.container.mounts += try mounts(field)
         case "tmpfs": spec.task.container.mounts += try temporaryMounts(field)
-        // `networks:` alone says nothing, and leaves `network_mode` as it is.
+        // An empty `networks:` must not override `network_mode`.
         case "networks": if !field.element.isNull { uses = try networks(field) }
         case "secrets": secrets = try files(field, of: stack.secrets, kind: .secret)
         case "configs": configs = try files(field, of: stack.configs, kind: .config)
@@ -121,11 +121,11 @@ struct ServiceReader {
             build = try readBuild(field)
             build?.isDue = service.written("image") == nil || service.written("pull_policy")?.element.text == "build"
         case "pull_policy": looksUpImage = try readPullPolicy(field)
-        // `readServiceLimits` reads them beside `deploy`.
+        // Read by `readServiceLimits`, together with `deploy`.
         case "scale", "cpus", "cpu_count", "cpu_percent", "mem_limit", "mem_reservation", "pids_limit", "cpu_period",
             "cpu_quota", "cpu_rt_period", "cpu_rt_runtime":
             break
-        // Likewise those that settle what is left.
+        // Read by `readPlacementKeys` and `mountSocket`.
         case "platform", "use_api_socket": break
         case "links": stack.links += try links(field)
         case "pre_start" where !field.saysNothing:
@@ -134,13 +134,13 @@ struct ServiceReader {
         case "volumes_from" where !field.saysNothing:
             stack.diagnostics.unsupported(
                 field, advice: ": declare the volumes under volumes, and mount them in each service that uses them")
-        // They change nothing that runs: containers of one network reach all ports of each other.
+        // These have no effect on running containers, which reach all ports of each other within a network.
         case "expose", "attach", "develop": break
         default: stack.diagnostics.unsupported(field)
         }
     }
 
-    /// - Returns: whether each deployment looks up what the image's tag means.
+    /// - Returns: whether every deployment resolves the image's tag again.
     private mutating func readPullPolicy(_ field: Field) throws(ComposeError) -> Bool {
         switch field.element.isNull ? "" : try field.text() {
         case "always": return true
@@ -201,7 +201,7 @@ struct ServiceReader {
             default: stack.diagnostics.unsupported(field)
             }
         }
-        // Also where an earlier file, or a service that is extended, has a test.
+        // `disable` also overrides the test of an earlier file or an extended service.
         if isDisabled { return Healthcheck(test: ["NONE"]) }
         return try check.members().isEmpty ? nil : result
     }

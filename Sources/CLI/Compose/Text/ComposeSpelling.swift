@@ -1,5 +1,5 @@
-/// Spellings that Compose reads and Docker's own client does not. They become those that both read, in what is deployed and what
-/// `stack config` prints.
+/// Translates syntax that Compose accepts but Docker's client does not into syntax that both accept, for deployments
+/// and for the output of `stack config`.
 enum ComposeSpelling {
     static func translate(in root: inout Element) throws(ComposeError) {
         for path in [["extra_hosts"], ["build", "extra_hosts"]] {
@@ -12,7 +12,7 @@ enum ComposeSpelling {
         }
     }
 
-    /// Words of `restart`, as conditions.
+    /// Maps values of `restart` to restart conditions.
     private static let conditions = ["always": "any", "unless-stopped": "any", "no": "none"]
 
     /// `{api: [10.7.0.1, 10.7.0.2]}` becomes a list with a line for each address.
@@ -24,7 +24,7 @@ enum ComposeSpelling {
             var addresses = [entry.value]
             if case .list(let items) = entry.value.content { (addresses, hasList) = (items, true) }
             for address in addresses {
-                // Anything else is a fault that the reader names.
+                // The reader reports anything else as an error.
                 guard case .scalar(var scalar) = address.content else { return }
                 scalar.text = "\(entry.key):\(scalar.text)"
                 lines.append(Element(content: .scalar(scalar), place: address.place))
@@ -33,7 +33,7 @@ enum ComposeSpelling {
         if hasList { hosts.content = .list(lines) }
     }
 
-    /// Gives names without a value the caller's, so that the text means the same elsewhere.
+    /// Fills in variables without a value from the caller's environment, so that the output means the same elsewhere.
     static func complete(_ root: inout Element, from variables: [String: String]) throws(ComposeError) {
         for path in [["environment"], ["build", "args"], ["x-pre-deploy", "environment"]] {
             try root.change((["services", "*"] + path)[...]) { ProjectReader.complete(&$0, from: variables) }

@@ -1,8 +1,8 @@
 import Primitives
 
-/// Reads files of variables as Compose does: `.env`, `--env-file`, `env_file`, `label_file`. They have `KEY=VALUE` with an optional `export`,
-/// comments, values in single quotes (as they stand) or double quotes (`\n`, `\"` …), both over several lines, and variables, which are
-/// replaced.
+/// Parses env files as Compose does: `.env`, `--env-file`, `env_file`, `label_file`. The format has `KEY=VALUE` with an
+/// optional `export`, comments, variable interpolation, and values in single quotes (literal) or double quotes (with
+/// backslash escapes), which may both span lines.
 struct DotEnvironment {
     private var rest: Substring.UnicodeScalarView
     private var place: Place
@@ -11,8 +11,8 @@ struct DotEnvironment {
     private var diagnostics: Diagnostics
 
     /// - Parameters:
-    ///   - environment: wins over the file where variables in values are replaced; gives a `KEY` alone its value.
-    ///   - skipsFaults: a line that cannot be read is a warning, and left out.
+    ///   - environment: takes precedence over the file for interpolation, and supplies the value of a bare `KEY`.
+    ///   - skipsFaults: whether an invalid line is skipped with a warning.
     /// - Returns: the file's own variables.
     static func parse(
         _ text: String, file: String, environment: [String: String], diagnostics: inout Diagnostics,
@@ -50,7 +50,7 @@ struct DotEnvironment {
         return scalar
     }
 
-    /// No-break spaces count, too: they come with text that was copied from a page.
+    /// Includes no-break spaces, which come with text copied from web pages.
     private mutating func skipBlanks() {
         while let scalar = rest.first, scalar != "\n", scalar.properties.isWhitespace { _ = next() }
     }
@@ -89,7 +89,7 @@ struct DotEnvironment {
         skipBlanks()
         let value = try value(at: place, isAfterBlank: place.column > sign)
         found[name] = value
-        // What the shell says wins over the file.
+        // The environment takes precedence over the file.
         if variables[name] == nil { variables[name] = value }
     }
 
@@ -116,7 +116,7 @@ struct DotEnvironment {
         return line[...]
     }
 
-    /// Whether a single quote that comes next is none that closes: `'Let\'s go!'`, but not `'C:\'`.
+    /// Whether the next character is a single quote that does not close the value: `'Let\'s go!'`, but not `'C:\'`.
     private var isQuoteInside: Bool {
         rest.first == "'" && rest.dropFirst().first { $0 == "'" || $0 == "\n" } == "'"
     }
@@ -125,7 +125,7 @@ struct DotEnvironment {
         var value = String.UnicodeScalarView()
         while let scalar = next() {
             if scalar == quote {
-                // It may be a part of a password.
+                // The error omits the remaining text, which may be part of a password.
                 guard Self.withoutComment(restOfLine(), true).stripped.isEmpty else {
                     throw ComposeError("more follows the closing quote; write \\\(quote) for one inside", at: start)
                 }
@@ -152,13 +152,13 @@ struct DotEnvironment {
         throw ComposeError("the quote is not closed", at: start)
     }
 
-    /// In double quotes, as in a shell's echo. A doubled dollar sign begins no variable.
+    /// Escapes in double quotes, as in a shell's echo. The dollar sign is doubled to protect it from interpolation.
     private static let escapes: [Unicode.Scalar: String] = [
         "n": "\n", "r": "\r", "t": "\t", "\"": "\"", "\\": "\\", "$": "$$", "a": "\u{7}", "b": "\u{8}", "v": "\u{b}",
         "f": "\u{c}",
     ]
 
-    /// The character of `\0123`, whose three last digits come next.
+    /// Reads the last three digits of an octal escape such as `\0123`.
     private mutating func octal() -> Unicode.Scalar? {
         let digits = String(String.UnicodeScalarView(rest.prefix(3)))
         guard digits.utf8.count == 3, digits.allSatisfy(\.isNumber), let code = UInt8(digits, radix: 8) else {

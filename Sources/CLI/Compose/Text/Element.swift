@@ -10,11 +10,11 @@ struct Element: Hashable, Sendable {
 
     struct Scalar: Hashable, Sendable {
         var text: String
-        /// Written without quotes, so that it may mean a number or a truth value.
+        /// Whether it is unquoted, so that it may be a number or a boolean.
         var isPlain: Bool
-        /// Variables that were replaced by nothing, because they are not set.
+        /// Unset variables that were replaced by an empty string.
         var unset: [String] = []
-        /// As the file has it, where variables were replaced: their values may be secrets.
+        /// The text before interpolation, if that changed it. The values of variables may be secrets.
         var written: String?
     }
 
@@ -24,7 +24,7 @@ struct Element: Hashable, Sendable {
         var value: Element
     }
 
-    /// What a value does to that of an earlier file.
+    /// How a value is merged with that of an earlier file.
     enum Rule: Hashable, Sendable {
         case merges
         /// `!override`
@@ -36,7 +36,7 @@ struct Element: Hashable, Sendable {
     var content: Content
     var place: Place
     var rule = Rule.merges
-    /// A map that stands behind an `&anchor`, so that others can have it.
+    /// Whether this is a map with an `&anchor`.
     var isAnchored = false
 
     /// For messages: `a list`.
@@ -49,7 +49,7 @@ struct Element: Hashable, Sendable {
         }
     }
 
-    /// A text, or the words of a list, as the file has them; nil where no variable was replaced in it.
+    /// The scalar, or the list joined by spaces, before interpolation; nil if interpolation changed nothing.
     var written: String? {
         switch content {
         case .scalar(let scalar): return scalar.written
@@ -70,7 +70,7 @@ struct Element: Hashable, Sendable {
         if case .scalar(let scalar) = content { scalar.text } else { nil }
     }
 
-    /// Once there is nothing left that `!reset` and `!override` could act on.
+    /// A copy without `!reset` entries and `!override` marks, for use after the last merge.
     var settled: Element {
         var result = self
         result.rule = .merges
@@ -132,19 +132,19 @@ struct Field {
         self.element = element
     }
 
-    /// Names the variables, too, that the value lacks.
+    /// Returns an error for this field that also names the unset variables in its value.
     func error(_ message: String) -> ComposeError {
         ComposeError((path.isEmpty ? message : "\(path) \(message)") + unsetNote, at: place)
     }
 
-    /// `: the variable REPLICAS is not set`; empty where all are.
+    /// `: the variable REPLICAS is not set`, or empty if all are set.
     var unsetNote: String {
         guard case .scalar(let scalar) = element.content, let last = scalar.unset.last else { return "" }
         if scalar.unset.count == 1 { return ": the variable \(last) is not set" }
         return ": the variables \(scalar.unset.dropLast().joined(separator: ", ")) and \(last) are not set"
     }
 
-    /// The members of a map; none where nothing is written.
+    /// The members of a map; empty for null.
     func members() throws(ComposeError) -> [Field] {
         switch element.content {
         case .null: return []
@@ -160,7 +160,7 @@ struct Field {
         }
     }
 
-    /// The items of a list; none where nothing is written.
+    /// The items of a list; empty for null.
     func items() throws(ComposeError) -> [Field] {
         switch element.content {
         case .null: return []
@@ -174,13 +174,13 @@ struct Field {
         }
     }
 
-    /// A list's items, or the value itself where it is a single one.
+    /// The items of a list, or a scalar as the only item.
     func itemsOrSelf() throws(ComposeError) -> [Field] {
         if case .scalar = element.content { return [self] }
         return try items()
     }
 
-    /// A member of a map, where something is written behind its key.
+    /// The member `name` of a map; nil if it is absent or null.
     func written(_ name: String) -> Field? {
         guard let field = self[name], !field.element.isNull else { return nil }
         return field

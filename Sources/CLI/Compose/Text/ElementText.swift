@@ -1,14 +1,15 @@
 import Primitives
 
 extension Element {
-    /// The value as a YAML document that reads back as the same; a dollar sign is doubled, so that it stays one.
+    /// The value as a YAML document that parses to the same value. Dollar signs are doubled to protect them from
+    /// interpolation.
     var yaml: String {
         var lines: [String] = []
         write(to: &lines, indent: "", prefix: "", path: [])
         return lines.map { $0 + "\n" }.joined()
     }
 
-    /// - Parameter path: the keys that lead here; items of a list have their list's.
+    /// - Parameter path: the keys that lead here; list items use the path of their list.
     private func write(to lines: inout [String], indent: String, prefix: String, path: [String]) {
         switch content {
         case .list(let items) where !items.isEmpty:
@@ -27,7 +28,7 @@ extension Element {
         }
     }
 
-    /// A list's item, whose first key stands behind the dash.
+    /// Writes a list item, with its first key on the line of the dash.
     private func write(to lines: inout [String], indent: String, item dash: String, path: [String]) {
         guard case .map(let entries) = content, !entries.isEmpty else {
             write(to: &lines, indent: indent, prefix: dash, path: path)
@@ -48,7 +49,7 @@ extension Element {
         }
     }
 
-    /// Neither a sign of YAML's nor a variable.
+    /// Whether `text` has neither YAML syntax nor variables.
     static func isSafe(_ text: String) -> Bool {
         let isWord = text.utf8.allSatisfy { $0.isLetterOrDigit || "._/+-".utf8.contains($0) }
         guard isWord, let first = text.utf8.first else { return false }
@@ -61,7 +62,7 @@ extension Element {
 
     private static func quoted(_ text: String) -> String { quotedKey(text.replacing("$", with: "$$")) }
 
-    /// Variables are replaced in values only.
+    /// Does not escape dollar signs, because keys are not interpolated.
     private static func quotedKey(_ text: String) -> String {
         var result = "\""
         for scalar in text.unicodeScalars {

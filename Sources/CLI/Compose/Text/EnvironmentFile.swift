@@ -1,7 +1,7 @@
 import Primitives
 
-/// Files of variables as `docker run --env-file` and `env_file` with `format: raw` read them: a value stands as it is, with its quotes, blanks
-/// and dollar signs. Compose's own format is ``DotEnvironment``.
+/// Parses env files as `docker run --env-file` and `env_file` with `format: raw` do: values are literal, including
+/// quotes, spaces and dollar signs. For Compose's own format, see ``DotEnvironment``.
 public enum EnvironmentFile {
     /// Reads lines `KEY=VALUE` and `KEY`. Empty lines and those that begin with `#` are skipped.
     ///
@@ -21,7 +21,8 @@ public enum EnvironmentFile {
         return variables
     }
 
-    /// - Throws: ``ComposeError`` that shows also what cannot be seen, and nothing after it: that may be a value.
+    /// - Throws: ``ComposeError`` that shows invisible characters. It omits the text after the first whitespace, which
+    ///   may be a secret value.
     static func check(_ key: String, at place: Place) throws(ComposeError) {
         let blank = key.firstIndex(where: \.isWhitespace)
         guard key.isEmpty || blank != nil else { return }
@@ -32,7 +33,7 @@ public enum EnvironmentFile {
         throw ComposeError("\"\(shown)\" is not a variable's name; write KEY=VALUE", at: place)
     }
 
-    /// `A<U+00A0>B` for a no-break space, which people take for a common one.
+    /// Spells out invisible characters: `A<U+00A0>B` for a no-break space, which looks like a normal one.
     private static func visible(_ text: String) -> String {
         var result = ""
         for scalar in text.unicodeScalars {

@@ -1,8 +1,8 @@
-/// What a file's bytes say.
+/// Decodes text files.
 public enum FileText {
-    /// Reads UTF-8, or UTF-16 after its byte-order mark, as Windows' editors and shells write it. The mark is no part of the text.
+    /// Decodes UTF-8, or UTF-16 with a byte-order mark as Windows editors and shells write it. The mark is removed.
     ///
-    /// - Returns: nil for bytes that are no text.
+    /// - Returns: nil if the encoding is invalid.
     public static func decoded(_ bytes: [UInt8]) -> String? {
         if bytes.starts(with: [0xff, 0xfe]) { return utf16(bytes) { UInt16($0) | UInt16($1) << 8 } }
         if bytes.starts(with: [0xfe, 0xff]) { return utf16(bytes) { UInt16($0) << 8 | UInt16($1) } }

@@ -10,7 +10,7 @@ struct Interpolation {
         var unset: [String] = []
     }
 
-    /// What is wrong with the text.
+    /// An invalid expression or a missing required variable.
     struct Problem: Error, Hashable {
         var message: String
     }
@@ -22,7 +22,7 @@ struct Interpolation {
 
     private struct Scanner {
         var rest: Substring.UnicodeScalarView
-        /// Whether braces inside of words have belonged together so far.
+        /// Whether the braces inside words have been balanced so far.
         var isBalanced = true
 
         mutating func next() -> Unicode.Scalar? { rest.popFirst() }
@@ -36,8 +36,8 @@ struct Interpolation {
             return String(name)
         }
 
-        /// What stands before the brace that closes a variable, which is passed, too; nil where there is none. Others belong to the word,
-        /// as in `${HOST:-{{.Node.Hostname}}}`, unless one is left over.
+        /// Consumes and returns the text before the variable's closing brace, and skips the brace; nil if there is
+        /// none. Inner braces belong to the word if they are balanced, as in `${HOST:-{{.Node.Hostname}}}`.
         mutating func word() -> Substring.UnicodeScalarView? {
             let start = rest
             if isBalanced, let word = word(countsBraces: true) { return word }
@@ -98,7 +98,7 @@ struct Interpolation {
     private struct Word {
         var text = String.UnicodeScalarView()
         var hasLooseDollar = false
-        /// Text before each variable that is written without braces and not set.
+        /// Each unset variable without braces, with the text before it.
         private var parts: [(text: String.UnicodeScalarView, variable: String)] = []
         private var unset: [(name: String, hasBraces: Bool)] = []
 
@@ -113,7 +113,7 @@ struct Interpolation {
             unset.append((name, false))
         }
 
-        /// A password's hash, `$2y$05$oZcj…`, stays whole though `$oZcj…` looks like a variable.
+        /// Keeps a password hash such as `$2y$05$oZcj…` intact, although `$oZcj…` looks like a variable.
         mutating func end(_ outcome: inout Outcome) {
             for part in parts {
                 outcome.text.unicodeScalars.append(contentsOf: part.text)
@@ -125,7 +125,7 @@ struct Interpolation {
         }
     }
 
-    /// Reads what follows a dollar sign.
+    /// Parses the text after a dollar sign.
     private func addVariable(_ scanner: inout Scanner, to word: inout Word, depth: Int) throws(Problem) {
         switch scanner.rest.first {
         case "$":
@@ -170,7 +170,7 @@ struct Interpolation {
                     + "write $$ for a dollar sign")
         }
         guard let word = scanner.word() else { throw Problem(message: "has a ${ without its }") }
-        // Only a word that counts is read.
+        // The word is expanded only if it is used.
         let value = variables[name].flatMap { countsEmpty && $0.isEmpty ? nil : $0 }
         switch (sign, value) {
         case ("-", nil), ("+", .some): return try expand(word, depth: depth + 1)

@@ -1,7 +1,7 @@
 import ClusterModel
 
-/// Appends a later list to an earlier one. What is for the same place as an earlier item replaces it: a port, a path in the container, a
-/// file, a subnet.
+/// Appends a later list to an earlier one. An item replaces an earlier item for the same port, container path, file or
+/// subnet.
 enum MergedLists {
     static func merge(_ first: [Element], _ second: [Element], at path: [String]) -> [Element] {
         if path.first == "networks", path.dropFirst(2) == ["ipam", "config"] { return subnets(first, second) }
@@ -13,7 +13,7 @@ enum MergedLists {
             return replacing(first, second) { [Field(root: $0)["path"]?.element.text ?? ""] }
         case ["secrets"]: return replacing(first, second) { payload($0, folder: "/run/secrets/") }
         case ["configs"]: return replacing(first, second) { payload($0, folder: "/") }
-        // A command.
+        // This list is a command, which is replaced as a whole.
         case ["x-pre-deploy"]: return second
         case ["env_file"], ["label_file"]:
             return replacing(first, second) { [$0.text ?? Field(root: $0)["path"]?.element.text ?? ""] }
@@ -24,7 +24,7 @@ enum MergedLists {
         }
     }
 
-    /// - Parameter names: what an item is for; two that share a name exclude each other.
+    /// - Parameter names: returns an item's identities. An item replaces the earlier items with which it shares one.
     private static func replacing(
         _ first: [Element], _ second: [Element], by names: (Element) -> [String]
     ) -> [Element] {
@@ -53,7 +53,7 @@ enum MergedLists {
         var path = Field(root: item)["target"]?.element.text ?? ""
         if let text = item.text {
             let parts = text.split(separator: ":", omittingEmptySubsequences: false)
-            // `/dev/dri:rwm` has the same path in both places.
+            // `/dev/dri:rwm` has the same path on the host and in the container.
             path = String(parts.count > 1 && parts[1].hasPrefix("/") ? parts[1] : parts[0])
         }
         return normalized(path)
@@ -63,7 +63,7 @@ enum MergedLists {
         "/" + path.split(separator: "/").joined(separator: "/")
     }
 
-    /// A secret or config is replaced by another use of it, and by another one at its path.
+    /// A secret or config is replaced by a later item with the same source or the same target.
     private static func payload(_ item: Element, folder: String) -> [String] {
         let field = Field(root: item)
         let source = item.text ?? field["source"]?.element.text ?? ""
@@ -84,11 +84,11 @@ enum MergedLists {
         return result
     }
 
-    /// Of an earlier range, the ports that the later list does not publish stay.
+    /// Keeps the ports of an earlier range that the later list does not publish.
     private static func ports(_ first: [Element], _ second: [Element]) -> [Element] {
         func read(_ item: Element) -> [PortConfig]? { try? PortNotation.ports(Field(root: item)) }
         let later = second.compactMap(read).joined()
-        // Of more, the first that is too many is named where they are read.
+        // The reader reports the first port over the limit.
         guard later.count <= ComposeLimits.servicePorts else { return first + second }
         let kept = first.flatMap { item -> [Element] in
             guard let ports = read(item) else { return [item] }

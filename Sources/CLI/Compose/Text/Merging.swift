@@ -1,12 +1,12 @@
-/// Lays a later value over an earlier one, as the Compose Specification and `docker stack deploy -c A -c B` do: single values of the
-/// later one win, maps are merged key by key, lists are appended (``MergedLists``), a command replaces the whole command. `!override`
-/// replaces the earlier value whatever it is, `!reset` removes it.
+/// Merges a later value into an earlier one, as the Compose Specification and `docker stack deploy -c A -c B` do: later
+/// scalars win, maps are merged key by key, lists are appended (``MergedLists``), and commands are replaced as a whole.
+/// `!override` replaces the earlier value, `!reset` removes it.
 enum Merging {
     static func merge(_ base: Element, _ other: Element) -> Element {
         merge(base, other, path: [])
     }
 
-    /// A service over the one that it extends.
+    /// Merges a service over the service it extends.
     static func extend(_ base: Element, by service: Element) -> Element {
         merge(base, service, path: ["services", ""])
     }
@@ -14,7 +14,7 @@ enum Merging {
     private static func merge(_ base: Element, _ other: Element, path: [String]) -> Element {
         if other.rule != .merges { return other }
         if other.isNull {
-            // A label without a value has an empty one.
+            // A label without a value is set to the empty string.
             let parent = Array(path.dropLast())
             return parent.last == "labels" && isPairs(parent) ? other : base
         }
@@ -74,7 +74,7 @@ enum Merging {
         ].contains(setting)
     }
 
-    /// Written as a map or as a list of `KEY=VALUE`.
+    /// Whether the setting can be written as a map or as a list of `KEY=VALUE`.
     private static func isPairs(_ path: [String]) -> Bool {
         if path.count == 3, path[2] == "labels", path[0] != "services" { return true }
         guard let setting = setting(path) else { return false }
@@ -91,7 +91,7 @@ enum Merging {
         return [["dns"], ["dns_opt"], ["dns_search"], ["env_file"], ["label_file"], ["tmpfs"]].contains(setting)
     }
 
-    /// A later file's addresses of a host replace the earlier ones: it may have several.
+    /// A host may have several addresses. Those in the later file replace all its earlier ones.
     private static func mergeHosts(_ base: Element, _ other: Element) -> Element {
         guard case .list(let first) = asLines(base).content, case .list(let second) = asLines(other).content else {
             return other
@@ -112,14 +112,14 @@ enum Merging {
         return Element(content: .list(lines), place: element.place)
     }
 
-    /// `build: ./web` in the longer form.
+    /// Converts `build: ./web` to the long syntax.
     private static func asContext(_ element: Element) -> Element {
         guard case .scalar = element.content else { return element }
         let context = Element.Entry(key: "context", keyPlace: element.place, value: element)
         return Element(content: .map([context]), place: element.place)
     }
 
-    /// A list of services as the longer form, in which each has only to run.
+    /// Converts a list of services to the long syntax, with the condition `service_started`.
     private static func asConditions(_ element: Element) -> Element {
         guard case .list = element.content, case .map(let entries) = asMap(element, []).content else { return element }
         let conditions = entries.map { entry in
@@ -137,7 +137,7 @@ enum Merging {
         Field(root: logging)["driver"]?.element.content
     }
 
-    /// A list of `KEY=VALUE` or of names as a map; anything else stays, so that reading it finds the fault.
+    /// Converts a list of `KEY=VALUE` or of names to a map. Anything else is left for the reader to reject.
     private static func asMap(_ element: Element, _ separators: [Character]) -> Element {
         guard case .list(let items) = element.content else { return element }
         var entries: [Element.Entry] = []

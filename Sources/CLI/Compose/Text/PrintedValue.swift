@@ -1,6 +1,7 @@
 import DockerSchema
 
-/// Which values are printed without quotes. Docker takes a number or a truth value for some settings, and refuses it where it wants text.
+/// Decides which values are printed without quotes. Docker requires a number or boolean for some settings, and rejects
+/// them where it expects a string.
 enum PrintedValue {
     /// - Parameter path: the keys that lead to the value.
     /// - Returns: nil for a text that needs quotes.
@@ -17,7 +18,7 @@ enum PrintedValue {
         }
     }
 
-    /// Whether YAML reads it as a number, a truth value, a date or nothing where it has no quotes.
+    /// Whether YAML may read the unquoted text as a number, boolean, date or null.
     static func isMoreThanText(_ text: String) -> Bool {
         guard let first = text.first else { return false }
         return first.isNumber || "+-.".contains(first) || text == "~" || text.lowercased() == "null"
@@ -26,14 +27,14 @@ enum PrintedValue {
 
     private enum Meaning {
         case text
-        /// Never text.
+        /// A number or boolean, never a string.
         case value
-        /// As it was written: quotes make another value of it.
+        /// Printed as written, because quotes change the meaning.
         case both
     }
 
     private static func meaning(at path: [String]) -> Meaning {
-        // The first two are a section and a name of the user's.
+        // The first two keys are a section and a user-defined name.
         let setting = path.dropFirst(2)
         guard let key = setting.last else { return .text }
         if setting.dropLast().contains(where: { maps.contains($0) }) { return .text }
@@ -43,7 +44,7 @@ enum PrintedValue {
         return values.contains(key) || values.contains(pair) ? .value : .text
     }
 
-    /// Their keys are the user's, their values text.
+    /// Maps with user-defined keys and string values.
     private static let maps: Set<String> = [
         "environment", "labels", "annotations", "driver_opts", "options", "sysctls", "extra_hosts", "args",
         "aux_addresses", "storage_opt",

@@ -1,4 +1,4 @@
-/// What is wrong with text that is not YAML, in the words of those who write it. The parser's own words name its grammar.
+/// Explains YAML syntax errors in the user's terms. The parser's own messages refer to its grammar.
 struct YAMLAdvice {
     private let lines: [Substring]
 
@@ -6,11 +6,11 @@ struct YAMLAdvice {
     init(_ text: String) { lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline) }
 
     /// - Parameters:
-    ///   - problem: the parser's words.
-    ///   - line: where it stopped, counted from 1.
-    ///   - column: likewise.
-    ///   - start: the line of what it was reading then.
-    /// - Returns: nil where the parser's words have to do.
+    ///   - problem: the parser's message.
+    ///   - line: the line where the parser stopped, counted from 1.
+    ///   - column: the column, counted from 1.
+    ///   - start: the first line of the construct being parsed.
+    /// - Returns: nil if there is no better explanation than the parser's.
     func explanation(of problem: String, line: Int, column: Int, start: Int?) -> String? {
         let start = start ?? line
         for number in [start, line] { if let fault = Self.fault(ofLine: text(number)) { return fault } }
@@ -43,7 +43,7 @@ struct YAMLAdvice {
 
     private func text(_ line: Int) -> Substring { lines.indices.contains(line - 1) ? lines[line - 1] : "" }
 
-    /// What came along when the file was copied, and spaces that are missing.
+    /// Detects copy-and-paste artifacts and missing spaces.
     private static func fault(ofLine line: Substring) -> String? {
         let indentation = line.prefix { $0.isWhitespace }
         let text = line.dropFirst(indentation.count)
@@ -81,7 +81,7 @@ struct YAMLAdvice {
         return "\"\(key):…\" is text: a space is missing after the colon"
     }
 
-    /// What comes after the first colon, or after the dash.
+    /// The text after the first colon, or after the dash.
     private static func value(in line: Substring) -> Substring {
         let text = line.drop { $0.isWhitespace }
         if text.hasPrefix("- ") { return text.dropFirst(2).drop { $0 == " " } }

@@ -12,9 +12,9 @@ struct YAMLReader {
         self.interpolation = interpolation
     }
 
-    /// Of several documents each is laid over the one before, as Compose does.
+    /// Multiple documents are merged in order, as Compose does.
     ///
-    /// - Throws: ``ComposeError`` with line and column for text that is not YAML, or too much of it.
+    /// - Throws: ``ComposeError`` with line and column if the text is not YAML or exceeds a limit.
     mutating func read(_ bytes: [UInt8]) throws(ComposeError) -> Element {
         guard bytes.count <= ComposeLimits.fileBytes else {
             throw ComposeError(
@@ -54,7 +54,7 @@ struct YAMLReader {
 
     private func text(_ bytes: [UInt8]) throws(ComposeError) -> String {
         if let text = FileText.decoded(bytes) { return text }
-        // The repaired text's first replacement stands where the first bad byte stood, unless it was one already.
+        // The first replacement character marks the first invalid byte, unless the file already contained one.
         let repaired = String(decoding: bytes, as: UTF8.self)
         let bad = repaired.unicodeScalars.firstIndex(of: "\u{fffd}") ?? repaired.startIndex
         throw ComposeError("not UTF-8 text", at: place(before: repaired.unicodeScalars[..<bad]))
@@ -99,7 +99,7 @@ struct YAMLReader {
 }
 
 extension YAMLReader {
-    /// - Parameter replaces: whether variables are replaced in it.
+    /// - Parameter replaces: whether to interpolate variables.
     private mutating func element(
         _ node: Node, path: String, depth: Int, replaces: Bool
     ) throws(ComposeError) -> Element {
@@ -162,7 +162,7 @@ extension YAMLReader {
                 written: outcome.text == scalar.string ? nil : scalar.string))
     }
 
-    /// A map's entries; what `<<` brings in stands behind its own, which win.
+    /// Returns a map's own entries, followed by those from `<<` that they do not override.
     private mutating func entries(
         _ mapping: Node.Mapping, path: String, depth: Int, replaces: Bool
     ) throws(ComposeError) -> [Element.Entry] {
@@ -181,7 +181,7 @@ extension YAMLReader {
                 continue
             }
             let inner = path.isEmpty ? name.string : "\(path).\(name.string)"
-            // Sections of the user's own are read only where an alias leads to them.
+            // Top-level `x-` sections are read only through aliases.
             if depth == 0, name.string.hasPrefix("x-") { continue }
             let child = try element(value, path: inner, depth: depth + 1, replaces: replaces)
             entries.append(Element.Entry(key: name.string, keyPlace: place(key.mark), value: child))
@@ -216,7 +216,7 @@ extension YAMLReader {
 
     private static let tagPrefix = "tag:yaml.org,2002:"
 
-    /// Not of `Node.tag`, which makes every tag say what YAML would take the value for.
+    /// Do not pass `Node.tag`, which resolves every tag to the type that YAML infers for the value.
     private static func rule(_ tag: Tag) -> Element.Rule {
         switch tag.description {
         case "!reset": .removes
@@ -234,7 +234,8 @@ extension YAMLReader {
 }
 
 extension YAMLReader {
-    /// What `name:` says at a file's top, which is needed before anything else is read; nil also where that will find a fault.
+    /// Returns the top-level `name:`, which is needed before the file is read. Returns nil on errors too; the full read
+    /// reports them.
     static func name(of file: ComposeFile, variables: [String: String]) -> String? {
         guard file.bytes.count <= ComposeLimits.fileBytes, let text = FileText.decoded(file.bytes),
             case .mapping(let mapping)? = try? Parser(yaml: text, encoding: .utf8).nextRoot()

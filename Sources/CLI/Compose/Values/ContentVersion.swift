@@ -1,4 +1,4 @@
-/// The part of a secret's or config's name that tells its contents apart.
+/// The suffix of a secret's or config's name that identifies its content.
 enum ContentVersion {
     /// The first digits of the content's SHA-256.
     static func of(_ content: [UInt8]) -> String {
@@ -7,7 +7,7 @@ enum ContentVersion {
     }
 }
 
-/// SHA-256 (FIPS 180-4). Here because this module, which only names things by it, needs no other cryptography.
+/// SHA-256 (FIPS 180-4). Implemented here because this module uses it only for names and needs no other cryptography.
 enum SHA256 {
     static func hash(_ message: [UInt8]) -> [UInt8] {
         var padded = message

@@ -73,7 +73,7 @@ extension Field {
         return value
     }
 
-    /// One of a choice of words.
+    /// Maps the text to one of the allowed values.
     func choice<Value>(_ choices: KeyValuePairs<String, Value>) throws(ComposeError) -> Value {
         let text = try text()
         guard let choice = choices.first(where: { $0.key == text }) else {
@@ -91,7 +91,7 @@ extension Field {
 
     /// A command: a list of words, or a line that is split as a shell does.
     ///
-    /// - Throws: ``ComposeError`` without the line, in which there may be a password.
+    /// - Throws: ``ComposeError`` that omits the command, which may contain a password.
     func command() throws(ComposeError) -> [String] {
         guard case .scalar(let scalar) = element.content else { return try texts() }
         guard let words = ShellWords.split(scalar.text) else {

@@ -1,8 +1,8 @@
 import Primitives
 
-/// Notations of single values. nil for a text that is none.
+/// Parsers for scalar values. Each returns nil for invalid text.
 enum Scalars {
-    /// YAML 1.1's words, which is what files for Docker are written in.
+    /// The booleans of YAML 1.1, the version that Docker's files use.
     static func bool(_ text: String) -> Bool? {
         switch text.lowercased() {
         case "true", "yes", "on", "y": true
@@ -17,13 +17,13 @@ enum Scalars {
     /// Docker's sizes, powers of 1024 whatever the unit's spelling: `50M`, `1.5gb`, `64MiB`, `4096`.
     static func bytes(_ text: String) -> Int64? { Int64(dockerSize: text) }
 
-    /// `0.5` of a processor as 500 000 000.
+    /// Converts `0.5` CPUs to 500 000 000.
     static func nanoCPUs(_ text: String) -> Int64? {
         let fraction = text.split(separator: ".", omittingEmptySubsequences: false).dropFirst().first ?? ""
         return fraction.count <= 9 ? Int64(decimal: text, times: 1_000_000_000) : nil
     }
 
-    /// A mode of a file: octal in quotes or after a zero, as YAML 1.1 reads numbers; else decimal.
+    /// A file mode: octal if quoted or with a leading zero, as in YAML 1.1; otherwise decimal.
     static func fileMode(_ scalar: Element.Scalar) -> UInt32? {
         let isOctal = !scalar.isPlain || scalar.text.hasPrefix("0")
         let digits = scalar.text.hasPrefix("0o") ? scalar.text.dropFirst(2) : scalar.text[...]

@@ -1,8 +1,8 @@
-/// Command lines as people write them.
+/// Shell-style word splitting.
 public enum ShellWords {
     /// Splits a command line as a shell does, without its expansions; nil for a quote that is not closed.
     ///
-    /// - Parameter hasComments: whether a word that begins with # hides the rest of its line.
+    /// - Parameter hasComments: whether a word that begins with # starts a comment.
     public static func split(_ line: String, hasComments: Bool = true) -> [String]? {
         var words: [String] = []
         var word: String?
