@@ -1,11 +1,11 @@
-/// What of a machine would hurt, and what helps.
+/// A problem of the host, and its remedy.
 public struct Finding: Hashable, Sendable {
     public enum Severity: String, Hashable, Sendable {
-        /// A node does not work here.
+        /// A node cannot work on this host.
         case problem
-        /// It works until this becomes one.
+        /// A node works, but this may become a problem.
         case warning
-        /// Good to know.
+        /// For information only.
         case note
     }
 
@@ -22,7 +22,7 @@ public struct Finding: Hashable, Sendable {
     }
 }
 
-/// What is looked at, in this order.
+/// The subjects of the checks, in the order they run.
 public enum Subject: String, Hashable, Sendable, CaseIterable {
     case kernel, modules, cgroups, container, randomness
     case ports, addresses, width, firewall, forwarding, names, hostname
@@ -52,7 +52,7 @@ public enum Subject: String, Hashable, Sendable, CaseIterable {
 }
 
 extension HostReadings {
-    /// What keeps a node from working first.
+    /// All findings, the most severe first.
     public var findings: [Finding] {
         let all = Subject.allCases.flatMap { $0.findings(self) }
         return [.problem, .warning, .note].flatMap { severity in all.filter { $0.severity == severity } }

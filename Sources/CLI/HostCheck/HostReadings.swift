@@ -1,46 +1,46 @@
 public import Primitives
 
-/// What a machine is like, as far as it matters to a node. Each value that is given here is that of a machine without trouble.
+/// The properties of a host that matter to a node. The defaults describe a healthy host.
 public struct HostReadings: Hashable, Sendable {
     // MARK: The kernel
 
     public var kernel = KernelVersion(6, 1)
-    /// Neither in the kernel nor to be loaded.
+    /// Features that are neither built in nor available as modules.
     public var missingParts: [KernelPart] = []
-    /// The kernel loads modules, and there are none of its release: it was replaced since it started.
+    /// The kernel supports modules, but those of its release are missing, because it was upgraded since boot.
     public var hasLostModules = false
     public var cgroups = Cgroups.version2(controllers: ["cpu", "cpuset", "io", "memory", "pids"])
-    /// The container that this is, by its kind: `lxc`.
+    /// The kind of container that the host itself runs in, such as `lxc`.
     public var container: String?
-    /// `getrandom` answers at once.
+    /// Whether `getrandom` returns without blocking.
     public var hasRandomNumbers = true
     public var entropyBits = 256
 
     // MARK: The network
 
-    /// Nil where the node is in no cluster, or nobody may read it.
+    /// Nil if the node is in no cluster, or its settings are unreadable.
     public var membership: Membership?
     public var interfaces: [Interface] = []
     public var sockets: [Listener] = []
-    /// As nft(8) prints it; nil where it was not to be read.
+    /// The output of nft(8); nil if the ruleset is unreadable.
     public var ruleset: String? = ""
-    /// iptables of the older kind has rules, which nft does not show.
+    /// Whether iptables-legacy has rules, which nft does not show.
     public var hasLegacyRules = false
     public var nameservers = 1
 
     // MARK: The rest
 
-    /// When the root certificate of the node's cluster ends; nil where it is in none, or nobody may read it.
+    /// Expiry of the cluster's root certificate; nil if the node is in no cluster, or the certificate is unreadable.
     public var rootEnd: Timestamp?
     public var hostname = "n1"
     public var isRoot = true
-    /// What others have on this machine.
+    /// Other container engines running on this host.
     public var engines: Set<OtherEngine> = []
     public var clock = Clock(time: Timestamp(nanoseconds: 1_800_000_000_000_000_000), keeper: .somebody)
     public var disk = Disk(path: "/var/lib/swarm", kind: "ext4", freeBytes: 100 << 30, totalBytes: 200 << 30)
-    /// Those of the kernel by their names in sysctl(8); what is not here is not known.
+    /// Kernel settings by sysctl(8) name. A missing entry is unknown.
     public var settings: [String: Int64] = [:]
-    /// That a process may ask for.
+    /// The hard limit of open files per process.
     public var openFiles: Int64 = 1 << 19
 
     public init() {}
@@ -53,7 +53,7 @@ public struct HostReadings: Hashable, Sendable {
 
     /// Where other nodes reach this one.
     public struct Membership: Hashable, Sendable {
-        /// The machine's own, which traffic between containers leaves from.
+        /// The local source address of overlay traffic.
         public var address: IPAddress?
         public var nodePort: UInt16
         public var dataPort: UInt16
@@ -64,7 +64,7 @@ public struct HostReadings: Hashable, Sendable {
             self.dataPort = dataPort
         }
 
-        /// Reads what swarmd keeps in `identity/node.conf`.
+        /// Parses swarmd's `identity/node.conf`.
         public init?(settings text: String) {
             var values: [Substring: Substring] = [:]
             for line in text.split(separator: "\n") {
@@ -82,7 +82,7 @@ public struct HostReadings: Hashable, Sendable {
     public struct Interface: Hashable, Sendable {
         public var name: String
         public var mtu: Int
-        /// But for those that only this machine or its link knows.
+        /// Excludes loopback and link-local addresses.
         public var addresses: [IPAddress]
 
         public init(name: String, mtu: Int = 1500, addresses: [IPAddress]) {
@@ -92,7 +92,7 @@ public struct HostReadings: Hashable, Sendable {
         }
     }
 
-    /// Somebody who has a port.
+    /// A socket bound to a port.
     public struct Listener: Hashable, Sendable {
         public enum Kind: String, Hashable, Sendable {
             case tcp, udp
@@ -100,7 +100,7 @@ public struct HostReadings: Hashable, Sendable {
 
         public var kind: Kind
         public var port: UInt16
-        /// The program's name; nil where only the kernel knows, or nobody may look.
+        /// The program's name; nil for a kernel socket, or without permission to see the process.
         public var program: String?
 
         public init(_ kind: Kind, _ port: UInt16, program: String?) {
@@ -116,10 +116,10 @@ public struct HostReadings: Hashable, Sendable {
     }
 
     public struct Clock: Hashable, Sendable {
-        /// Who sets it by others' clocks.
+        /// The state of time synchronization.
         public enum Keeper: Hashable, Sendable {
             case somebody
-            /// This program is to, and has reached none yet.
+            /// This program should synchronize the clock, but has not reached a time server yet.
             case silent(String)
             case nobody
         }
@@ -133,17 +133,17 @@ public struct HostReadings: Hashable, Sendable {
         }
     }
 
-    /// Where the node's state is, or is to be.
+    /// The file system of the node's state directory, which may not exist yet.
     public struct Disk: Hashable, Sendable {
         public var path: String
-        /// Of file system, as the kernel names it.
+        /// The file system type, as the kernel names it.
         public var kind: String
         public var freeBytes: UInt64
         public var totalBytes: UInt64
         public var freeFiles: UInt64
-        /// 0 where files are not counted.
+        /// 0 if the file system does not count inodes.
         public var totalFiles: UInt64
-        /// Folders say which entries are folders; XFS can be without (`ftype=0`).
+        /// Whether directory entries include the file type. XFS with `ftype=0` omits it.
         public var namesFileTypes: Bool
         public var isReadOnly: Bool
 
@@ -180,7 +180,7 @@ public struct KernelVersion: Hashable, Comparable, Sendable, CustomStringConvert
     public var description: String { "\(major).\(minor)" }
 }
 
-/// What a node needs of the kernel, by the names of modules.
+/// The kernel features that a node needs, by module name.
 public enum KernelPart: String, Hashable, Sendable, CaseIterable {
     case overlay, veth, bridge, tun
     case rules = "nf_tables"

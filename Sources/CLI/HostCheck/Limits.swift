@@ -1,26 +1,26 @@
-/// Below these a machine is said to have too little.
+/// Thresholds and defaults of the host checks.
 enum CheckLimits {
-    /// Of a cluster that was made without others.
+    /// The default ports of a cluster.
     static let nodePort: UInt16 = 2377
     static let dataPort: UInt16 = 4789
-    /// What containers are made with: mount_setattr(2).
+    /// Creating containers needs mount_setattr(2).
     static let kernel = KernelVersion(5, 12)
-    /// From which on the kernel's random numbers need no estimate of what it has gathered.
+    /// From this version on, the kernel's random numbers do not depend on an entropy estimate.
     static let randomnessOfToday = KernelVersion(5, 18)
     static let entropyBits = 256
-    /// Before the end of the cluster's root certificate: as swarmd says it (`IdentityLimits`). In seconds.
+    /// Seconds before the root certificate expires at which to warn; the same as in swarmd (`IdentityLimits`).
     static let rootNotice: Int64 = 90 * 86_400
-    /// Images leave so much of the disk free, or a twentieth of a small one: then none is pulled any more.
+    /// Pulls stop when only this much disk space is free, or a twentieth of a small disk.
     static let reservedBytes: UInt64 = 256 << 20
-    /// For images that are pulled, and containers that write.
+    /// Recommended free space for image pulls and container writes.
     static let roomyBytes: UInt64 = 4 << 30
     static let freeFilesPercent: UInt64 = 5
-    /// All containers that run as root share them.
+    /// Shared by all containers that run as root.
     static let watchInstances: Int64 = 1024
     static let watches: Int64 = 65_536
     static let processes: Int64 = 65_536
     static let connections: Int64 = 65_536
-    /// A container takes four of `swarmd`, which raises its own limit to this one.
+    /// `swarmd` needs four descriptors per container, and raises its own limit to this value.
     static let openFiles: Int64 = 65_536
     /// IPv6 needs packets of 1280 bytes, and the overlay adds at most 102 (NetworkAllocation).
     static let packetBytes = 1280 + 102

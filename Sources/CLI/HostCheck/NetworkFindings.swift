@@ -1,14 +1,14 @@
 import Primitives
 
 extension HostReadings {
-    /// By which this project's own programs are known.
+    /// The names of our own processes.
     private static let own: Set = ["swarmd", "swarm-network"]
 
     private struct Port {
         var kind: Listener.Kind
         var number: UInt16
         var use: String
-        /// Of who makes a cluster.
+        /// The command that creates a cluster with another port.
         var option: String
 
         var name: String { "\(number)/\(kind.rawValue)" }
@@ -29,7 +29,7 @@ extension HostReadings {
         ports.compactMap { port in
             let owners = sockets.filter { $0.kind == port.kind && $0.port == port.number }
             guard let owner = owners.first(where: { !HostReadings.own.contains($0.program ?? "") }) else { return nil }
-            // Without rights only one's own processes are seen, and swarmd may be the one that has it.
+            // Without root, other users' processes are hidden, so the owner may be swarmd.
             guard isRoot || owner.program != nil else { return nil }
             let name = owner.program ?? "the kernel (a VXLAN interface, for example of Docker or Kubernetes)"
             return Finding(
@@ -91,7 +91,7 @@ extension HostReadings {
                     "Switch to nftables: update-alternatives --set iptables /usr/sbin/iptables-nft"))
         }
         guard let ruleset else {
-            // Who is not root is told anyway that not all was seen.
+            // A non-root user is already told that the check is incomplete.
             guard isRoot else { return found }
             found.append(
                 Finding(
@@ -101,7 +101,7 @@ extension HostReadings {
             return found
         }
         guard let chain = FirewallChain.parse(ruleset).first(where: { $0.isInput && $0.drops }) else { return found }
-        // Whoever names it has thought of it.
+        // A port that appears in the rules is assumed to be configured deliberately.
         for port in ports where !FirewallChain.names(port.number, in: ruleset) {
             found.append(
                 Finding(
@@ -112,7 +112,7 @@ extension HostReadings {
         return found
     }
 
-    /// As the program has it that the rules are of.
+    /// Returns the command that opens the port, for the tool that manages the rules.
     private static func opening(_ port: Port, _ chain: FirewallChain, _ ruleset: String) -> String {
         if ruleset.contains("table inet firewalld {") {
             return "firewall-cmd --permanent --add-port=\(port.name) && firewall-cmd --reload"
@@ -153,13 +153,13 @@ extension HostReadings {
     }
 }
 
-/// A chain of the firewall that packets come into by themselves.
+/// A base chain of the firewall, that is, one attached to a hook.
 struct FirewallChain: Hashable {
-    /// With its table: `inet filter input`.
+    /// The name including family and table: `inet filter input`.
     var name: String
     var isInput = false
     var isForward = false
-    /// What no rule has accepted before.
+    /// Whether it drops packets that no rule accepts.
     var drops = false
     var hasRules = false
 
@@ -172,7 +172,7 @@ struct FirewallChain: Hashable {
         }
     }
 
-    /// Those of filters for IPv4, but for swarmd's own.
+    /// Returns the input and forward filter chains for IPv4, except swarmd's own.
     static func parse(_ ruleset: String) -> [FirewallChain] {
         var (table, chains) = ("", [FirewallChain]())
         for line in ruleset.split(whereSeparator: \.isNewline) {
@@ -196,7 +196,7 @@ struct FirewallChain: Hashable {
             drops = words.contains("drop;") || words.contains("drop")
         } else if words != ["}"], !words.isEmpty {
             hasRules = true
-            // One without a condition ends the chain.
+            // An unconditional rule ends the chain.
             let verdict = words.first { !["counter", "packets", "bytes"].contains($0) && Int($0) == nil }
             if verdict == "drop" || verdict == "reject" { drops = true }
         }

@@ -18,7 +18,7 @@ extension HostReadings {
         }
     }
 
-    /// Nobody has built these programs before.
+    /// No build of this program is older than this.
     private static let earliest = Timestamp(rfc3339: "2026-01-01T00:00:00Z") ?? .zero
 
     var clockFindings: [Finding] {
@@ -62,7 +62,7 @@ extension HostReadings {
         ]
     }
 
-    /// On which the layers of containers cannot lie.
+    /// File systems that cannot hold container layers.
     private static let unfit: Set = [
         "nfs", "nfs4", "cifs", "smb3", "overlay", "vfat", "exfat", "ntfs3", "fuseblk", "squashfs",
     ]
