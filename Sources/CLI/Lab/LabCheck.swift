@@ -6,18 +6,19 @@ import Primitives
 struct LabCheck {
     let control: LabControl
 
-    /// Programs whose threads sleep unless there is something to do. A container's supervisor is as busy as its container.
+    /// Programs whose threads should sleep when idle. Container monitors are excluded, because they are as busy as
+    /// their container.
     private static let resting: Set<String> = ["swarmd", "swarm-network"]
 
-    /// One line each, for people; empty where all is well.
+    /// Returns one message per problem.
     ///
-    /// - Throws: where the lab's processes cannot be seen.
+    /// - Throws: if the lab's processes are not visible.
     func problems() throws -> [String] {
         let crashes = LabFolder.read(control.folder.crashes)?.split(separator: "\n").map(String.init) ?? []
         return try crashes + networkCrashes() + busyThreads()
     }
 
-    /// The network process is a child of `swarmd`, which says how it ended.
+    /// The network process is a child of `swarmd`, which logs how it exited.
     private func networkCrashes() -> [String] {
         control.settings.nodes.flatMap { node in
             (LabFolder.read(control.folder.log(node)) ?? "").split(separator: "\n")
@@ -28,11 +29,12 @@ struct LabCheck {
     // MARK: Threads
 
     private struct Usage {
-        /// On a processor, and waiting for one; in nanoseconds.
+        /// Time on a CPU and time waiting for one, in nanoseconds.
         var running: UInt64
         var waiting: UInt64
 
-        /// Whether the thread did not sleep in the time after `earlier`: other processes may have had the processors meanwhile.
+        /// Whether the thread was busy since `earlier`. Waiting counts too, because other processes may have occupied
+        /// the CPUs.
         func isBusy(since earlier: Usage, nanoseconds: UInt64) -> Bool {
             let (ran, waited) = (running &- earlier.running, waiting &- earlier.waiting)
             return ran * 100 >= nanoseconds * LabLimits.busyPercent
@@ -40,7 +42,7 @@ struct LabCheck {
         }
     }
 
-    /// Threads that are busy in every period until the end: a daemon may have something to finish first.
+    /// Returns the threads that are busy in every period until the timeout. A daemon may have work to finish first.
     private func busyThreads() throws -> [String] {
         let begin = Clock.now
         var (before, time) = (try usages(), begin)
@@ -58,7 +60,7 @@ struct LabCheck {
         return busy.compactMap(describe).sorted()
     }
 
-    /// The lab's own processes, by the numbers that they have there.
+    /// The /proc of the lab's PID namespace.
     private var processes: String { "/proc/\(control.supervisor)/root/proc" }
 
     /// By `PID/task/TID`.
@@ -70,7 +72,7 @@ struct LabCheck {
         }
         for pid in pids where Int32(pid) != nil {
             guard LabCheck.resting.contains(LabFolder.word("\(processes)/\(pid)/comm") ?? "") else { continue }
-            // It may have ended.
+            // The process may have exited.
             for thread in (try? File.names(in: "\(processes)/\(pid)/task")) ?? [] {
                 let path = "\(pid)/task/\(thread)"
                 let values = LabFolder.word("\(processes)/\(path)/schedstat")?.split(separator: " ").map { UInt64($0) }
@@ -94,7 +96,7 @@ struct LabCheck {
         return "\(program) of \(node ?? "no node"): the thread \(name) is busy at rest"
     }
 
-    /// The number of its UTS namespace.
+    /// The inode number of the process's UTS namespace.
     private func hostName(of pid: String) -> UInt64? {
         var status = stat()
         return stat("\(processes)/\(pid)/ns/uts", &status) == 0 ? UInt64(status.st_ino) : nil
@@ -106,10 +108,10 @@ struct DaemonEnds {
     let folder: LabFolder
     let nodes: [String]
 
-    /// Killing is how tests end a daemon, and SIGTERM how people do.
+    /// Signals that are not crashes: tests stop a daemon with SIGKILL, users with SIGTERM.
     private static let meant = [SIGKILL, SIGTERM, SIGINT, SIGHUP]
 
-    /// Waits until the next child ends.
+    /// Waits until the next child exits.
     func reap() {
         var child = siginfo_t()
         guard waitid(P_ALL, 0, &child, WEXITED | WNOWAIT) == 0 else {
@@ -127,7 +129,7 @@ struct DaemonEnds {
             LabFolder.word("\(folder.node(node))/swarmd.pid") == "\(pid)"
                 || group.contains("\(folder.cgroupParent)/\(node)/")
         }
-        // An exit with an error is for the test to judge: its node is gone then, and some want just that.
+        // An error exit is left to the test, which notices the missing node and may expect it.
         guard case .killed(let signal) = end, !DaemonEnds.meant.contains(signal) else { return }
         record("\(program) of \(node ?? "no node") crashed: \(String(cString: strsignal(signal))) (signal \(signal))")
     }

@@ -95,7 +95,7 @@ extension LabCommand {
             guard !arguments.isEmpty else {
                 throw ValidationError("the command is missing: swarmctl lab exec \(node) -- COMMAND")
             }
-            // The programs of this build, not some that the machine has installed.
+            // Prefer the programs of this build over installed ones.
             let path = "PATH=\(CurrentProcess.folder):/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
             throw ExitCode(try options.control().run(on: node, ["env", path] + arguments))
         }

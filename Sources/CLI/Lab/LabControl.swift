@@ -2,7 +2,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A lab that is up, seen from the machine: enters its hosts and signals its daemons.
+/// Controls a running lab from the machine: enters its hosts and signals its daemons.
 struct LabControl {
     let folder: LabFolder
     var settings: LabSettings
@@ -31,8 +31,8 @@ struct LabControl {
     func run(on host: String, _ arguments: [String]) throws -> Int32 {
         let command = try entry(to: host) + arguments
         let namespaces = "/proc/\(supervisor)/ns"
-        // This process's next child is born there, and becomes the command. With `--pid`, nsenter would start another one for that, and a
-        // signal would end nsenter alone.
+        // This process's next child starts in the lab's PID namespace and execs the command. With `--pid`, nsenter
+        // would fork, and a signal would terminate only nsenter.
         do throws(Errno) {
             try Namespaces.process.enter(try File.open("\(namespaces)/pid", O_RDONLY))
         } catch {
@@ -42,7 +42,7 @@ struct LabControl {
             ["nsenter", "--mount=\(namespaces)/mnt", "--net=\(namespaces)/net", "--"] + command)
     }
 
-    /// What stands before a command for a host, in the lab's pid and mount namespaces.
+    /// The prefix that runs a command on a host, from within the lab's PID and mount namespaces.
     private func entry(to host: String) throws -> [String] {
         guard settings.address(of: host) != nil else {
             let hosts = (settings.nodes + ["outside", "registry"]).joined(separator: ", ")
@@ -54,32 +54,32 @@ struct LabControl {
         return ["nsenter", "--target", holder, "--mount", "--uts", "--net", "--"] + LabControl.ownDaemon
     }
 
-    /// Clients on a host find its own daemon, and not the one that whoever uses the lab works with.
+    /// Unsets these variables, so that clients on a host use that host's daemon and not the user's.
     private static let ownDaemon = ["env"] + ["SWARM_HOST", "DOCKER_HOST", "DOCKER_CONTEXT"].flatMap { ["-u", $0] }
 
-    /// First into the lab's pid and mount namespaces, where its pids mean something.
+    /// Runs a command in the lab's PID and mount namespaces, where the lab's PIDs are valid.
     private func inLab(_ arguments: [String]) -> [String] {
         ["nsenter", "--target", String(supervisor), "--mount", "--pid", "--net", "--"] + arguments
     }
 
     /// - Parameters:
-    ///   - further: arguments of the daemon.
+    ///   - further: additional arguments for the daemon.
     ///   - clockOffset: seconds by which the daemon's wall clock is moved.
     func startDaemon(_ node: String, _ further: [String] = [], clockOffset: Int = 0) throws {
         let script = "echo $$ > \"$1/swarmd.pid\"; shift; exec \"$@\""
-        // Not a child of nsenter's, which stops with its child (`lab stop`), and then would never reap it: the lab's first
-        // process is its parent.
+        // Fork, so that the lab's PID 1 becomes the parent. As the parent, nsenter would stop with its child (`lab
+        // stop`) and never reap it.
         let arguments =
             [
                 "setsid", "--fork", "sh", "-c", script, "sh", folder.node(node), "env",
                 "SWARM_CLOCK_OFFSET_S=\(clockOffset)", settings.swarmd, "--container-init", settings.containerInit,
                 "--cgroup-parent", "\(folder.cgroupParent)/\(node)", "--socket", "/run/swarm/swarm.sock",
             ]
-            // The lab's registry speaks plain HTTP, and only hosts of the lab reach it. Networks of IPv6 are not taken.
+            // The lab's registry uses plain HTTP, and only lab hosts reach it. The option does not accept IPv6 subnets.
             + (settings.network.isIPv6 ? [] : ["--insecure-registry", settings.network.subnet]) + further
         let pidFile = "\(folder.node(node))/swarmd.pid"
         unlink(pidFile)
-        // That of a daemon that was killed: the new one is ready when it has made its own.
+        // Remove the socket of a killed daemon. The new daemon is ready once it has its own.
         unlink(socket(of: node))
         _ = try Tool.startDetached(try command(on: node, arguments), log: folder.log(node))
         let deadline = Clock.now + .seconds(10)
@@ -89,16 +89,16 @@ struct LabControl {
         }
     }
 
-    /// Whether somebody listens there: the file is made before, for containers that mount it.
+    /// Whether the socket accepts connections. The file exists earlier, for containers that mount it.
     func answers(_ node: String) -> Bool {
-        // By way of the folder: a socket's address holds 107 bytes.
+        // Connect through the directory's descriptor, because a socket address holds only 107 bytes.
         guard let run = try? File.open("\(folder.node(node))/run", O_RDONLY | O_DIRECTORY) else { return false }
         return LocalSocket.answers(at: "\(run.path)/swarm.sock")
     }
 
     private func socket(of node: String) -> String { "\(folder.node(node))/run/swarm.sock" }
 
-    /// Returns when the daemon can be asked, or has ended.
+    /// Waits until the daemon accepts connections or has exited.
     func waitUntilReady(_ node: String) throws {
         let deadline = Clock.now + .seconds(LabLimits.startSeconds)
         while !answers(node) && daemonState(node) != .down {
@@ -119,13 +119,13 @@ struct LabControl {
         try Tool.run(inLab(["kill", "-\(signal)", pid]))
     }
 
-    /// Returns when the daemon is gone.
+    /// Kills the daemon and waits until it has exited.
     func killDaemon(_ node: String) throws {
         try signalDaemon(node, "KILL")
         try waitForEnd(node) { $0 == .down }
     }
 
-    /// Waits for the end of a daemon that was killed; one that runs is left alone.
+    /// Waits for a killed daemon to exit. Returns at once if the daemon is running.
     func waitForEnd(_ node: String) throws { try waitForEnd(node) { $0 != .ending } }
 
     private func waitForEnd(_ node: String, _ isReached: (DaemonState) -> Bool) throws {
@@ -143,7 +143,7 @@ struct LabControl {
 
     enum DaemonState: String {
         case up, stopped
-        /// Killed, with threads that wait for the disk: they hold its locks and sockets until then.
+        /// Killed, but some threads still wait for the disk and hold the daemon's locks and sockets.
         case ending
         case down
     }
@@ -158,7 +158,7 @@ struct LabControl {
         // The state follows the name, which is in parentheses and may hold anything (proc(5)).
         switch lines.first?.split(separator: ")").last?.stripped.first {
         case "T": return .stopped
-        // That of the first thread: it is a zombie as soon as it has ended, though others have not.
+        // This is the state of the main thread, which is a zombie as soon as it exits, even if other threads remain.
         case "Z": return lines.count > 2 ? .ending : .down
         default: return .up
         }
@@ -192,7 +192,7 @@ struct LabControl {
         try Tool.run(try command(on: node, ["nft", "add table \(table); delete table \(table)"]))
     }
 
-    /// Ends the supervisor, and with it everything of the lab but its cgroups, which go next.
+    /// Kills the supervisor, which removes the whole lab except for its cgroups, then removes those.
     static func tearDown(_ folder: LabFolder) throws {
         if let pid = LabFolder.word(folder.supervisorPID).flatMap({ pid_t($0) }), folder.isSupervisor(pid) {
             kill(pid, SIGKILL)

@@ -2,7 +2,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// The folder of one lab: where everything that belongs to it lies, and how its parts are named.
+/// The directory of a lab, and the paths of its files.
 struct LabFolder {
     static let standard = "/run/swarm-lab"
 
@@ -24,7 +24,7 @@ struct LabFolder {
         }
     }
 
-    /// Daemons of the lab have another current folder.
+    /// Makes a path absolute, because the lab's daemons have a different working directory.
     static func absolute(_ path: String) throws -> String {
         if path.hasPrefix("/") { return path }
         guard let current = getcwd(nil, 0) else { throw Failure(.internal, "the current folder is gone") }
@@ -42,14 +42,14 @@ struct LabFolder {
     /// Crashes of daemons, a line each.
     var crashes: String { "\(path)/crashes" }
 
-    /// Below each cgroup hierarchy; one name for all that a lab makes there.
+    /// The parent of all the lab's cgroups in each hierarchy.
     var cgroupParent: String {
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         for byte in path.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
         return "/swarm-lab-" + String(hash & 0xffff_ffff, radix: 36)
     }
 
-    /// Whether the process is this lab's first: the number alone may be another's by now.
+    /// Whether the process is this lab's supervisor. The PID may have been reused.
     func isSupervisor(_ pid: pid_t) -> Bool {
         let arguments = LabFolder.read("/proc/\(pid)/cmdline")?.split(separator: "\0").map(String.init) ?? []
         return arguments.contains("supervise") && arguments.last == path
@@ -59,7 +59,7 @@ struct LabFolder {
 
     static func read(_ file: String) -> String? { try? File.readText(file, maximumBytes: .max) }
 
-    /// What a file of one line says.
+    /// Reads a one-line file, without surrounding whitespace.
     static func word(_ file: String) -> String? { read(file).map { String($0.stripped) } }
 
     static func write(_ text: String, to file: String) throws {
@@ -79,25 +79,25 @@ struct LabFolder {
     }
 }
 
-/// Where a lab's hosts are: .1 is this machine, .2 outside, .3 the registry, .11… the nodes.
+/// The addresses of a lab: .1 is this machine, .2 outside, .3 the registry, .11… the nodes.
 struct LabNetwork {
-    /// `10.213.47`: the first three bytes of a /24. Or `fd00:47`: the beginning of a /64, and hosts have IPv6 alone.
+    /// The first three bytes of a /24 (`10.213.47`), or the beginning of a /64 (`fd00:47`) for IPv6-only hosts.
     let prefix: String
 
     var isIPv6: Bool { prefix.contains(":") }
-    /// Of rules for nft(8).
+    /// The address family for nft(8) rules.
     var family: String { isIPv6 ? "ip6" : "ip" }
     var subnet: String { isIPv6 ? "\(prefix)::/64" : "\(prefix).0/24" }
 
     func address(_ number: Int) -> String { isIPv6 ? "\(prefix)::\(number)" : "\(prefix).\(number)" }
 
-    /// The arguments of `ip` that give a host its address. Nobody else has it, so nobody is asked first.
+    /// The arguments of `ip` that assign a host its address. It is unique, so duplicate address detection is skipped.
     func assignment(_ address: String, to link: String) -> [String] {
         ["address", "add", isIPv6 ? "\(address)/64" : "\(address)/24", "dev", link] + (isIPv6 ? ["nodad"] : [])
     }
 }
 
-/// What a lab consists of; written to its folder at `lab up`.
+/// The configuration of a lab, which `lab up` writes to its directory.
 struct LabSettings {
     var managers: Int
     var workers: Int

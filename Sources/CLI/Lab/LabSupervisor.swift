@@ -2,15 +2,15 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Pid 1 of a lab: makes the hosts, then reaps. Its end takes every process, link and mount of the lab with it.
+/// PID 1 of a lab: creates the hosts, then reaps children. Its exit removes every process, link and mount of the lab.
 struct LabSupervisor {
     let folder: LabFolder
     let settings: LabSettings
 
-    /// Never returns once the hosts are made.
+    /// Never returns once the hosts are created.
     func run() throws -> Never {
         signal(SIGINT, SIG_IGN)
-        // A mount made here must not reach the machine, nor one of a node another node.
+        // Mounts must not propagate to the machine or between nodes.
         try Tool.run("mount", "--make-rprivate", "/")
         try shadowMachineFolders()
         try Tool.run("ip", "link", "set", "lo", "up")
@@ -21,8 +21,8 @@ struct LabSupervisor {
         while true { ends.reap() }
     }
 
-    /// A /run of the lab's own, with the lab's folder in it where it lies there, and a writable layer over /var/lib: the
-    /// folders that hosts mount over need not exist on the machine, and are not made there.
+    /// Mounts a private /run, which includes the lab's directory if that is below /run, and a writable overlay on
+    /// /var/lib. The hosts' mount points therefore need not exist on the machine, and are not created there.
     private func shadowMachineFolders() throws {
         let stage = "\(folder.path)/stage"
         try LabFolder.makeFolder(stage)
@@ -33,7 +33,7 @@ struct LabSupervisor {
             try Tool.run("mkdir", "-p", own)
             try Tool.run("mount", "--bind", folder.path, own)
         }
-        // Without the table of mounts in /run, which is being replaced.
+        // Do not update the mount table in /run, which is being replaced.
         try Tool.run("mount", "--no-mtab", "--move", stage, "/run")
         rmdir(stage)
         try Tool.run(
@@ -57,14 +57,14 @@ struct LabSupervisor {
         try Tool.run("ip", "-n", name, "link", "set", "lo", "up")
         try Tool.run(["ip", "-n", name] + settings.network.assignment(address, to: "eth0"))
         try Tool.run("ip", "-n", name, "link", "set", "eth0", "up")
-        // `outside` stands for the internet: what a node does not know goes there.
+        // `outside` stands for the internet, so it is the default gateway.
         if name != "outside" {
             try Tool.run("ip", "-n", name, "route", "add", "default", "via", settings.network.address(2))
         }
         try startHolder(name)
     }
 
-    /// A sleeping process keeps the node's mount and UTS namespaces.
+    /// Starts a sleeping process that keeps the node's mount and UTS namespaces alive.
     private func startHolder(_ name: String) throws {
         let base = folder.node(name)
         for part in ["run", "lib", "etc"] { try LabFolder.makeFolder("\(base)/\(part)") }
@@ -75,7 +75,7 @@ struct LabSupervisor {
                     settings.address(of: node).map { "\($0) \(node)\n" }
                 }.joined(), to: "\(base)/etc/hosts")
         try LabFolder.write("\(name)\n", to: "\(base)/etc/hostname")
-        // The script's paths are arguments, so no character of a folder's name is read as shell.
+        // Paths are passed as arguments, so that the shell does not interpret characters in them.
         let script = """
             set -e
             mount --make-rprivate /

@@ -18,7 +18,7 @@ struct LabUp {
                 .alreadyExists, "a lab is already running in \(folder.path): stop it first with `swarmctl lab down`")
         }
         LabInterrupt.watch()
-        // Of a lab whose processes died with their namespaces: its marks would be taken for this one's.
+        // Clean up after a lab whose processes died: its marker files would be mistaken for the new lab's.
         if folder.exists(folder.settings) { try LabControl.tearDown(folder) }
         do {
             try start()
@@ -70,7 +70,7 @@ struct LabUp {
             "up")
     }
 
-    /// DIR/n1/swarm.sock leads to the node's own /run/swarm/swarm.sock.
+    /// DIR/n1/swarm.sock is a symlink to the node's own /run/swarm/swarm.sock.
     private func linkSocket(_ node: String) throws {
         unlink(folder.socket(node))
         guard symlink("run/swarm.sock", folder.socket(node)) == 0 else {
@@ -123,7 +123,7 @@ struct LabUp {
         }
     }
 
-    /// The last lines of each log, before the folder goes.
+    /// Prints the last lines of each log before the directory is removed.
     private func keepLogs(_ error: any Error) {
         for log in [folder.supervisorLog] + settings.nodes.map(folder.log) {
             guard let text = LabFolder.read(log), !text.isEmpty else { continue }
@@ -133,7 +133,7 @@ struct LabUp {
     }
 }
 
-/// Whether the person pressed ^C. A handler may only set a flag (signal-safety(7)).
+/// Whether the user pressed ^C. A handler may only set a flag (signal-safety(7)).
 enum LabInterrupt {
     private static let flag = LabFlag()
 

@@ -1,15 +1,15 @@
 import Primitives
 
 enum LabLimits {
-    /// For a daemon that was started to answer.
+    /// Timeout for a started daemon to accept connections.
     static let startSeconds = 30
-    /// For a daemon that was killed to end.
+    /// Timeout for a killed daemon to exit.
     static let endSeconds = 20
-    /// For daemons to finish what they do when `lab check` begins.
+    /// Time that `lab check` gives the daemons to become idle.
     static let settleTime = Duration.seconds(10)
     static let checkPeriodMicroseconds: UInt32 = 500_000
-    /// Of a period on a processor.
+    /// Share of a period on a CPU from which a thread counts as busy.
     static let busyPercent: UInt64 = 20
-    /// Of a period on a processor or waiting for one.
+    /// Share of a period on a CPU or waiting for one from which a thread counts as busy.
     static let sleeplessPercent: UInt64 = 90
 }

@@ -1,20 +1,20 @@
 import Glibc
 import Synchronization
 
-/// Signals that reach a child instead of this process: a tool in front of another program ends with that, not before it.
+/// Forwards signals to a child, so that a wrapper exits with the program it runs and not before it.
 enum PassedSignals {
     private static let numbers = [SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGTERM]
     /// A lock-free load is async-signal-safe.
     private static let child = Atomic<pid_t>(0)
 
-    /// Starts the child, which gets all that come from now on.
+    /// Starts the child and forwards the signals to it from then on.
     ///
-    /// - Parameter start: is given the signals that are to be blocked for it.
+    /// - Parameter start: receives the signal mask for the child.
     static func pass(toChild start: (_ mask: sigset_t) throws -> pid_t) throws -> pid_t {
         var (passed, mask) = (sigset_t(), sigset_t())
         sigemptyset(&passed)
         for number in numbers { sigaddset(&passed, number) }
-        // They wait until it is there.
+        // Block the signals until the child exists.
         pthread_sigmask(SIG_BLOCK, &passed, &mask)
         defer { pthread_sigmask(SIG_SETMASK, &mask, nil) }
         let pid = try start(mask)
@@ -22,7 +22,8 @@ enum PassedSignals {
         var action = sigaction()
         action.sa_flags = SA_SIGINFO
         action.__sigaction_handler.sa_sigaction = { number, origin, _ in
-            // A positive code is the kernel's, as for Ctrl-C: that goes to all programs of the terminal by itself.
+            // A positive code means that the kernel sent it, as for Ctrl-C. The child then gets it from the terminal
+            // anyway.
             guard let origin, origin.pointee.si_code <= 0 else { return }
             kill(PassedSignals.child.load(ordering: .relaxed), number)
         }

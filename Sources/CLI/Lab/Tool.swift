@@ -3,7 +3,7 @@ import Primitives
 
 /// Runs the helper tools that the lab is built with: iproute2, util-linux and nftables.
 enum Tool {
-    /// Runs a tool to its end.
+    /// Runs a tool to completion.
     ///
     /// - Throws: ``Failure`` with the command and what it wrote to stderr, when it cannot be run or fails.
     @discardableResult
@@ -22,7 +22,7 @@ enum Tool {
         return output
     }
 
-    /// Runs a tool to its end, whatever its exit code.
+    /// Runs a tool to completion, whatever its exit code.
     static func capture(_ arguments: [String]) throws -> (status: Int32, output: String, errors: String) {
         var output: [Int32] = [0, 0]
         var errors: [Int32] = [0, 0]
@@ -30,7 +30,7 @@ enum Tool {
         let pid = try spawn(arguments, stdin: nil, stdout: output[1], stderr: errors[1])
         close(output[1])
         close(errors[1])
-        // Tools of the lab write little to stderr: less than a pipe holds, so one after the other is enough.
+        // The lab's tools write less to stderr than a pipe holds, so reading the pipes in sequence cannot deadlock.
         let text = readAll(output[0])
         let problem = readAll(errors[0])
         close(output[0])
@@ -46,7 +46,7 @@ enum Tool {
         return waitForEnd(pid)
     }
 
-    /// Starts a program that goes on in a session of its own, its output appended to a file.
+    /// Starts a program in a new session, with its output appended to a file.
     static func startDetached(_ arguments: [String], log: String) throws -> pid_t {
         let file = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
         guard file >= 0 else { throw Failure(.internal, "cannot open \(log): \(errorText())") }
@@ -54,7 +54,7 @@ enum Tool {
         return try spawn(arguments, stdin: nil, stdout: file, stderr: file, newSession: true)
     }
 
-    /// - Parameter signalMask: the signals that are blocked for the tool; nil: as for this thread.
+    /// - Parameter signalMask: the tool's blocked signals; nil inherits this thread's mask.
     static func spawn(
         _ arguments: [String], stdin: Int32?, stdout: Int32, stderr: Int32, newSession: Bool = false,
         signalMask: sigset_t? = nil
@@ -69,7 +69,7 @@ enum Tool {
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
-        // POSIX_SPAWN_SETSID, which Glibc's module does not show.
+        // POSIX_SPAWN_SETSID, which the Glibc module does not export.
         var flags: Int16 = newSession ? 0x80 : 0
         if var signalMask {
             posix_spawnattr_setsigmask(&attributes, &signalMask)
@@ -86,8 +86,8 @@ enum Tool {
         return pid
     }
 
-    /// What this process inherited must not reach daemons that outlive it: whoever waits for a pipe's end would wait
-    /// for them.
+    /// Inherited descriptors must not leak to daemons that outlive this process: a reader of such a pipe would not see
+    /// EOF until they exit.
     private static func keepDescriptorsFromChildren() {
         guard let folder = opendir("/proc/self/fd") else { return }
         defer { closedir(folder) }
