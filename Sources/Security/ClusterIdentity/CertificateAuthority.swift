@@ -6,12 +6,12 @@ public import X509
 
 import struct Foundation.Date
 
-/// The cluster's root of trust: signs the certificates by which nodes know each other.
+/// The cluster's root of trust. Signs the certificates with which nodes authenticate each other.
 public struct CertificateAuthority: Sendable {
     public let certificate: Certificate
     private let key: Certificate.PrivateKey
 
-    /// Makes a new root, valid for 20 years.
+    /// Generates a new root, valid for 20 years.
     public init(generatingFor cluster: ClusterID, at now: Timestamp) throws {
         let key = Certificate.PrivateKey(P256.Signing.PrivateKey())
         let name = try DistinguishedName {
@@ -31,7 +31,7 @@ public struct CertificateAuthority: Sendable {
         self.key = key
     }
 
-    /// Reads what ``certificatePEM`` and ``keyPEM`` wrote.
+    /// Parses the output of ``certificatePEM`` and ``keyPEM``.
     public init(certificatePEM: String, keyPEM: String) throws {
         certificate = try Certificate(pemEncoded: certificatePEM)
         key = try Certificate.PrivateKey(pemEncoded: keyPEM)
@@ -40,7 +40,8 @@ public struct CertificateAuthority: Sendable {
     public func certificatePEM() throws -> String { try certificate.serializeAsPEM().pemString }
     public func keyPEM() throws -> String { try key.serializeAsPEM().pemString }
 
-    /// `other`'s key under this root: whoever knows this root alone follows it to the other one.
+    /// Signs `other`'s key with this root, so that nodes that trust only this root can verify certificates issued by
+    /// `other`.
     public func crossSign(_ other: CertificateAuthority) throws -> Certificate {
         try Certificate(
             version: .v3, serialNumber: .init(), publicKey: other.certificate.publicKey,
@@ -56,7 +57,7 @@ public struct CertificateAuthority: Sendable {
 
     var holdsItsKey: Bool { key.publicKey == certificate.publicKey }
 
-    /// A certificate for the node that holds the private half of `publicKey`.
+    /// Issues a certificate to the node that holds the private key for `publicKey`.
     public func issue(
         _ publicKey: Certificate.PublicKey, to identity: PeerIdentity, validity: Duration, at now: Timestamp
     ) throws -> Certificate {
@@ -81,7 +82,7 @@ extension Certificate {
         return serializer.serializedBytes
     }
 
-    /// SHA-256 of the DER form as 50 base-36 digits: what a join token pins.
+    /// SHA-256 of the DER encoding as 50 base-36 digits. A join token pins this digest.
     public func tokenDigest() throws -> String {
         let digest = SHA256.hash(data: try derBytes())
         return BaseThirtySix.text(of: Array(digest))

@@ -5,20 +5,21 @@ public import X509
 
 import struct Foundation.Date
 
-/// What a node shows to others and trusts in others.
+/// A node's certificate and key, and the roots it trusts.
 public struct Credentials: Sendable {
     public let certificate: Certificate
     public let roots: [Certificate]
-    /// Presented with the certificate: they lead from a root that others may still know alone to a newer one.
+    /// Cross-signed certificates, presented with the node's own. They let peers that trust only an older root verify a
+    /// newer one.
     public let intermediates: [Certificate]
     public let identity: PeerIdentity
-    /// Of all that is trusted and presented: the managers tell a node by it whether that is what they want.
+    /// Digest over the trusted roots and the intermediates. Managers compare it to detect outdated nodes.
     public let trustDigest: [UInt8]
-    /// That has signed the node's certificate; nil where it is not among those that are trusted.
+    /// The issuer of the node's certificate; nil if it is not among the roots and intermediates.
     let issuer: Certificate?
     private let key: Certificate.PrivateKey
 
-    /// - Parameter roots: what is trusted, and beside it what leads from one root to another.
+    /// - Parameter roots: the trusted roots and the cross-signed certificates between them.
     /// - Throws: ``Failure`` when the certificate names no node of a cluster.
     public init(certificate: Certificate, key: Certificate.PrivateKey, roots: [Certificate]) throws {
         guard let identity = PeerIdentity(certificate) else { throw PeerIdentity.unnamed(certificate) }
@@ -41,12 +42,12 @@ public struct Credentials: Sendable {
 
     public func certificatePEM() throws -> String { try certificate.serializeAsPEM().pemString }
     public func keyPEM() throws -> String { try key.serializeAsPEM().pemString }
-    /// Roots first, then what leads from one to another.
+    /// The roots, followed by the intermediates.
     public func rootsPEM() throws -> [String] { try (roots + intermediates).map { try $0.serializeAsPEM().pemString } }
 }
 
 extension Credentials {
-    /// When half of the certificate's time is over: the node then asks for a new one.
+    /// The midpoint of the certificate's validity period, when the node requests a new one.
     public var renewsAt: Timestamp {
         let begin = Timestamp(certificate.notValidBefore) + IdentityLimits.backdating
         let nanoseconds = Timestamp(certificate.notValidAfter).nanoseconds
@@ -55,10 +56,10 @@ extension Credentials {
 }
 
 extension Credentials {
-    /// When the root ends by which others know this node: nobody connects to it after that.
+    /// Expiry of the issuer of this node's certificate. Peers reject the node after that.
     public var rootEnd: Timestamp? { issuer?.validity.end }
 
-    /// What is to be done about that, from ``IdentityLimits/rootNotice`` before; nil earlier.
+    /// A warning that tells the operator to rotate the root; nil until ``IdentityLimits/rootNotice`` before its expiry.
     public func rootWarning(at now: Timestamp) -> String? {
         guard let end = rootEnd, end < now + IdentityLimits.rootNotice else { return nil }
         return
@@ -68,16 +69,17 @@ extension Credentials {
 }
 
 extension Timestamp {
-    /// Certificates count whole seconds, up to the year 9999; this ends in 2262, which is what a later date becomes.
+    /// Certificate dates are whole seconds up to the year 9999. `Timestamp` ends in 2262, so later dates are clamped.
     init(_ date: Date) { self = Timestamp(nanoseconds: 0) + .seconds(Int64(date.timeIntervalSince1970)) }
 }
 
-/// A fresh key with a certificate signed by itself: it proves the possession of the key while joining, nothing else.
+/// A key with a self-signed certificate. It only proves possession of the key while joining.
 public struct JoinerCredentials: Sendable {
     public let certificate: Certificate
     public let key: Certificate.PrivateKey
 
-    /// A member's own, for a connection that trusts a token's root instead of what the member knows.
+    /// Reuses a member's certificate and key, for a connection that trusts a token's root instead of the member's
+    /// roots.
     public init(_ member: Credentials) throws {
         certificate = member.certificate
         key = try Certificate.PrivateKey(pemEncoded: member.keyPEM())
@@ -85,7 +87,7 @@ public struct JoinerCredentials: Sendable {
 
     public init(at now: Timestamp) throws { try self.init(Certificate.PrivateKey(P256.Signing.PrivateKey()), at: now) }
 
-    /// For a key of before.
+    /// Reuses an existing key.
     public init(keyPEM: String, at now: Timestamp) throws {
         try self.init(Certificate.PrivateKey(pemEncoded: keyPEM), at: now)
     }

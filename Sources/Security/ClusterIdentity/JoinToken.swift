@@ -3,8 +3,8 @@ public import Primitives
 
 /// `SWMTKN-1-DIGEST-SECRET[-ADDRESSES]`: all that a machine needs to join.
 ///
-/// The digest pins the cluster's root certificate, the secret stands for the role; the addresses are a hint where
-/// managers may be found, never trusted.
+/// The digest pins the cluster's root certificate, and the secret determines the role. The addresses are an untrusted
+/// hint for finding managers.
 public struct JoinToken: Hashable, Sendable, CustomStringConvertible {
     /// 50 base-36 digits: SHA-256 of the root certificate.
     public var rootDigest: String
@@ -66,7 +66,7 @@ extension JoinTokens {
         Identifier<ClusterTag>(using: &random).description
     }
 
-    /// The role that a secret stands for; compared in time that does not depend on where they differ.
+    /// The role that a secret grants; nil if it matches neither. Compares in constant time.
     public func role(of secret: String) -> NodeRole? {
         let isWorker = JoinTokens.equal(secret, workerSecret)
         let isManager = JoinTokens.equal(secret, managerSecret)

@@ -2,15 +2,15 @@ public import ClusterModel
 public import Primitives
 import Sealing
 
-/// The secrets that a node keeps: under which its log is sealed, and by which it proves who it is.
+/// A node's secrets: the key that encrypts its log, and the private key of its certificate.
 public struct NodeKeys: Hashable, Sendable {
-    /// ``logKeyBytes`` of them.
+    /// ``logKeyBytes`` long.
     public var logKey: [UInt8]
     public var privateKeyPEM: String
 
     public static let logKeyBytes = 32
 
-    /// A fresh key for the log, beside the private key of a certificate.
+    /// Generates a new log key.
     public init(privateKeyPEM: String, using random: inout some RandomNumberGenerator) {
         self.privateKeyPEM = privateKeyPEM
         logKey = (0..<NodeKeys.logKeyBytes).map { _ in UInt8.random(in: .min ... .max, using: &random) }
@@ -25,7 +25,7 @@ public struct NodeKeys: Hashable, Sendable {
     fileprivate var encoded: [UInt8] { logKey + Array(privateKeyPEM.utf8) }
 }
 
-/// A node's keys as a file: as they are, or locked by the cluster's unlock key.
+/// The file with a node's keys, either in plaintext or encrypted with the cluster's unlock key.
 public struct KeyFile: Hashable, Sendable {
     public enum Content: Hashable, Sendable {
         case open(NodeKeys)
@@ -34,7 +34,7 @@ public struct KeyFile: Hashable, Sendable {
     }
 
     public var content: Content
-    /// The version of the cluster's settings that said whether and how to lock: an older one changes nothing any more.
+    /// Version of the cluster settings that determined whether and how the file is locked. Older settings are ignored.
     public var version: UInt64
 
     private static let magic = "swarm node keys 1"
@@ -44,11 +44,11 @@ public struct KeyFile: Hashable, Sendable {
         self.version = version
     }
 
-    /// Locks the keys so that only `key` opens them again.
+    /// Encrypts the keys with `key`.
     ///
     /// - Parameters:
-    ///   - node: whose keys they are: the file is of no use in another node's place.
-    ///   - random: must be fit for keys (`SystemRandomNumberGenerator`) outside of tests.
+    ///   - node: the owner of the keys. The file cannot be unlocked under another node id.
+    ///   - random: must be cryptographically secure (`SystemRandomNumberGenerator`) outside of tests.
     public init(
         locking keys: NodeKeys, with key: UnlockKey, of node: NodeID, version: UInt64,
         using random: inout some RandomNumberGenerator
@@ -64,7 +64,7 @@ public struct KeyFile: Hashable, Sendable {
         self.version = version
     }
 
-    /// The keys; nil when `key` is not the one that they were locked with, or they were changed since.
+    /// Decrypts the keys. Returns nil if `key` is wrong or the data was modified.
     public static func unlock(_ locked: [UInt8], with key: UnlockKey, of node: NodeID) -> NodeKeys? {
         guard Seal.isReady, locked.count > Seal.nonceBytes + Seal.tagBytes else { return nil }
         var bytes = Array(locked[Seal.nonceBytes...])
@@ -75,7 +75,7 @@ public struct KeyFile: Hashable, Sendable {
         return isOpen ? NodeKeys(encoded: Array(bytes[text])) : nil
     }
 
-    /// Three lines: what it is and whether it is open or locked, the version, the bytes in hexadecimal.
+    /// Three lines: the magic with "open" or "locked", the version, and the bytes in hexadecimal.
     public var text: String {
         let (state, bytes) =
             switch content {
@@ -85,7 +85,7 @@ public struct KeyFile: Hashable, Sendable {
         return "\(KeyFile.magic) \(state)\n\(version)\n\(Hexadecimal.text(of: bytes))\n"
     }
 
-    /// - Parameter path: for the message.
+    /// - Parameter path: used in error messages.
     /// - Throws: ``Failure`` `dataLoss` naming the file.
     public init(parsing text: String, path: String) throws(Failure) {
         let lines = text.split(separator: "\n", omittingEmptySubsequences: false)

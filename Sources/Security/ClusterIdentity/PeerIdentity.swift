@@ -3,8 +3,8 @@ public import Primitives
 import SwiftASN1
 public import X509
 
-/// Who is at the other end of a connection, as its certificate says: the node as common name, the role as
-/// organizational unit, the cluster as organization (SwarmKit's layout).
+/// A peer's identity according to its certificate: the node as common name, the role as organizational unit, the
+/// cluster as organization (SwarmKit's layout).
 public struct PeerIdentity: Hashable, Sendable {
     public var node: NodeID
     public var role: NodeRole

@@ -8,35 +8,35 @@ import SwiftASN1
 
 import struct Foundation.Date
 
-/// What became of a peer in a handshake.
+/// The result of verifying a peer in a handshake.
 public enum PeerVerdict: Hashable, Sendable {
-    /// Its certificate expires then.
+    /// `until` is the expiry of the peer's certificate.
     case accepted(until: Timestamp)
-    /// For people.
+    /// With a human-readable reason.
     case refused(String)
 }
 
-/// Decides during the TLS handshake who may talk at all; what they may call is the authorization table's business.
+/// Decides during the TLS handshake which peers may connect. The authorization table decides what they may call.
 public enum PeerVerification: Sendable {
-    /// A member with a chain to these roots and this cluster's id.
+    /// Accepts a member with this cluster id whose certificate chains to these roots.
     case members(roots: [Certificate], cluster: ClusterID)
-    /// A manager of the cluster: what it is told is secret, and what it says counts.
+    /// Accepts only managers of the cluster, because they are sent secrets and their responses are trusted.
     case managers(roots: [Certificate], cluster: ClusterID)
-    /// That node, whatever its role.
+    /// Accepts only this node, whatever its role.
     case node(NodeID, roots: [Certificate], cluster: ClusterID)
-    /// A member, or a stranger that presents a lone self-signed certificate and may only ask to join.
+    /// Accepts a member, or a non-member that presents a single self-signed certificate and may only request to join.
     ///
-    /// A member whose certificate has run out is let in, too: it may come back, and is told why nothing else is answered.
+    /// A member with an expired certificate is accepted too, so that it can rejoin and learn why its other calls fail.
     case membersAndJoiners(roots: [Certificate], cluster: ClusterID)
-    /// A manager of the cluster whose root has this digest: all that a joiner knows.
+    /// Accepts a manager whose root has this digest. A joiner knows only the digest.
     case managerUnder(rootDigest: String)
 
     public typealias Callback =
         @Sendable ([NIOSSLCertificate], EventLoopPromise<NIOSSLVerificationResultWithMetadata>) -> Void
 
     /// - Parameters:
-    ///   - clock: by which certificates are judged.
-    ///   - onVerdict: hears what became of each peer.
+    ///   - clock: the time against which certificates are checked.
+    ///   - onVerdict: called with the result for each peer.
     public func callback(
         clock: @escaping @Sendable () -> Timestamp, onVerdict: @escaping @Sendable (PeerVerdict) -> Void
     ) -> Callback {
@@ -51,14 +51,14 @@ public enum PeerVerification: Sendable {
         }
     }
 
-    /// - Parameter chain: as it was presented; it may be a stranger's, who puts into it what he likes.
+    /// - Parameter chain: as presented by the peer, so untrusted input.
     func verdict(on chain: [Certificate], at now: Timestamp) async -> PeerVerdict {
         guard let leaf = chain.first else { return .refused("its certificate cannot be read") }
         let refusal = await refusal(of: leaf, rest: Array(chain.dropFirst()), at: now)
         return refusal.map(PeerVerdict.refused) ?? .accepted(until: Timestamp(leaf.notValidAfter))
     }
 
-    /// Why the chain that was presented is not acceptable now; nil when it is.
+    /// The reason to reject the presented chain at `now`; nil if it is acceptable.
     public func refusal(of leaf: Certificate, rest: [Certificate], at now: Timestamp) async -> String? {
         switch self {
         case .members(let roots, let cluster):
@@ -80,14 +80,14 @@ public enum PeerVerification: Sendable {
         }
     }
 
-    /// - Parameter now: nil leaves the certificates' times out of account.
+    /// - Parameter now: nil skips the check of validity periods.
     private static func refusal(
         of leaf: Certificate, _ rest: [Certificate], _ roots: [Certificate], _ cluster: ClusterID?, at now: Timestamp?
     ) async -> String? {
         let stranger = "its certificate is not of this cluster"
         guard let identity = PeerIdentity(leaf), cluster == nil || identity.cluster == cluster else { return stranger }
         let problem = now.flatMap { leaf.validityProblem(at: $0) }
-        // Most are in order, and then this is all: whatever else is asked is about what is wrong.
+        // Fast path for the usual, valid certificate. The checks below only find out what is wrong.
         if let now, problem == nil, await chains(leaf, rest, to: roots, at: now) { return nil }
         guard await chains(leaf, rest, to: roots, at: nil) else { return stranger }
         guard let now else { return nil }
@@ -100,11 +100,11 @@ public enum PeerVerification: Sendable {
     ) async -> Bool {
         guard !roots.isEmpty else { return false }
         var verifier = Verifier(rootCertificates: CertificateStore(roots)) {
-            // The leaf's validity is judged by the callers, who say what is wrong with it.
+            // The callers check the leaf's validity period, so that they can report the exact problem.
             RFC5280Policy.withValidityCheckDisabled()
             AuthorityEnd(now: now.map { Date($0) })
         }
-        // Nodes present the roots, too. To see that one signed itself costs as much as to verify the leaf.
+        // Nodes present the roots too. Drop them first: checking a self-signature costs as much as verifying the leaf.
         let others = rest.filter { !($0.issuer == $0.subject && roots.contains($0)) }
         let between = CertificateStore(others.filter { !$0.isSelfSigned })
         switch await verifier.validate(leaf: leaf, intermediates: between) {
@@ -114,9 +114,10 @@ public enum PeerVerification: Sendable {
     }
 }
 
-/// Refuses chains with an authority that has ended.
+/// Rejects chains that contain an expired CA certificate.
 ///
-/// One that is not valid yet is accepted: it was made while a clock was ahead, and all certificates of the cluster depend on it.
+/// A CA certificate that is not valid yet is accepted: it was issued while a clock was ahead, and all certificates of
+/// the cluster depend on it.
 private struct AuthorityEnd: VerifierPolicy {
     /// nil accepts every chain.
     let now: Date?
@@ -132,12 +133,12 @@ private struct AuthorityEnd: VerifierPolicy {
 }
 
 extension Certificate {
-    /// As it was presented in a handshake.
+    /// Converts a certificate that a peer presented in a handshake.
     public init(presented: NIOSSLCertificate) throws {
         try self.init(derEncoded: presented.toDERBytes())
     }
 
-    /// Signed by its own key: of a joiner, or a root.
+    /// True for roots and for joiners' certificates.
     public var isSelfSigned: Bool {
         issuer == subject && publicKey.isValidSignature(signature, for: self)
     }

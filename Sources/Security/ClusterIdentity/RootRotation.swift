@@ -5,7 +5,7 @@ import SwiftASN1
 public import X509
 
 extension Authority {
-    /// The authority with a new root; the one before is trusted until ``settled()``.
+    /// Returns the authority with a new root. The previous root stays trusted until ``settled()``.
     ///
     /// - Parameters:
     ///   - own: certificate and key, PEM, to use instead of generated ones.
@@ -40,14 +40,14 @@ extension Authority {
         return rotated
     }
 
-    /// The authority when every node has a certificate of the newest root: no other is trusted any more.
+    /// Returns the authority with only the newest root, for when every node has a certificate issued by it.
     public func settled() throws -> Authority {
         var settled = Authority(rootCertificate: rootCertificate, signingKey: signingKey)
         settled.trustDigest = try settled.digest()
         return settled
     }
 
-    /// What a node's certificate of the newest root says of its issuer.
+    /// The issuer information that a node reports once its certificate is issued by the newest root.
     public func issuer() throws -> CertificateInfo {
         let root = try Certificate(pemEncoded: rootCertificate)
         return CertificateInfo(
@@ -55,7 +55,7 @@ extension Authority {
             trustDigest: trustDigest)
     }
 
-    /// What a join token pins: the root that all nodes trust.
+    /// The digest that a join token pins: that of the root which all nodes trust.
     public func tokenDigest() throws -> String { try Certificate(pemEncoded: commonRoot).tokenDigest() }
 
     private func digest() throws -> [UInt8] {
@@ -66,7 +66,7 @@ extension Authority {
         Failure(.invalidArgument, "this cannot be the cluster's root certificate: \(why)")
     }
 
-    /// A root of the operator's own.
+    /// Validates an operator-supplied root.
     private static func check(
         _ own: (certificate: String, key: String), at now: Timestamp
     ) throws -> CertificateAuthority {
@@ -96,9 +96,10 @@ extension Authority {
 }
 
 extension CertificateAuthority {
-    /// Why members would refuse nodes with certificates of this root alone; nil where they accept them.
+    /// The reason why members that trust only this root would reject node certificates issued by it; nil if they accept
+    /// them.
     ///
-    /// Verifies a trial certificate: after a rotation there is no way back from a root that fails here.
+    /// Verifies a test certificate, because a rotation to a root that fails this check cannot be undone.
     func refusalOfNodes(in cluster: ClusterID, at now: Timestamp) async throws -> String? {
         let node = PeerIdentity(node: NodeID(value: 1), role: .manager, cluster: cluster)
         let trial = try issue(
@@ -116,7 +117,7 @@ extension CertificateAuthority {
 }
 
 extension Credentials {
-    /// What the node tells of its certificate.
+    /// The information that the node reports about its certificate.
     public func info() throws -> CertificateInfo {
         return CertificateInfo(
             issuerSubject: try certificate.issuer.derBytes(), issuerPublicKey: try issuer?.publicKey.derBytes() ?? [],
@@ -126,7 +127,7 @@ extension Credentials {
 }
 
 extension Certificate {
-    /// SHA-256 of all of them, in whatever order they come.
+    /// SHA-256 over the certificates, independent of their order.
     static func digest(of certificates: [Certificate]) throws -> [UInt8] {
         var hash = SHA256()
         for der in try certificates.map({ try $0.derBytes() }).sorted(by: { $0.lexicographicallyPrecedes($1) }) {
@@ -149,7 +150,7 @@ extension Certificate.PublicKey {
 }
 
 extension Cluster {
-    /// A node's certificate under the newest root, with the validity that the cluster's settings say.
+    /// Issues a node certificate from the newest root, with the validity period from the cluster's settings.
     public func issue(
         _ key: Certificate.PublicKey, to identity: PeerIdentity, at now: Timestamp
     ) throws -> Certificate {

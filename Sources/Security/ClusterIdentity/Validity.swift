@@ -1,14 +1,14 @@
 public import Primitives
 public import X509
 
-/// Why a certificate does not count at a moment.
+/// The reason why a certificate is not valid at a given time.
 public enum ValidityProblem: Hashable, Sendable {
     case expired(at: Timestamp)
     case notYetValid(until: Timestamp)
 
     /// - Parameters:
-    ///   - subject: whose certificate: "node X's certificate".
-    ///   - clock: whose clock says `now`: "this manager's clock".
+    ///   - subject: names the certificate, such as "node X's certificate".
+    ///   - clock: names the source of `now`, such as "this manager's clock".
     public func text(_ subject: String, _ clock: String, now: Timestamp) -> String {
         switch self {
         case .expired(let time): "\(subject) expired at \(time.rfc3339), and \(clock) says \(now.rfc3339)"
@@ -17,7 +17,7 @@ public enum ValidityProblem: Hashable, Sendable {
         }
     }
 
-    /// How a node whose certificate has run out comes back.
+    /// Tells the user how to readmit a node whose certificate has expired.
     public static let renewal =
         "`swarmctl join --renew TOKEN` on it, with what `swarmctl token` prints on a manager, brings it back with its tasks"
 }
@@ -27,16 +27,16 @@ extension Certificate {
         CertificateValidity(begin: Timestamp(notValidBefore), end: Timestamp(notValidAfter))
     }
 
-    /// Nil while the certificate counts.
+    /// nil while the certificate is valid.
     public func validityProblem(at now: Timestamp) -> ValidityProblem? { validity.problem(at: now) }
 }
 
-/// From when to when a certificate counts.
+/// A certificate's validity period.
 public struct CertificateValidity: Hashable, Sendable {
     public var begin: Timestamp
     public var end: Timestamp
 
-    /// Nil while the certificate counts.
+    /// nil while the certificate is valid.
     public func problem(at now: Timestamp) -> ValidityProblem? {
         if now < begin { return .notYetValid(until: begin) }
         return now > end ? .expired(at: end) : nil

@@ -4,18 +4,19 @@ public import GRPCCore
 internal import GRPCNIOTransportHTTP2Posix
 public import X509
 
-/// Who may call what. A method that is not in the table is denied to all.
+/// The callers allowed for each method. A method that is not in the table is denied to all.
 public enum AuthorizationTable {
     public enum Caller: Hashable, Sendable {
-        /// A machine with no certificate of the cluster.
+        /// A machine without a certificate from the cluster.
         case stranger
-        /// A member whose certificate does not count at this time: it may only ask to come back.
+        /// A member whose certificate has expired. It may only request to rejoin.
         case lapsed
-        /// A member whose certificate is not valid yet: it was made while a clock was ahead. It may ask for another one, as it could later.
+        /// A member whose certificate is not valid yet, because it was issued while a clock was ahead. It may renew it,
+        /// as it could once it is valid.
         case early
         case worker
-        /// It has a manager's certificate, and is a worker as far as this node knows. That may be old: managers judge by the Raft id who
-        /// takes part in Raft, so that one which is behind still hears the others.
+        /// A node with a manager's certificate that is a worker according to this node's state. That state may be
+        /// stale, so managers admit Raft peers by Raft id: a manager that lags still receives the others' messages.
         case demoted
         case manager
     }
@@ -36,7 +37,7 @@ public enum AuthorizationTable {
         "swarm.v1.Agent/Logs": [.manager],
     ]
 
-    /// These stand in the table like methods, though they are none of gRPC's.
+    /// Pseudo-methods for the table; links and tunnels are not gRPC calls.
     static let link = "swarm.v1.Link"
     static let tunnel = "swarm.v1.Tunnel"
 
@@ -45,22 +46,22 @@ public enum AuthorizationTable {
     }
 }
 
-/// What a certificate is worth in the present state, which may know more than the certificate does.
+/// A certificate holder's status according to the current state, which may be newer than the certificate.
 public enum Standing: Hashable, Sendable {
-    /// `key`: the digest of the one that its certificate has to be for; empty where that is not known.
+    /// `key` is the digest of the public key that the certificate must have; empty if unknown.
     case member(NodeRole, key: [UInt8] = [])
-    /// Its certificate is a manager's, and it is none any more.
+    /// The node has a manager's certificate but is no longer a manager.
     case demoted(key: [UInt8] = [])
-    /// Its node was removed: the certificate counts no more.
+    /// The node was removed, so its certificate is no longer accepted.
     case revoked
 }
 
 extension ServerContext {
-    /// The member at the other end; nil for a stranger. The handshake has verified the certificate.
+    /// The calling member; nil for a non-member. The handshake has verified the certificate.
     public var peer: PeerIdentity? { peerCertificate.flatMap(CallingMember.init)?.node }
 
-    /// The certificate that the other end proved to hold the key of, verified in the handshake of this connection. Who resumes a session of
-    /// an earlier one has no such handshake, and what was trusted then may not be by now: that is a stranger.
+    /// The peer's certificate, as verified in this connection's handshake. nil for a resumed TLS session: it skips
+    /// verification and the trusted roots may have changed since, so the peer counts as a non-member.
     public var peerCertificate: Certificate? {
         (transportSpecific as? HTTP2ServerTransport.Posix.Context)?.peerCertificateChain?.leaf
     }

@@ -4,12 +4,12 @@ import GRPCCore
 import Primitives
 import X509
 
-/// Before every call: whether its caller may make it; and while it lasts: whether its certificate still counts.
+/// Authorizes every call before it starts, and checks while it runs that the caller's certificate is still accepted.
 struct Authorization: ServerInterceptor {
     let clock: @Sendable () -> Timestamp
-    /// What the state says of a member whose certificate is in order; on a node without the state, its certificate's role.
+    /// Looks up a verified member in the state. A node without the state goes by the role in the certificate.
     let standing: @Sendable (PeerIdentity) -> Standing
-    /// Between two looks at whoever makes a call that lasts.
+    /// Interval at which the caller of a long-running call is authorized again.
     let period: Duration
 
     func intercept<Input: Sendable, Output: Sendable>(
@@ -19,12 +19,12 @@ struct Authorization: ServerInterceptor {
             StreamingServerResponse<Output>
     ) async throws -> StreamingServerResponse<Output> {
         let method = context.descriptor.fullyQualifiedMethod
-        // Read once a call: it is judged again with every message.
+        // Parsed once per call, because it is checked again for every message.
         let member = context.peerCertificate.flatMap(CallingMember.init)
         let caller = try admit(member, method: method)
         guard let member, ![.lapsed, .early].contains(caller) else { return try await next(request, context) }
         var request = request
-        // What comes in is taken as long as the certificate counts; a session never rests.
+        // Accept incoming messages only while the certificate is valid. A session sends messages continuously.
         request.messages = RPCAsyncSequence(
             wrapping: request.messages.map { [clock] message in
                 if let lapse = member.lapse(at: clock()) { throw lapse }
@@ -32,7 +32,7 @@ struct Authorization: ServerInterceptor {
             })
         var response = try await next(request, context)
         if case .success(var contents) = response.accepted {
-            // What goes out is made after the handler has returned, and may be for ever.
+            // The response stream is produced after the handler has returned, and may never end.
             let produce = contents.producer
             contents.producer = { writer in try await whileAdmitted(member, method) { try await produce(writer) } }
             response.accepted = .success(contents)
@@ -40,7 +40,7 @@ struct Authorization: ServerInterceptor {
         return response
     }
 
-    /// The member that calls by another way than gRPC, if it may.
+    /// Authorizes the caller of a link or tunnel, which bypasses gRPC, and returns its identity.
     func require(_ member: CallingMember?, method: String) throws -> PeerIdentity {
         let caller = try admit(member, method: method)
         guard let member else { throw Authorization.refusal(of: caller, method) }
@@ -67,7 +67,7 @@ struct Authorization: ServerInterceptor {
         case .member(let role, let key): return try caller(member, role == .manager ? .manager : .worker, key)
         case .demoted(let key): return try caller(member, .demoted, key)
         case .revoked:
-            // Not `permissionDenied`: it is for good, and the node is to know.
+            // Not `permissionDenied`: the node has to learn that the rejection is permanent.
             throw RPCError(
                 code: .unauthenticated,
                 message:
@@ -93,7 +93,8 @@ struct Authorization: ServerInterceptor {
         }
     }
 
-    /// Ends a call whose caller's certificate runs out under it, or that its caller may make no more: it was removed or demoted.
+    /// Runs `body`, and aborts it when the caller's certificate expires or the caller loses access by removal or
+    /// demotion.
     private func whileAdmitted<Value: Sendable>(
         _ member: CallingMember, _ method: String, _ body: @escaping @Sendable () async throws -> Value
     ) async throws -> Value {
@@ -102,7 +103,7 @@ struct Authorization: ServerInterceptor {
             group.addTask {
                 while true {
                     if let lapse = member.lapse(at: clock()) { throw lapse }
-                    // The answer to a node that has just been taken off the list still reaches it.
+                    // Sleep first, so that a node that has just been removed still receives its response.
                     try await Task.sleep(for: period)
                     _ = try admit(member, method: method)
                 }

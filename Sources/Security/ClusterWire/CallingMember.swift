@@ -3,13 +3,13 @@ internal import GRPCCore
 internal import Primitives
 internal import X509
 
-/// Who makes a call, and for how long it may.
+/// The member that makes a call, with the validity period of its certificate.
 struct CallingMember: Sendable {
     let node: PeerIdentity
     let validity: CertificateValidity
     private let certificate: Certificate
 
-    /// nil for a stranger. The handshake has verified the certificate.
+    /// nil for a non-member. The handshake has verified the certificate.
     init?(_ certificate: Certificate) {
         guard !certificate.isSelfSigned, let node = PeerIdentity(certificate) else { return nil }
         self.node = node
@@ -17,12 +17,13 @@ struct CallingMember: Sendable {
         self.certificate = certificate
     }
 
-    /// - Parameter digest: of the node's own key; empty where that is not known.
+    /// - Parameter digest: the digest of the node's registered key; empty if unknown, which matches any key.
     func hasKey(_ digest: [UInt8]) -> Bool { digest.isEmpty || (try? certificate.keyDigest()) == digest }
 
-    /// Why the certificate does not count now; nil when it does.
+    /// The error for a certificate that is not valid at `now`; nil if it is valid.
     ///
-    /// `permissionDenied`: by this node's clock only, and another's may say otherwise.
+    /// The code is `permissionDenied` because the result depends on this node's clock. Another node may accept the
+    /// certificate.
     func lapse(at now: Timestamp) -> RPCError? {
         guard let problem = validity.problem(at: now) else { return nil }
         var text = problem.text("the certificate of node \(node.node)", "this manager's clock", now: now)

@@ -3,14 +3,14 @@ internal import NIOSSL
 public import Primitives
 internal import Synchronization
 
-/// The node's credentials as they are now, and the clock by which its own and others' certificates are judged; a renewal
-/// replaces them under every open listener and client.
+/// The node's current credentials, and the clock against which its own and its peers' certificates are checked. A
+/// renewal takes effect for all open listeners and clients.
 public final class CredentialStore: Sendable {
     /// The wall clock.
     public let clock: @Sendable () -> Timestamp
     private struct State {
         var credentials: Credentials
-        /// What handshakes show of them, once one was made.
+        /// Cached certificate chain and key for handshakes.
         var presentation: NIOSSLContextConfigurationOverride?
     }
 
@@ -24,7 +24,7 @@ public final class CredentialStore: Sendable {
 
     public var current: Credentials { state.withLock { $0.credentials } }
 
-    /// Made once for all handshakes; nil where it cannot be made.
+    /// The certificate chain and key to present, built once for all handshakes; nil if building them fails.
     var presentation: NIOSSLContextConfigurationOverride? {
         state.withLock { state in
             if state.presentation == nil { state.presentation = try? state.credentials.presentation() }
@@ -41,6 +41,6 @@ public final class CredentialStore: Sendable {
         onDistrust.withLock { $0 }?()
     }
 
-    /// Called whenever a root is trusted no more: what was let in by it is to go.
+    /// Sets the callback for when a root is no longer trusted, so that connections accepted under it can be closed.
     func whenDistrusting(_ body: @escaping @Sendable () -> Void) { onDistrust.withLock { $0 = body } }
 }

@@ -1,7 +1,7 @@
 public import GRPCCore
 public import Primitives
 
-/// Kinds of failures and gRPC's codes for them, in both directions; what is missing is internal.
+/// Maps between failure codes and gRPC status codes. Unlisted codes map to the internal error.
 private let codes: [(failure: Failure.Code, rpc: RPCError.Code)] = [
     (.invalidArgument, .invalidArgument), (.notFound, .notFound), (.alreadyExists, .alreadyExists),
     (.conflict, .aborted), (.failedPrecondition, .failedPrecondition), (.permissionDenied, .permissionDenied),
@@ -11,21 +11,21 @@ private let codes: [(failure: Failure.Code, rpc: RPCError.Code)] = [
 ]
 
 extension Failure {
-    /// The same kind and text for a caller on another node.
+    /// The gRPC error with the same code and message, for a caller on another node.
     public var rpc: RPCError {
         RPCError(code: codes.first { $0.failure == code }?.rpc ?? .internalError, message: ErrorText.fitting(description))
     }
 }
 
 extension RPCError {
-    /// The other direction of ``Failure/rpc``.
+    /// The inverse of ``Failure/rpc``.
     public var failure: Failure {
         Failure(codes.first { $0.rpc == code }?.failure ?? .internal, message)
     }
 }
 
 extension Failure {
-    /// What the other end of a connection is told of an error.
+    /// Converts any error to the failure that is sent to the peer.
     init(told error: any Error) {
         self = error as? Failure ?? (error as? RPCError)?.failure ?? Failure(.invalidArgument, "\(error)")
     }

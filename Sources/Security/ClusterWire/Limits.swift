@@ -1,36 +1,37 @@
 public enum WireLimits {
     /// HTTP/2 flow-control window of a stream: gRPC's default of 64 KiB stalls on a link with latency.
     public static let windowBytes = 4 << 20
-    /// At once on one connection: somebody may follow the logs of many containers. Callers that are not told count with 100, and keep
-    /// the others waiting.
+    /// Maximum concurrent calls per connection; a user may follow the logs of many containers. Unless a limit is
+    /// advertised, clients assume 100 and queue further calls.
     static let calls = 4_096
-    /// Largest message: a transaction (1.5 MiB) or a piece of a snapshot, with room.
+    /// Maximum message size: a transaction (1.5 MiB) or a snapshot chunk, with headroom.
     public static let messageBytes = 4 << 20
-    /// A silent peer is asked after this time …
+    /// Idle time after which a peer is sent a keepalive probe.
     public static let keepaliveTime = Duration.seconds(5)
-    /// … and given up after this one.
+    /// Timeout for the response to a keepalive probe.
     public static let keepaliveTimeout = Duration.seconds(5)
-    /// A link on which nothing is sent for so long carries an empty frame …
+    /// A link sends an empty keepalive frame after this long without sending.
     static let linkRest = Duration.seconds(5)
-    /// … and one on which nothing comes for so long is over.
+    /// A link is closed after this long without receiving.
     static let linkSilence = Duration.seconds(10)
-    /// For a connection's first bytes to come, and for the hello of a link.
+    /// Timeout for a connection's first bytes, and for a link's hello.
     public static let firstBytes = Duration.seconds(10)
-    /// Of a link's frames until its caller is known.
+    /// Maximum size of a link's frames until the caller is admitted.
     static let helloBytes = 1024
-    /// What a link writes before it looks whether the other end keeps up.
+    /// A link flushes after this many bytes, to find out whether the peer keeps up.
     static let linkFlushBytes = 64 << 10
-    /// For connections that were accepted just before a listener ended to be taken, and closed.
+    /// Time to take over and close connections that were accepted just before the listener shut down.
     static let lastConnections = Duration.milliseconds(200)
-    /// For callers to answer a listener that ends.
+    /// Time for clients to acknowledge a listener's shutdown.
     static let goodbyes = Duration.seconds(1)
-    /// For the TCP connection of a link.
+    /// TCP connect timeout of a link.
     static let linkConnect = Duration.seconds(3)
-    /// For another node to take a tunnel, once it is connected.
+    /// Timeout for a tunnel's handshake, once TCP is connected.
     static let tunnelHandshake = Duration.seconds(10)
-    /// Between two attempts to connect, doubling from the first to the last.
+    /// Reconnect backoff, which grows from the first value to the last.
     public static let connectBackoffFirst = Duration.milliseconds(100)
     public static let connectBackoffLast = Duration.seconds(2)
-    /// Between two looks at whoever makes a call that lasts, or has a tunnel: its certificate may have run out, the node be removed.
+    /// Interval at which the caller of a long-running call or a tunnel is authorized again: its certificate may have
+    /// expired, or its node been removed.
     public static let callerCheck = Duration.seconds(10)
 }

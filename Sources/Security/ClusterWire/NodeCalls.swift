@@ -27,14 +27,14 @@ public enum NodeCalls {
 
     // From nodes to managers.
     public static let leave = NodeCall<LeaveRequest, LeaveAnswer>("Control", "Leave", .unary)
-    /// A name, an id or the beginning of one; answered with a network that plain containers may be in.
+    /// Looks up a network that plain containers may join, by name, id or id prefix.
     public static let findNetwork = NodeCall<ValueMessage<String>, ValueMessage<Network>>(
         "Control", "FindNetwork", .unary)
-    /// All places that the plain containers of the node that asks are to have; answered with the same, each with its address or what is
-    /// against it.
+    /// The request lists all attachments that the calling node's plain containers need. The response has the same list,
+    /// each with its address or the reason for rejecting it.
     public static let attach = NodeCall<ListMessage<ContainerAttachment>, ListMessage<ContainerAttachment>>(
         "Control", "Attach", .unary)
-    /// An image as people write it: `web:1`, `registry:5000/web@sha256:…`.
+    /// Takes an image reference as users write it: `web:1`, `registry:5000/web@sha256:…`.
     public static let findImage = NodeCall<ValueMessage<String>, ImageLocation>("Control", "FindImage", .unary)
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)
 
@@ -42,13 +42,13 @@ public enum NodeCalls {
     public static let readBlob = NodeCall<BlobRequest, ValueMessage<[UInt8]>>("Images", "Read", .serverStreaming)
     public static let logs = NodeCall<LogsRequest, LogFrames>("Agent", "Logs", .serverStreaming)
 
-    // Between managers: what is too large for a link.
+    // Between managers, for data that is too large for a link.
     public static let installSnapshot = NodeCall<RaftSnapshotPiece, EmptyMessage>(
         "Raft", "InstallSnapshot", .clientStreaming)
 }
 
-/// A snapshot on its way to a follower: its bytes in order, then the message that hands it to Raft. The stream is authenticated and encrypted;
-/// the snapshot's own end tells whether it is whole.
+/// One message of a snapshot stream to a follower: the data chunks in order, then the Raft message that installs the
+/// snapshot. The stream is authenticated and encrypted; the snapshot's own end shows whether it is complete.
 public enum RaftSnapshotPiece: ChoiceMessage {
     case data([UInt8])
     case message(Consensus.Message)
@@ -69,7 +69,7 @@ public enum RaftSnapshotPiece: ChoiceMessage {
     }
 }
 
-/// Messages as gRPC sends them.
+/// Serializes and deserializes messages for gRPC.
 private struct MessageBytes<Value: MessageValue>: MessageSerializer, MessageDeserializer {
     func serialize<Bytes: GRPCContiguousBytes>(_ message: Value) -> Bytes { Bytes(message.serialized()) }
 
@@ -81,7 +81,7 @@ private struct MessageBytes<Value: MessageValue>: MessageSerializer, MessageDese
 }
 
 extension GRPCClient {
-    /// Sends one request, and returns its answer.
+    /// Makes a unary call.
     public func ask<Request, Answer>(
         _ call: NodeCall<Request, Answer>, _ request: Request, options: CallOptions = .defaults
     ) async throws -> Answer {
@@ -91,7 +91,7 @@ extension GRPCClient {
         ) { try $0.message }
     }
 
-    /// Sends one request, and reads its answers as they come.
+    /// Makes a server-streaming call.
     public func ask<Request, Answer, Result: Sendable>(
         _ call: NodeCall<Request, Answer>, _ request: Request, options: CallOptions = .defaults,
         reading read: @escaping @Sendable (RPCAsyncSequence<Answer, any Error>) async throws -> Result
@@ -99,7 +99,7 @@ extension GRPCClient {
         try await exchange(call, options: options, writing: { try await $0.write(request) }, reading: read)
     }
 
-    /// Sends and reads any number of messages at the same time.
+    /// Makes a bidirectional streaming call.
     public func exchange<Request, Answer, Result: Sendable>(
         _ call: NodeCall<Request, Answer>, options: CallOptions = .defaults,
         writing write: @escaping @Sendable (RPCWriter<Request>) async throws -> Void,
@@ -112,18 +112,19 @@ extension GRPCClient {
     }
 }
 
-/// The other end of a call.
+/// The client of a call.
 ///
-/// A class: the compiler (6.3.1) breaks the stack where a struct of as many fields as gRPC's context is an argument of an async function.
+/// This is a class because Swift 6.3.1 corrupts the stack when an async function takes a struct with as many fields as
+/// gRPC's context.
 public final class Caller: Sendable {
     private let context: ServerContext
 
     init(_ context: ServerContext) { self.context = context }
 
-    /// The member that calls; nil for a stranger. The handshake has verified the certificate.
+    /// The calling member; nil for a non-member. The handshake has verified the certificate.
     public var peer: PeerIdentity? { context.peer }
     public var certificate: Certificate? { context.peerCertificate }
-    /// Its address, without scheme and port.
+    /// The client's address, without scheme and port.
     public var host: String { HostPort.host(ofPeer: context.remotePeer) }
 
     public func member() throws -> NodeID {
@@ -133,7 +134,7 @@ public final class Caller: Sendable {
 }
 
 extension RPCRouter {
-    /// Answers one request with one message.
+    /// Registers the handler of a unary call.
     public mutating func answer<Request, Answer>(
         _ call: NodeCall<Request, Answer>,
         _ body: @escaping @Sendable (Request, Caller) async throws -> Answer
@@ -145,7 +146,7 @@ extension RPCRouter {
         }
     }
 
-    /// Reads and sends any number of messages at the same time.
+    /// Registers the handler of a bidirectional streaming call.
     public mutating func exchange<Request, Answer>(
         _ call: NodeCall<Request, Answer>,
         _ body:
@@ -160,7 +161,7 @@ extension RPCRouter {
         }
     }
 
-    /// Answers one request with any number of messages.
+    /// Registers the handler of a server-streaming call.
     public mutating func stream<Request, Answer>(
         _ call: NodeCall<Request, Answer>,
         _ body: @escaping @Sendable (Request, RPCWriter<Answer>, Caller) async throws -> Void
@@ -186,7 +187,7 @@ extension RPCRouter {
     }
 }
 
-/// Callers learn the kind and text of a ``Failure``.
+/// Converts a thrown ``Failure`` to a gRPC error, so that the client gets its code and message.
 private func toldFailures<Value>(_ body: () async throws -> Value) async throws -> Value {
     do { return try await body() } catch let failure as Failure { throw failure.rpc }
 }

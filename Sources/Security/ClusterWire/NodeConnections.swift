@@ -5,11 +5,11 @@ public import GRPCNIOTransportHTTP2Posix
 public import Primitives
 internal import Synchronization
 
-/// Clients to other nodes, one for each end, shared by all who call it and kept until ``close()``.
+/// A pool of gRPC clients for other nodes, one per peer, shared by all callers and kept until ``close()``.
 public final class NodeConnections: Sendable {
     public typealias Client = GRPCClient<HTTP2ClientTransport.Posix>
 
-    /// Who is to answer.
+    /// An address and the peer that is expected there.
     private struct End: Hashable {
         let address: String
         /// nil: any manager.
@@ -30,7 +30,7 @@ public final class NodeConnections: Sendable {
         self.credentials = credentials
     }
 
-    /// The client for a manager's `HOST:PORT`; it connects by itself and again after a loss.
+    /// The client for a manager's `HOST:PORT`. It connects and reconnects automatically.
     public func client(to address: String) throws -> Client { try client(to: End(address: address, node: nil)) }
 
     /// The client for a node's `HOST:PORT`, which may be a worker.
@@ -53,10 +53,10 @@ public final class NodeConnections: Sendable {
         }
     }
 
-    /// Changes whenever this node ends its connections to an address by itself.
+    /// Changes whenever this node closes its connections to the address.
     public func generation(of address: String) -> ConnectionGeneration { links.generation(of: address) }
 
-    /// Ends the clients for an address that is not used any more, or that should connect anew at once.
+    /// Closes the clients and links for an address that is no longer used, or to force an immediate reconnect.
     public func drop(_ address: String) {
         links.end(to: address)
         end { $0.address == address }
@@ -74,7 +74,8 @@ public final class NodeConnections: Sendable {
         }
     }
 
-    /// Ends connections to peers whose certificate has run out under them: the next one is made with what they present then.
+    /// Closes connections whose peer certificate has expired since the handshake, so that the next one verifies the
+    /// peer's current certificate.
     public func dropExpired() {
         for address in verdicts.expired(at: credentials.clock()) {
             verdicts.set(nil, at: address)
@@ -82,22 +83,22 @@ public final class NodeConnections: Sendable {
         }
     }
 
-    /// Ends all connections: later calls make new ones, and present what the node's certificate is then.
+    /// Closes all connections. Later calls reconnect and present the node's then current certificate.
     public func close() {
         links.end()
         end { _ in true }
     }
 
-    /// Why the certificate of whoever answers at an address was refused when it was last seen; nil where it was not.
+    /// The reason why the peer at `address` was rejected in the last handshake; nil if it was not rejected.
     public func problem(at address: String) -> String? { verdicts.problem(at: address) }
 
-    /// Why this node accepts none of the managers at these addresses; nil where one was accepted or has not answered.
+    /// The reason why this node rejects all managers at these addresses; nil if any was accepted or has not responded.
     public func refusal(ofAll addresses: [String]) -> String? {
         let problems = addresses.map { verdicts.problem(at: $0) }
         return problems.contains(nil) ? nil : problems.first ?? nil
     }
 
-    /// Judges whoever answers at a manager's address, at each handshake by what this node trusts then.
+    /// Verifies that the peer is a manager, against the roots that this node trusts at the time of each handshake.
     func verification(ofManagerAt address: String) -> PeerVerification.Callback {
         verification(of: End(address: address, node: nil))
     }
@@ -118,10 +119,9 @@ public final class NodeConnections: Sendable {
         }
     }
 
-    /// One call's worth of connection that trusts the token's root only: of a machine that is not a member, or of one that
-    /// comes back.
+    /// Runs `body` with a temporary connection that trusts only the token's root, for a machine that joins or rejoins.
     ///
-    /// - Throws: ``Failure`` `unavailable` where the other end's certificate was refused; what `body` throws.
+    /// - Throws: ``Failure`` `unavailable` if the peer's certificate was rejected; otherwise the error of `body`.
     public static func withJoiner<Result: Sendable>(
         to address: String, credentials: JoinerCredentials, rootDigest: String,
         clock: @escaping @Sendable () -> Timestamp, _ body: @Sendable (Client) async throws -> Result
@@ -150,7 +150,7 @@ public final class NodeConnections: Sendable {
     private static func verify(
         _ tls: inout HTTP2ClientTransport.Posix.TransportSecurity.TLS, _ callback: @escaping PeerVerification.Callback
     ) {
-        // The name in a certificate is the node's id, not its address: who it is, is checked by the callback.
+        // Certificates name the node's id, not its address. The verification callback checks the identity.
         tls.serverCertificateVerification = .noHostnameVerification
         tls.trustRoots = .certificates([])
         tls.customVerificationCallback = callback
@@ -178,13 +178,13 @@ public final class NodeConnections: Sendable {
     }
 }
 
-/// How often a node has ended its connections: all of them, and those to one address.
+/// Counts how often a node has closed all its connections, and those to one address.
 public struct ConnectionGeneration: Hashable, Sendable {
     let all: UInt64
     let own: UInt64
 }
 
-/// What became of peers when they were last seen, by address.
+/// The last verification result for each peer address.
 private final class PeerVerdicts: Sendable {
     private let known = Mutex<[String: PeerVerdict]>([:])
 
@@ -193,7 +193,7 @@ private final class PeerVerdicts: Sendable {
         return reason
     }
 
-    /// Addresses whose peer was let in with a certificate that has expired since.
+    /// Addresses whose peer was accepted with a certificate that has expired since.
     func expired(at now: Timestamp) -> [String] {
         known.withLock { known in
             known.filter { if case .accepted(let end) = $0.value { end < now } else { false } }.keys.sorted()
@@ -202,7 +202,7 @@ private final class PeerVerdicts: Sendable {
 
     func set(_ verdict: PeerVerdict?, at address: String) {
         known.withLock { known in
-            // There may be connections of before: the first end of a certificate ends them all.
+            // Older connections may still be open, so keep the earliest expiry, which closes them all.
             if case .accepted(let end) = verdict, case .accepted(let earlier) = known[address], earlier < end { return }
             known[address] = verdict
         }

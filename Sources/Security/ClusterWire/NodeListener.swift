@@ -7,22 +7,22 @@ public import Primitives
 internal import Synchronization
 internal import X509
 
-/// The gRPC listener of a node: TLS 1.3 with certificates on both sides, and an authorization table before every call.
+/// A node's gRPC listener, with mutual TLS 1.3 and a check of the authorization table before every call.
 public struct NodeListener: Sendable {
     public typealias Server = GRPCServer<HTTP2ServerTransport.Posix>
 
     /// - Parameters:
     ///   - listener: a bound TCP socket, which the server owns from now on.
-    ///   - acceptsJoiners: managers answer machines that have no certificate of the cluster yet; asked at each handshake,
-    ///     as a node's role may change.
-    ///   - standing: what the state says of a member.
-    ///   - root: the one (PEM) that a member's certificate must be of; nil where all that are trusted count.
-    ///   - onRefusal: hears why a peer was refused during the handshake.
-    ///   - links: what managers' links lead to.
-    ///   - tunnels: what their tunnels lead to.
-    ///   - patience: for a connection's first bytes, the handshake included.
-    ///   - callerCheck: between two looks at whoever makes a call that lasts, or has a tunnel.
-    ///   - connections: keeps those that are accepted, for ``serve(_:_:)`` to close.
+    ///   - acceptsJoiners: whether to accept machines without a cluster certificate, as managers do. Called at each
+    ///     handshake, because a node's role can change.
+    ///   - standing: looks up a member in the state.
+    ///   - root: the root (PEM) that a member's certificate must chain to; nil allows any trusted root.
+    ///   - onRefusal: called with the reason when a peer is rejected during the handshake.
+    ///   - links: serves managers' links.
+    ///   - tunnels: serves managers' tunnels.
+    ///   - patience: timeout for a connection's first bytes, including the handshake.
+    ///   - callerCheck: interval at which the caller of a long-running call or a tunnel is authorized again.
+    ///   - connections: tracks accepted connections, for ``serve(_:_:)`` to close.
     public static func server(
         listener: Int32, credentials: CredentialStore, acceptsJoiners: @escaping @Sendable () -> Bool,
         standing: @escaping @Sendable (PeerIdentity) -> Standing,
@@ -36,7 +36,7 @@ public struct NodeListener: Sendable {
             certificateReloader: PresentCertificate(credentials: credentials)
         ) { tls in
             tls.requireALPN = true
-            // Nothing but the callback decides; the machine's own authorities need not even be there.
+            // Only the callback decides, so the system's CA store need not exist.
             tls.trustRoots = .certificates([])
             tls.customVerificationCallback = { presented, promise in
                 let now = credentials.current
@@ -66,7 +66,7 @@ public struct NodeListener: Sendable {
                 config.connection.keepalive.timeout = WireLimits.keepaliveTimeout
                 config.connection.keepalive.clientBehavior.allowWithoutCalls = true
                 config.connection.keepalive.clientBehavior.minPingIntervalWithoutCalls = .seconds(1)
-                // Meant for debugging, and the one way to a connection before it is gRPC's.
+                // This hook is meant for debugging, but is the only access to a connection before gRPC takes it over.
                 config.channelDebuggingCallbacks.onAcceptTCPConnection = { channel in
                     connections.add(channel)
                     return linkListener.watch(channel)
@@ -77,20 +77,20 @@ public struct NodeListener: Sendable {
             interceptors: [authorization])
     }
 
-    /// Answers until cancelled.
+    /// Serves until cancelled.
     ///
-    /// A connection that is accepted when nobody takes it any more would trap in NIO (`NIOAsyncWriter`): the listening socket
-    /// closes first.
+    /// The listening socket closes first, because NIO traps (`NIOAsyncWriter`) on a connection that is accepted after
+    /// the server has stopped taking them.
     ///
-    /// Callers are told goodbye, and their answer is waited for: one whose machine has lost its power gives none, and the kernel would
-    /// go on asking for a quarter of an hour (tcp(7), tcp_retries2).
+    /// Graceful shutdown waits for clients to respond, so their connections are closed after a timeout. A client whose
+    /// machine has lost power never responds, and the kernel would retransmit for 15 minutes (tcp(7), tcp_retries2).
     public static func serve(_ server: Server, _ connections: AcceptedConnections) async throws {
         // Ends when it is cancelled below, or by itself.
         let serving = Task { try await server.serve() }
         try await withTaskCancellationHandler {
             try await serving.value
         } onCancel: {
-            // The transport's own: a server that does not run yet would keep its socket.
+            // Shut down the transport directly: a server that is not running yet would keep its socket open.
             server.transport.beginGracefulShutdown()
             Task {
                 try? await Task.sleep(for: WireLimits.lastConnections)
@@ -102,7 +102,7 @@ public struct NodeListener: Sendable {
     }
 }
 
-/// What a listener has accepted, until it is closed.
+/// The open connections that a listener has accepted.
 public final class AcceptedConnections: Sendable {
     private let channels = Mutex<[ObjectIdentifier: any Channel]>([:])
 
@@ -119,9 +119,9 @@ public final class AcceptedConnections: Sendable {
     }
 }
 
-/// `HOST:PORT`; an address of IPv6 stands in brackets.
+/// `HOST:PORT`, with IPv6 addresses in brackets.
 public enum HostPort {
-    /// Where nodes listen that are not told otherwise.
+    /// The default port on which nodes listen.
     public static let usualPort = 2377
 
     /// `host`: without brackets.
@@ -129,7 +129,7 @@ public enum HostPort {
         host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
     }
 
-    /// Whether somebody takes a connection there.
+    /// Whether a TCP connection to the address succeeds.
     public static func answers(_ address: String) async -> Bool {
         guard let (host, port) = try? split(address) else { return false }
         let attempt = ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
@@ -148,7 +148,7 @@ public enum HostPort {
         return (host, port)
     }
 
-    /// `HOST[:PORT]`, as people write it: an address of IPv6 needs brackets where a port follows.
+    /// Parses `HOST[:PORT]` as users write it. An IPv6 address needs brackets only if a port follows.
     public static func read(_ text: String) throws(Failure) -> (host: String, port: Int?) {
         if let address = IPv6Address(text) { return (address.description, nil) }
         if text.hasSuffix("]"), let host = host(text[...]) { return (host, nil) }
@@ -157,18 +157,18 @@ public enum HostPort {
         return (host, port)
     }
 
-    /// Of a connection's other end as gRPC writes it: `ipv4:10.0.0.1:40000`, `ipv6:[2001:db8::1]:40000`.
+    /// Extracts the host from a peer address in gRPC's format: `ipv4:10.0.0.1:40000`, `ipv6:[2001:db8::1]:40000`.
     public static func host(ofPeer text: String) -> String {
         let scheme = text.prefix { $0 != ":" }
         guard let (host, _) = try? split(String(text.dropFirst(scheme.utf8.count + 1))) else { return text }
-        // Who calls a listener of both kinds by IPv4.
+        // An IPv4 client of a dual-stack listener has an IPv4-mapped address.
         let mapped = host.hasPrefix("::ffff:") ? IPv4Address(String(host.dropFirst(7))) : nil
         return mapped?.description ?? host
     }
 
     private static func host(_ text: Substring) -> String? {
         guard text.contains(":") || text.hasPrefix("[") else { return String(text) }
-        // Whose port it is, nobody knows without brackets.
+        // Without brackets, the port cannot be distinguished from the IPv6 address.
         guard text.hasPrefix("["), text.hasSuffix("]") else { return nil }
         return IPv6Address(String(text.dropFirst().dropLast()))?.description
     }

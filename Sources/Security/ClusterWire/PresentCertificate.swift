@@ -2,18 +2,19 @@ internal import ClusterIdentity
 internal import NIOCertificateReloading
 internal import NIOSSL
 
-/// The node's certificate as it is at each handshake: a renewal needs no new listener.
+/// Supplies the node's current certificate at each handshake, so that a renewal needs no new listener.
 struct PresentCertificate: CertificateReloader {
     let credentials: CredentialStore
 
-    /// What was read from PEM writes as PEM; an override of nothing leaves what the listener began with.
+    /// Credentials parsed from PEM always serialize again. If not, the empty override keeps the listener's initial
+    /// certificate.
     var sslContextConfigurationOverride: NIOSSLContextConfigurationOverride {
         credentials.presentation ?? NIOSSLContextConfigurationOverride()
     }
 }
 
 extension Credentials {
-    /// The root goes along: a joiner compares its digest with the token's.
+    /// The chain includes the roots, so that a joiner can compare their digests with the token's.
     func presentation() throws -> NIOSSLContextConfigurationOverride {
         var override = NIOSSLContextConfigurationOverride()
         let chain = [try certificatePEM()] + (try rootsPEM())

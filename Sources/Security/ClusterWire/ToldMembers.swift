@@ -1,9 +1,10 @@
 public import ClusterIdentity
 public import ClusterModel
 
-/// What a node without the state knows of the others: what the managers told it in its sessions.
+/// Membership as known to a node without the cluster state, from the managers' messages in its sessions.
 public struct ToldMembers: Sendable {
-    /// Empty where the leader does not say, or there was no session yet: certificates are taken at their word.
+    /// Empty if the leader does not send the list or there was no session yet. The role in a certificate is then
+    /// trusted.
     private var managers: Set<NodeID> = []
     private var removed: Set<NodeID> = []
 
@@ -11,7 +12,7 @@ public struct ToldMembers: Sendable {
 
     public mutating func take(_ message: AssignmentMessage) {
         managers = Set(message.managerNodes)
-        // Another state may know of other removals: where it was restored, some never happened.
+        // A new session may come from a restored state, in which some removals never happened.
         if message.sequence == 1 { removed = [] }
         removed.formUnion(message.removedNodes)
     }

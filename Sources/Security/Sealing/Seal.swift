@@ -5,10 +5,10 @@ package enum Seal {
     package static let nonceBytes = Int(crypto_aead_xchacha20poly1305_ietf_NPUBBYTES)
     package static let tagBytes = Int(crypto_aead_xchacha20poly1305_ietf_ABYTES)
 
-    /// libsodium picks its fastest code here; false when that failed.
+    /// Initializes libsodium, which selects its fastest implementations; false if that failed.
     package static let isReady = sodium_init() >= 0
 
-    /// Encrypts `bytes[text]` where it lies and writes its tag behind it; there must be room for it.
+    /// Encrypts `bytes[text]` in place and writes the tag after it. `bytes` must have room for the tag.
     package static func seal(
         _ bytes: inout [UInt8], text: Range<Int>, nonce: [UInt8], authenticating extra: [UInt8], with key: SecretBytes
     ) {
@@ -17,7 +17,7 @@ package enum Seal {
             guard let base = buffer.baseAddress else { return }
             let message = base + text.lowerBound
             key.withBytes { key in
-                // Fails never: lengths are in range.
+                // Cannot fail: the lengths are in range.
                 _ = crypto_aead_xchacha20poly1305_ietf_encrypt_detached(
                     message, base + text.upperBound, nil, message, UInt64(text.count), extra, UInt64(extra.count), nil,
                     nonce, key)
@@ -25,7 +25,7 @@ package enum Seal {
         }
     }
 
-    /// Decrypts `bytes[text]`, whose tag stands behind it, where it lies; false when it was not sealed so.
+    /// Decrypts `bytes[text]` in place, using the tag that follows it. Returns false if authentication fails.
     package static func open(
         _ bytes: inout [UInt8], text: Range<Int>, nonce: [UInt8], authenticating extra: [UInt8], with key: SecretBytes
     ) -> Bool {

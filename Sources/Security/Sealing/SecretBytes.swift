@@ -1,6 +1,6 @@
 import CSodium
 
-/// 32 secret bytes, wiped when the last reference to them goes.
+/// 32 secret bytes, wiped when the last reference is released.
 ///
 /// A reference rather than a value, so that copies of a state never multiply the secret.
 // @unchecked: the memory is written in `init` only, before the reference is shared, and only read afterwards.
@@ -23,7 +23,7 @@ package final class SecretBytes: @unchecked Sendable {
         }
     }
 
-    /// `random` must be fit for keys (`SystemRandomNumberGenerator`) outside of tests.
+    /// `random` must be cryptographically secure (`SystemRandomNumberGenerator`) outside of tests.
     package convenience init(using random: inout some RandomNumberGenerator) {
         let words = (random.next(), random.next(), random.next(), random.next())
         self.init { memory in

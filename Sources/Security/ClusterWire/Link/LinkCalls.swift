@@ -9,11 +9,12 @@ internal import NIOSSL
 public import Primitives
 internal import Synchronization
 
-/// The links that this node has called for, by the address of the other end.
+/// This node's outbound links, by peer address.
 final class LinkCalls: Sendable {
     private struct State {
         var channels: [ObjectIdentifier: (address: String, channel: any Channel)] = [:]
-        /// One that was begun before must not come after.
+        /// Counts the closings of all links, so that a link that was still connecting at the time is not added
+        /// afterwards.
         var ends: UInt64 = 0
         var endsTo: [String: UInt64] = [:]
 
@@ -24,10 +25,10 @@ final class LinkCalls: Sendable {
 
     private let state = Mutex(State())
 
-    /// To be taken before a link's credentials are.
+    /// Must be read before the link reads its credentials.
     func generation(of address: String) -> ConnectionGeneration { state.withLock { $0.generation(of: address) } }
 
-    /// False where links were ended since `generation`.
+    /// Returns false, and adds nothing, if the links were closed since `generation`.
     func add(_ channel: any Channel, _ address: String, _ generation: ConnectionGeneration) -> Bool {
         state.withLock { state in
             guard state.generation(of: address) == generation else { return false }
@@ -40,7 +41,7 @@ final class LinkCalls: Sendable {
         state.withLock { _ = $0.channels.removeValue(forKey: ObjectIdentifier(channel)) }
     }
 
-    /// Ends those to an address, or all.
+    /// Closes the links to `address`, or all links if it is nil.
     func end(to address: String? = nil) {
         let ended = state.withLock { state in
             if let address { state.endsTo[address, default: 0] += 1 } else { state.ends += 1 }
@@ -51,11 +52,11 @@ final class LinkCalls: Sendable {
 }
 
 extension NodeConnections {
-    /// Calls the manager at `HOST:PORT` and keeps the link until it ends or the caller is cancelled.
+    /// Opens a link to the manager at `HOST:PORT` and runs it until it closes or the task is cancelled.
     ///
-    /// - Parameter bell: of this end.
-    /// - Returns: never but by throwing.
-    /// - Throws: ``Failure``: why it ended, or could not be had.
+    /// - Parameter bell: wakes this end of the link.
+    /// - Returns: never; it always throws.
+    /// - Throws: ``Failure`` with the reason why the link closed or could not be opened.
     public func link(to address: String, _ hello: LinkHello, _ bell: LinkBell, _ use: LinkUse) async throws {
         let generation = links.generation(of: address)
         let call = try await call(address, hello, bell, use)
@@ -76,7 +77,7 @@ extension NodeConnections {
     private struct Call: Sendable {
         let channel: any Channel
         let handler: NIOLoopBound<LinkHandler>
-        /// Fails when the link is over for its handler, too.
+        /// Fails with the reason once the handler has finished the link.
         let over: EventLoopFuture<Void>
     }
 
@@ -110,10 +111,10 @@ extension NodeConnections {
         } catch { throw Failure(.unavailable, "\(address) cannot be reached: \(ConnectionFault(error))") }
     }
 
-    /// Connects to the API of a node for its tasks: HTTP goes over the channel from its first byte on. Nothing is read from it until the
-    /// caller asks.
+    /// Opens a tunnel to a node's API for its tasks. The returned channel carries HTTP from its first byte on, and has
+    /// auto-read turned off.
     ///
-    /// - Throws: ``Failure`` `unavailable` where the node does not answer, or is none that knows tunnels.
+    /// - Throws: ``Failure`` `unavailable` if the node does not respond or does not support tunnels.
     public func tunnel(to address: String, of node: NodeID, on loop: any EventLoop) async throws(Failure) -> any Channel
     {
         do {
@@ -131,7 +132,7 @@ extension NodeConnections {
                     }
                 }
                 .connect(host: host, port: port).get()
-            // A program that stands still does not end the handshake, though its host takes the connection.
+            // If the peer's process hangs, its kernel still accepts the connection, but the handshake never completes.
             let limit = channel.eventLoop.scheduleTask(in: .init(WireLimits.tunnelHandshake)) {
                 channel.close(promise: nil)
             }
@@ -151,7 +152,7 @@ extension NodeConnections {
 
     private func linkSecurity() throws -> NIOSSLContext {
         var configuration = TLSConfiguration.makeClientConfiguration()
-        // The name in a certificate is the node's id, not its address; who it is, is checked by the callback.
+        // Certificates name the node's id, not its address. The verification callback checks the identity.
         configuration.certificateVerification = .noHostnameVerification
         configuration.trustRoots = .certificates([])
         configuration.minimumTLSVersion = .tlsv13

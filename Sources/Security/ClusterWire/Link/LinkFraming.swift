@@ -2,10 +2,10 @@ internal import ClusterMessages
 internal import NIOCore
 public import Primitives
 
-/// How a caller begins that is none of gRPC's, where those send the preface of HTTP/2 (RFC 9113 §3.4).
+/// The first bytes that a non-gRPC client sends, in place of the HTTP/2 preface (RFC 9113 §3.4).
 enum Preface {
     static let link = Array("SWARM/1\n".utf8)
-    /// As long as the other.
+    /// Must have the same length as `link`.
     static let tunnel = Array("SWARM/T\n".utf8)
 }
 
@@ -19,7 +19,7 @@ public struct LinkFrame: Hashable, Sendable {
 
     public init(_ content: some ChoiceMessage) { bytes = content.serialized() }
 
-    /// Its only field; nil where it says no more than that its sender is there.
+    /// The number of the frame's only field; nil for an empty keepalive frame.
     public var field: Int? { bytes.first.map { Int($0 >> 3) } }
 
     /// The fields of the oneof, as in link.proto.
@@ -33,23 +33,23 @@ public struct LinkFrame: Hashable, Sendable {
     }
 }
 
-/// Takes frames out of what comes, behind their lengths: 32 bits, big endian.
+/// Splits the input into frames, each prefixed with its length as 32 bits, big endian.
 ///
-/// What is left of a frame whose end has not come is copied. The buffer that it came in is TLS's, which reads into it again, and copies
-/// all of it, 32 KiB or more, where somebody still has a part.
+/// An incomplete frame is copied out of the input buffer. The TLS handler reuses that buffer, and would copy all of it
+/// (32 KiB or more) on write if a slice were still referenced.
 final class LinkFrameReader {
-    /// Bytes of a frame.
+    /// Maximum frame size in bytes.
     var limit: Int
-    /// In memory of its own.
+    /// The incomplete frame, in its own storage.
     private var rest = ByteBuffer()
 
     init(limit: Int) {
         self.limit = limit
     }
 
-    /// Calls `body` with each frame that is whole now.
+    /// Calls `body` with each complete frame.
     ///
-    /// - Throws: ``LinkFramingError``, or what `body` throws; nothing more can be taken then.
+    /// - Throws: ``LinkFramingError``, or the error of `body`. The reader is unusable afterwards.
     func take(_ buffer: ByteBuffer, _ body: (LinkFrame) throws -> Void) throws {
         var bytes = buffer
         let isJoined = rest.readableBytes > 0
@@ -77,12 +77,12 @@ final class LinkFrameReader {
     }
 }
 
-/// Frames that every link has. Others carry what the link is for.
+/// Control frames, common to all links. All other frames carry the link's payload.
 enum LinkControl: ChoiceMessage {
     /// The caller's first frame.
     case hello(LinkHello)
     case welcome
-    /// Why the link ends; the last frame.
+    /// The last frame, with the reason for closing the link.
     case refusal(Failure)
 
     func writeCase(to coder: inout MessageCoder) {

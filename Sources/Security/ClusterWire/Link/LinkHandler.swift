@@ -3,29 +3,29 @@ internal import NIOCore
 internal import NIOTLS
 internal import Primitives
 
-/// One end of a link in its channel: sends what its use has, as fast as the other end takes it, and hands over what comes.
+/// Channel handler for one end of a link. Sends the frames of its ``LinkUse`` with backpressure, and passes received
+/// frames to it.
 final class LinkHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// Which end it is.
     enum Role {
         /// ``begin()`` sends the preface and the hello.
         case caller(LinkHello, LinkUse)
         case called(Admission)
     }
 
-    /// Who may call.
+    /// Authorizes the caller of an inbound link.
     struct Admission {
-        /// Judges the hello.
+        /// Accepts or rejects the hello.
         var admit: (LinkHello) throws -> LinkUse
-        /// Looks with each frame whether the caller still counts.
+        /// Checks on each frame that the caller's certificate is still valid.
         var check: () throws -> Void
     }
 
     private enum State {
         case waiting
-        /// With what the bell is let go by.
+        /// `bell` is the registration number for disconnecting from the bell.
         case open(bell: UInt64)
         case ended
     }
@@ -33,16 +33,16 @@ final class LinkHandler: ChannelInboundHandler {
     private let role: Role
     private let bell: LinkBell
     private let onEnd: (Failure) -> Void
-    /// As long as it is in its channel.
+    /// Set while the handler is in the pipeline.
     private var context: ChannelHandlerContext?
     private var state = State.waiting
-    /// nil at the end that was called, until its caller is let in.
+    /// nil at the accepting end until the caller is admitted.
     private var use: LinkUse?
     private var isSecured: Bool
     private let reader: LinkFrameReader
     private var deadline: Scheduled<Void>?
 
-    /// - Parameter onEnd: hears why it is over; called once.
+    /// - Parameter onEnd: called once, with the reason why the link closed.
     init(_ role: Role, bell: LinkBell, onEnd: @escaping (Failure) -> Void = { _ in }) {
         self.role = role
         self.bell = bell
@@ -58,11 +58,12 @@ final class LinkHandler: ChannelInboundHandler {
         }
     }
 
-    // MARK: Begin and end
+    // MARK: Opening and closing
 
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
 
-    /// The connection is there, and is the one that is kept: of those to a name's addresses others may have come and gone.
+    /// Starts the link. Called only for the connection that is kept: connecting to a host name may open and close
+    /// others.
     func begin() {
         guard case .waiting = state, let context else { return }
         let here = NIOLoopBound(self, eventLoop: context.eventLoop)
@@ -77,7 +78,7 @@ final class LinkHandler: ChannelInboundHandler {
             }
         }
         state = .open(bell: bell.connect(context.eventLoop) { here.value.send() })
-        // Something may have come before.
+        // Frames may have been queued before the bell was connected.
         send()
     }
 
@@ -95,7 +96,8 @@ final class LinkHandler: ChannelInboundHandler {
         end(error as? Failure ?? Failure(.unavailable, "\(error)"))
     }
 
-    /// Over for whoever uses it; the connection may take a while to close where the other end does not answer.
+    /// Finishes the link for its user at once, because closing the connection can take a while if the peer does not
+    /// respond.
     private func end(_ failure: Failure) {
         finish(failure)
         context?.close(promise: nil)
@@ -123,7 +125,7 @@ final class LinkHandler: ChannelInboundHandler {
     private func send() {
         guard let context = openContext, isSecured, let use else { return }
         var unflushed = 0
-        // TLS takes what is not flushed without a limit.
+        // The TLS handler buffers unflushed writes without limit.
         while context.channel.isWritable, let frame = use.next() {
             unflushed += write(frame, context)
             if unflushed >= WireLimits.linkFlushBytes {
@@ -134,7 +136,7 @@ final class LinkHandler: ChannelInboundHandler {
         if unflushed > 0 { context.flush() }
     }
 
-    /// - Returns: how many bytes.
+    /// - Returns: the number of bytes written.
     @discardableResult
     private func write(_ frame: LinkFrame, _ context: ChannelHandlerContext) -> Int {
         var buffer = context.channel.allocator.buffer(capacity: frame.bytes.count + 4)
@@ -185,7 +187,7 @@ final class LinkHandler: ChannelInboundHandler {
         send()
     }
 
-    /// Ends the link and says why.
+    /// Sends the error to the peer and closes the link.
     private func refuse(_ error: any Error, _ context: ChannelHandlerContext) {
         guard case .open = state else { return }
         let failure = Failure(told: error)

@@ -4,16 +4,16 @@ internal import NIOCore
 internal import NIOSSL
 internal import X509
 
-/// Finds the links among the connections of a node's listener, and lets their callers in.
+/// Recognizes links among the connections of a node's listener, and authorizes their callers.
 ///
-/// A connection belongs to gRPC until its first bytes say otherwise: gRPC hears nothing of it before that.
+/// gRPC accepts every connection, but sees none of its events until the first bytes show which protocol it uses.
 final class LinkListener: Sendable {
     private let service: any LinkService
     private let authorization: Authorization
     private let patience: Duration
     private let tunnels: TunnelService
 
-    /// - Parameter patience: for a connection's first bytes.
+    /// - Parameter patience: timeout for a connection's first bytes.
     init(_ service: any LinkService, _ tunnels: TunnelService, _ authorization: Authorization, patience: Duration) {
         self.service = service
         self.tunnels = tunnels
@@ -21,7 +21,7 @@ final class LinkListener: Sendable {
         self.patience = patience
     }
 
-    /// Stands between TLS and gRPC on a connection that was just accepted.
+    /// Inserts a ``LinkRecognizer`` between TLS and gRPC on a newly accepted connection.
     func watch(_ channel: any Channel) -> EventLoopFuture<Void> {
         channel.eventLoop.makeCompletedFuture {
             let pipeline = channel.pipeline.syncOperations
@@ -38,7 +38,8 @@ final class LinkListener: Sendable {
         }
     }
 
-    /// A tunnel may last as long as somebody's shell, and its bytes are the program's: nothing else would look at who is behind it.
+    /// Periodically authorizes a tunnel's caller again. A tunnel may last as long as a user's shell and carries opaque
+    /// bytes, so nothing else would check it.
     private func close(_ channel: any Channel, onceRefused member: CallingMember?) {
         let period = TimeAmount(authorization.period)
         let looks = channel.eventLoop.scheduleRepeatedTask(initialDelay: period, delay: period) { [authorization] _ in
@@ -48,7 +49,7 @@ final class LinkListener: Sendable {
         channel.closeFuture.whenComplete { _ in looks.cancel() }
     }
 
-    /// A link whose caller has yet to say hello.
+    /// Creates the handler for an inbound link whose hello has not arrived yet.
     func handler(_ pipeline: ChannelPipeline.SynchronousOperations) throws -> LinkHandler {
         let member = try LinkListener.member(pipeline)
         let bell = LinkBell()
@@ -69,11 +70,11 @@ final class LinkListener: Sendable {
     }
 }
 
-/// What is behind the tunnels of a node's listener: the part of its API that managers use for its tasks.
+/// The destination of a node's inbound tunnels: the part of its API that managers use for its tasks.
 public struct TunnelService: Sendable {
-    /// Of a unix socket that speaks HTTP.
+    /// Path of a unix socket that serves HTTP.
     let socketPath: String
-    /// Hears which manager calls.
+    /// Called with the manager that opens a tunnel.
     let onCall: @Sendable (PeerIdentity) -> Void
 
     public init(socketPath: String, onCall: @escaping @Sendable (PeerIdentity) -> Void) {
@@ -82,11 +83,11 @@ public struct TunnelService: Sendable {
     }
 }
 
-/// What is behind the links of a node's listener.
+/// Serves the inbound links of a node's listener.
 public protocol LinkService: Sendable {
-    /// A manager calls; it is one by its certificate and by the state.
+    /// Accepts a link from a peer that is authorized as a manager by its certificate and by the state.
     ///
-    /// - Parameter bell: of this end.
-    /// - Throws: why the link is refused.
+    /// - Parameter bell: wakes this end of the link.
+    /// - Throws: the reason for rejecting the link.
     func open(_ hello: LinkHello, from peer: PeerIdentity, _ bell: LinkBell) throws -> LinkUse
 }

@@ -1,10 +1,10 @@
 internal import NIOCore
 internal import Primitives
 
-/// Waits for the first bytes of a connection: then it is a link or a tunnel, or gRPC's from its beginning on.
+/// Detects from a connection's first bytes whether it is a link, a tunnel or gRPC.
 ///
-/// gRPC's handlers are behind it. They are not told that the connection is there until it is theirs; of the others they only
-/// hear that they have ended.
+/// gRPC's handlers follow this one in the pipeline. They get `channelActive` and the buffered bytes once the connection
+/// turns out to be gRPC. For links and tunnels they only get `channelInactive`.
 final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -26,7 +26,7 @@ final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
     private enum Owner { case unknown, other, rpc }
 
     /// - Parameters:
-    ///   - patience: for the first bytes.
+    ///   - patience: timeout for the first bytes.
     ///   - makeTunnel: called when the connection turns out to be a tunnel.
     ///   - makeLink: called when it turns out to be a link.
     init(
@@ -98,7 +98,7 @@ final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if event is ChannelShouldQuiesceEvent {
-            // TLS delivers what still comes while it closes: it is nobody's any more.
+            // TLS still delivers incoming bytes while it closes. Discard them.
             owner = .other
             context.close(promise: nil)
         } else if case .unknown = owner {
@@ -111,9 +111,9 @@ final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
         context.fireChannelInactive()
     }
 
-    // MARK: What gRPC hears and sends of a connection that is not its own
+    // MARK: Isolating gRPC from connections that are not its own
 
-    /// Each of them starts its clock for a keepalive, whose ping would never be answered.
+    /// Each such event starts gRPC's keepalive timer, whose ping would never be answered.
     func channelReadComplete(context: ChannelHandlerContext) {
         if case .rpc = owner { context.fireChannelReadComplete() }
     }

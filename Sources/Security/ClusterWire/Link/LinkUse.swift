@@ -1,14 +1,14 @@
 internal import NIOCore
 internal import Synchronization
 
-/// What one end of a link does with it. All is called on the link's event loop and must not block.
+/// The callbacks of one end of a link. They all run on the link's event loop and must not block.
 public struct LinkUse: Sendable {
-    /// The next frame to send; nil while nothing waits. Asked as long as the other end keeps up, and after each ring of the
-    /// link's bell: what came in between travels together.
+    /// Returns the next frame to send; nil if none is pending. Polled while the channel is writable, and after each
+    /// ring of the link's bell, so frames queued in between are sent as a batch.
     public var next: @Sendable () -> LinkFrame?
-    /// A frame has come; none that is empty. An error ends the link, and the other end is told of it.
+    /// Called with each non-empty frame. Throwing closes the link and sends the error to the peer.
     public var receive: @Sendable (LinkFrame) throws -> Void
-    /// The link is over; called once.
+    /// Called once, when the link has closed.
     public var end: @Sendable () -> Void
 
     public init(
@@ -22,7 +22,7 @@ public struct LinkUse: Sendable {
     }
 }
 
-/// Tells a link that something waits to be sent. It may be rung by any thread, before the link is there and after its end.
+/// Wakes a link when frames are pending. Any thread may ring it, also before the link opens and after it has closed.
 public final class LinkBell: Sendable {
     private struct Listener {
         let number: UInt64
@@ -33,7 +33,7 @@ public final class LinkBell: Sendable {
     private struct State {
         var listener: Listener?
         var listeners: UInt64 = 0
-        /// One ring is enough until the link looks.
+        /// Coalesces rings until the link has handled the first.
         var isRinging = false
     }
 
@@ -49,7 +49,7 @@ public final class LinkBell: Sendable {
         }
         guard let rung else { return }
         rung.loop.execute { [self] in
-            // A ring that comes late, to a link that is over, is none of the next one's.
+            // A late ring for a closed link must not affect its successor.
             let isHeard = state.withLock { state in
                 guard state.listener?.number == rung.number else { return false }
                 state.isRinging = false
@@ -59,9 +59,9 @@ public final class LinkBell: Sendable {
         }
     }
 
-    /// What was rung for before is the link's to look for.
+    /// Registers a link. Earlier rings are not delivered, so the link must check for pending frames itself.
     ///
-    /// - Returns: what ``disconnect(_:)`` takes.
+    /// - Returns: the number to pass to ``disconnect(_:)``.
     func connect(_ loop: any EventLoop, _ send: @escaping @Sendable () -> Void) -> UInt64 {
         state.withLock { state in
             state.listeners += 1
@@ -71,7 +71,7 @@ public final class LinkBell: Sendable {
         }
     }
 
-    /// Another link's connection stays.
+    /// Does nothing if another link has connected since.
     func disconnect(_ number: UInt64) {
         state.withLock { state in
             guard state.listener?.number == number else { return }

@@ -1,8 +1,8 @@
 internal import NIOCore
 
-/// Keeps what comes over a tunnel until somebody asks for it: TLS needs reads for its handshake, before anybody listens.
+/// Buffers a tunnel's input until the consumer reads it. The TLS handshake has to read before there is a consumer.
 ///
-/// The end of what the node sends is the end of the tunnel: it has answered.
+/// EOF from the node closes the tunnel, because its response is then complete.
 final class HeldBytes: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -10,7 +10,7 @@ final class HeldBytes: ChannelDuplexHandler {
     typealias OutboundOut = ByteBuffer
 
     private var held: [ByteBuffer] = []
-    /// Reads until then are the handshake's.
+    /// Until this is set, reads belong to the handshake.
     private var isOpen = false
     private var isAsked = false
     private var hasEnded = false
@@ -23,7 +23,8 @@ final class HeldBytes: ChannelDuplexHandler {
         for piece in held { context.fireChannelRead(wrapInboundOut(piece)) }
         held = []
         if hasEnded { return context.close(promise: nil) }
-        // Whoever is asked once may answer once: the end of what was held is the end of the next read.
+        // Each `read` allows only one `channelReadComplete`, so the buffered bytes complete together with the next
+        // read.
         context.read()
     }
 

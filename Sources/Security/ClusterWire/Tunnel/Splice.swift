@@ -1,8 +1,8 @@
 internal import NIOCore
 
-/// Joins two connections: what comes on one goes out on the other, no faster than that takes it.
+/// Forwards bytes between two connections in both directions, with backpressure.
 ///
-/// The end of what one side sends is passed on alone, so that a program can answer when its input has ended.
+/// EOF is forwarded as a half-close, so that a program can still respond after its input has ended.
 final class Splice: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -12,10 +12,10 @@ final class Splice: ChannelDuplexHandler {
     private weak var partner: Splice?
     private var context: ChannelHandlerContext?
     private var isReadHeld = false
-    /// What came before the other side was there.
+    /// Bytes received before the other side was connected.
     private var early: [ByteBuffer] = []
 
-    /// Both on one event loop.
+    /// Both handlers must run on the same event loop.
     static func makePair() -> (Splice, Splice) {
         let (one, other) = (Splice(), Splice())
         (one.partner, other.partner) = (other, one)

@@ -1,7 +1,7 @@
 internal import NIOCore
 internal import NIOPosix
 
-/// The called end of a tunnel: joins the manager's connection with a local socket of this node.
+/// The accepting end of a tunnel. Splices the manager's connection to a local socket of this node.
 struct TunnelEnd {
     let handler: Splice
     private let other: Splice
@@ -14,7 +14,7 @@ struct TunnelEnd {
         self.channel = channel
     }
 
-    /// - Parameter first: bytes that have come already.
+    /// - Parameter first: bytes that were already received.
     func begin(with first: ByteBuffer) {
         try? channel.syncOptions?.setOption(ChannelOptions.allowRemoteHalfClosure, value: true)
         channel.endWhenHostIsSilent()
