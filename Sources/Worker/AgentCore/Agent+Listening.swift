@@ -1,9 +1,10 @@
 public import ClusterModel
 public import Primitives
 
-/// New tasks without a health check or a readiness probe: clients are led to them once their program listens, as long as others serve.
+/// While other tasks of its service are serving, a new task without a health check or readiness probe gets traffic only
+/// once its program listens.
 extension Agent {
-    /// The program listens, or was waited for long enough.
+    /// The program is listening, or the wait timed out.
     public mutating func onListening(_ id: TaskID, wallClock: Timestamp) -> [Directive] {
         guard let record = records[id], record.phase == .running, record.status.state == .starting, health[id] == nil
         else { return [] }
@@ -12,7 +13,8 @@ extension Agent {
         return move(id, to: .running, status)
     }
 
-    /// The published TCP ports at which the task is to listen first; none where it would be missed meanwhile.
+    /// The ingress TCP ports on which the task must listen before it gets traffic. Empty if it has a probe, or no other
+    /// task is serving.
     func awaitedPorts(of task: ClusterTask) -> [UInt16] {
         guard health[task.id] == nil, readiness[task.id] == nil else { return [] }
         let ports = task.ports.filter { $0.mode == .ingress && $0.protocol == .tcp }.map(\.targetPort)

@@ -1,20 +1,20 @@
 import ClusterModel
 public import Primitives
 
-/// What comes next for a task, from what is wanted of it and how far it is.
+/// Chooses a task's next step from its desired state and its phase.
 extension Agent {
-    // MARK: The machine's end
+    // MARK: Machine shutdown
 
-    /// The machine is about to go down: what runs is withdrawn and stopped as ever, and nothing begins any more. A task that has not run
-    /// yet begins when the node is back.
+    /// The machine is shutting down: running tasks are withdrawn and stopped as usual, and none is started. Tasks that
+    /// have not run yet start when the node is back.
     public mutating func onMachineEnd(now: Instant, wallClock: Timestamp) -> [Directive] {
         isEnding = true
         return tasks.flatMap { reconcile($0.task.id, now: now, wallClock: wallClock) }
     }
 
-    // MARK: Moving on
+    // MARK: Reconciliation
 
-    /// The next step towards what is wanted of the task.
+    /// Takes the next step towards the task's desired state.
     mutating func reconcile(_ id: TaskID, now: Instant, wallClock: Timestamp) -> [Directive] {
         guard var record = records[id] else { return [] }
         if isEnding {
@@ -40,7 +40,7 @@ extension Agent {
             return move(id, to: .ended, TaskStatus(state: .shutdown, timestamp: wallClock, message: "shutdown"))
                 + reconcile(id, now: now, wallClock: wallClock)
         case (.preparing, false): return [.cancelPreparation(id)]
-        // Nothing of it has run that could end by itself: its successor need not wait.
+        // The container never ran, so it needs no grace period and its replacement need not wait.
         case (.prepared, false):
             return move(id, to: .stopping, record.status) + [.stop(id, signal: "", grace: .zero)]
         case (.running, false): return withdraw(record, now: now, wallClock: wallClock)
@@ -53,17 +53,17 @@ extension Agent {
         }
     }
 
-    /// Names and ports stop leading to the task before it is told to stop, so that no request is lost.
+    /// Removes the task from DNS and load balancing before it is stopped, so that no request is lost.
     private mutating func withdraw(_ record: TaskRecord, now: Instant, wallClock: Timestamp) -> [Directive] {
         let id = record.task.id
-        // Clients would have nowhere to go: it keeps them until it ends.
+        // Clients have no other task to go to, so this one serves until it exits.
         if record.task.desiredState > .running, isLed(to: record.task) {
             return move(id, to: .stopping, record.status) + [stopDirective(record)]
         }
         var status = record.status
         status.isServing = false
         status.timestamp = wallClock
-        // One that was withdrawn when the daemon ended is given the time once more: the node's own clients may have had less.
+        // A task that was draining when the daemon exited drains again in full: local clients may have had less time.
         let isReachable =
             record.status.state == .running && (!record.task.networks.isEmpty || !record.task.ports.isEmpty)
         guard isReachable else { return move(id, to: .stopping, status) + [stopDirective(record)] }
@@ -71,7 +71,7 @@ extension Agent {
         return move(id, to: .draining(until: now + .seconds(AgentLimits.drainSeconds)), status)
     }
 
-    /// Whether names and ports lead to the task, as the managers say.
+    /// Whether DNS and published ports route to the task, according to the managers.
     private func isLed(to task: ClusterTask) -> Bool {
         task.networks.contains { endpoints[.endpoint($0.network, task.id)]?.isServing == true }
     }
@@ -96,7 +96,7 @@ extension Agent {
     }
 
     mutating func monitorHealth(of record: TaskRecord, now: Instant) {
-        // With a health check only healthy tasks get this far.
+        // A task with a health check reaches `.running` only when healthy.
         let known: HealthState? = record.status.state == .running ? .healthy : nil
         health[record.task.id] = HealthMonitor(record.healthcheck, startedAt: now, known: known)
         monitorReadiness(of: record, now: now)

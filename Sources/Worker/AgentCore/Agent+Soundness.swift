@@ -2,10 +2,10 @@ import ClusterModel
 import Primitives
 
 extension Agent {
-    /// Called after every event. Assertions alone look.
+    /// Checks the invariants after every event. Does nothing when assertions are disabled.
     public func assertSound() { assert(contradiction == nil, "the agent contradicts itself: \(contradiction ?? "")") }
 
-    /// What does not fit together among all tasks and their monitors; nil while all does.
+    /// Describes a violated invariant of the tasks and their monitors; nil if all hold.
     var contradiction: String? {
         for (id, record) in records {
             let (phase, status) = (record.phase, record.status)
@@ -26,7 +26,7 @@ extension Agent {
 }
 
 extension TaskRecord.Phase {
-    /// What managers may be told of a task in this phase.
+    /// The states that may be reported for a task in this phase.
     fileprivate var states: ClosedRange<TaskState> {
         switch self {
         case .accepted: .accepted ... .accepted

@@ -1,32 +1,32 @@
 public import ClusterModel
 public import Primitives
 
-/// A node's task machine: compares what managers want with what was observed and says what to do next.
+/// A node's task state machine: compares the desired state from the managers with the observed state.
 ///
 /// An Instance: no I/O. Every event returns the directives that the shell performs, in order.
 public struct Agent: Sendable {
     public enum Directive: Hashable, Sendable {
-        /// Pull the image, make volumes and network, create the container without starting it → ``onPrepared``.
+        /// Pull the image, set up volumes and network, create the container without starting it → ``onPrepared``.
         case prepare(ClusterTask, [Secret], [Config])
-        /// A preparation is not wanted any more; it ends with ``onPrepared`` all the same.
+        /// Cancel a preparation; it still completes with ``onPrepared``.
         case cancelPreparation(TaskID)
-        /// Let the created container run → ``onStarted``, and after its end ``onExited``.
+        /// Start the created container → ``onStarted``, and ``onExited`` when it exits.
         case start(TaskID)
         /// Run the health check → ``onHealthResult``.
         case probe(TaskID, Healthcheck, timeout: Duration)
-        /// Ask whether the task is ready → ``onReadinessAnswer``.
+        /// Run the readiness probe → ``onReadinessAnswer``.
         case ask(TaskID, Readiness)
-        /// Wait until the task's program listens at these ports, but not for long → ``onListening``.
+        /// Wait, with a short timeout, until the task's program listens on these ports → ``onListening``.
         case awaitListener(TaskID, [UInt16])
-        /// Let the ports of this node lead to the task, or not any more.
+        /// Enable or disable forwarding from this node's ports to the task.
         case admit(TaskID, Bool)
         /// Signal, wait for the grace period, kill → ``onExited``.
         case stop(TaskID, signal: String, grace: Duration)
-        /// Remove the container and all it left → ``onRemoved``, or ``onRemovalFailed(_:now:)``.
+        /// Remove the container and its resources → ``onRemoved``, or ``onRemovalFailed(_:now:)``.
         case remove(TaskID)
-        /// Keep this record across a restart of the daemon.
+        /// Persist the record, so that it survives a daemon restart.
         case save(TaskRecord)
-        /// Tell the managers.
+        /// Report the status to the managers.
         case report(TaskID, TaskStatus)
     }
 
@@ -34,13 +34,13 @@ public struct Agent: Sendable {
     var secrets: [SecretID: Secret] = [:]
     var configs: [ConfigID: Config] = [:]
     var health: [TaskID: HealthMonitor] = [:]
-    /// Of running tasks that are asked.
+    /// Monitors of the running tasks that have a readiness probe.
     var readiness: [TaskID: ReadinessMonitor] = [:]
     /// Containers that could not be stopped or removed.
     private var failures: [TaskID: Backoff] = [:]
-    /// Since when no manager is heard of; nil while one is.
+    /// When contact with the managers was lost; nil while there is contact.
     private var aloneSince: Instant?
-    /// Parts of a complete set until its last one is here.
+    /// Buffers the parts of a complete assignment set until the last one arrives.
     private var incoming: [AssignmentItem]?
     /// The machine is going down.
     var isEnding = false
@@ -56,7 +56,7 @@ public struct Agent: Sendable {
     public subscript(task: TaskID) -> TaskRecord? { records[task] }
     public func healthMonitor(of task: TaskID) -> HealthMonitor? { health[task] }
 
-    /// The next time at which ``onTick(now:wallClock:)`` has something to do.
+    /// The next time at which ``onTick(now:wallClock:)`` must be called.
     public var nextWakeUp: Instant? {
         let drains = records.values.compactMap { record in
             if case .draining(let until) = record.phase { until } else { nil }
@@ -66,7 +66,7 @@ public struct Agent: Sendable {
         return (drains + ends + probes + failures.values.compactMap(\.retryAt)).min()
     }
 
-    /// When a task stops by itself, unless a manager is heard of before.
+    /// When the agent stops the task unless contact with a manager is restored first.
     private func endWithoutManagers(of record: TaskRecord) -> Instant? {
         guard record.phase == .running, record.isWantedRunning, let aloneSince, let limit = record.task.stopsAfter
         else {
@@ -77,7 +77,7 @@ public struct Agent: Sendable {
 
     // MARK: Start and sessions
 
-    /// A task that an earlier run of the daemon left, with what has become of its container.
+    /// Restores a task from an earlier run of the daemon, given the current state of its container.
     public mutating func onRestored(
         _ record: TaskRecord, _ container: RestoredContainer, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
@@ -103,13 +103,13 @@ public struct Agent: Sendable {
         }
     }
 
-    /// A container that went on while no daemon was here.
+    /// Adopts a container that kept running while the daemon was down.
     private mutating func resume(
         _ record: TaskRecord, _ container: ContainerStatus, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         let id = record.task.id
         if record.phase == .stopping {
-            // Nobody knows whether the signal was sent. The health says later whether the end is a failure.
+            // The signal may not have been sent. Keep the health state: it decides later whether the exit is a failure.
             let health = record.status.container?.health ?? .none
             records[id]?.status.container = container
             records[id]?.status.container?.health = health
@@ -118,7 +118,7 @@ public struct Agent: Sendable {
         monitorHealth(of: record, now: now)
         var status = record.status
         if status.state < .running {
-            // Started, but the daemon ended before it could say so. Meanwhile it had time to listen.
+            // Started, but the daemon exited before recording it. The program has had time to listen since.
             status = startedStatus(id, container, wallClock)
         } else {
             status.container = container
@@ -128,7 +128,7 @@ public struct Agent: Sendable {
         return move(id, to: .running, status) + reconcile(id, now: now, wallClock: wallClock)
     }
 
-    /// A session with a manager began: it is told where every task stands.
+    /// A session with a manager began: reports the status of every task.
     public mutating func onSession() -> [Directive] {
         incoming = nil
         return tasks.map { .report($0.task.id, $0.status) }
@@ -137,10 +137,10 @@ public struct Agent: Sendable {
     /// The session with the managers is over, if there was one.
     public mutating func onSessionEnd(now: Instant) { aloneSince = aloneSince ?? now }
 
-    /// What a manager wants, or a change of it.
+    /// Applies a complete or incremental assignment set.
     public mutating func onAssignments(_ message: AssignmentMessage, now: Instant, wallClock: Timestamp) -> [Directive]
     {
-        // The beginning of a session is no sign yet that anybody answers.
+        // Reset here and not in `onSession`: opening a session does not prove that a manager responds.
         aloneSince = nil
         switch message.kind {
         case .complete:
@@ -168,7 +168,7 @@ public struct Agent: Sendable {
     ) -> [Directive] {
         var touched: [TaskID] = []
         var directives: [Directive] = []
-        // What tasks need comes before the tasks.
+        // Apply the tasks' dependencies before the tasks.
         for item in items {
             switch item {
             case .secret(let secret): secrets[secret.id] = secret
@@ -207,13 +207,14 @@ public struct Agent: Sendable {
             record.task = task
             record.isForgotten = false
         } else {
-            // An end that this agent no longer knows of: nothing is here, and nothing may be started.
+            // The task has terminated and this agent has no record of it: nothing to clean up, and it must not be
+            // started.
             if task.status.state.isTerminal { return [] }
             record = TaskRecord(
                 task: task, phase: .accepted,
                 status: TaskStatus(state: .accepted, timestamp: wallClock, message: "accepted"))
         }
-        // It was started here once: its container ended with the machine, and the last record of it went with the power.
+        // The task was started here before: a power failure ended its container and lost its latest record.
         #if !MUTANT_LOST_TASK_STARTED_AGAIN
             if record.phase == .accepted, task.status.state >= .starting { record.loseContainer(at: wallClock) }
         #endif
@@ -225,9 +226,9 @@ public struct Agent: Sendable {
     // MARK: Results
 
     /// - Parameters:
-    ///   - imageHealthcheck: what the image says of its health.
+    ///   - imageHealthcheck: the health check defined by the image.
     ///   - hasEmptyStorage: see ``Healthcheck/withDockersPace``.
-    ///   - logDriver: the one in force; nil: the service's.
+    ///   - logDriver: the effective driver; nil for the service's.
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
         hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, now: Instant, wallClock: Timestamp
@@ -270,9 +271,9 @@ public struct Agent: Sendable {
         }
     }
 
-    /// The status of a container that has just started; one with a health check has still to pass it.
+    /// The status of a container that has just started. If it has a health check, it must still pass it.
     ///
-    /// - Parameter ports: at which it has to listen first.
+    /// - Parameter ports: ports on which it must listen before it counts as running.
     private func startedStatus(
         _ id: TaskID, _ container: ContainerStatus, awaiting ports: [UInt16] = [], _ wallClock: Timestamp
     ) -> TaskStatus {
@@ -293,7 +294,7 @@ public struct Agent: Sendable {
         return judged(status, of: id)
     }
 
-    /// A health check's exit code; nil when it could not be run or took too long.
+    /// Handles a health check's exit code, which is nil if the check could not run or timed out.
     public mutating func onHealthResult(
         _ id: TaskID, exitCode: Int32?, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
@@ -305,7 +306,7 @@ public struct Agent: Sendable {
         container.health = state
         var status = record.status
         status.container = container
-        // One that ran when the daemon was started again only shows once more that it is healthy.
+        // Keep the timestamp if a task that was running before a daemon restart only confirms that it is healthy.
         if state != .healthy || status.state != .running { status.timestamp = wallClock }
         switch state {
         case .healthy:
@@ -349,12 +350,12 @@ public struct Agent: Sendable {
         return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
     }
 
-    /// The container could not be told to stop: it is told again, later each time.
+    /// Stopping the container failed: retries with backoff.
     public mutating func onStopFailed(_ id: TaskID, now: Instant) {
         if records[id]?.phase == .stopping { failures[id, default: .ofContainer].onFailure(now: now) }
     }
 
-    /// The container may still be there: its record stays until it is not.
+    /// The container may still exist: keeps its record and retries with backoff.
     public mutating func onRemovalFailed(_ id: TaskID, now: Instant) {
         if records[id]?.phase == .removing { failures[id, default: .ofContainer].onFailure(now: now) }
     }

@@ -1,10 +1,10 @@
 public import Primitives
 
-/// Pauses between attempts at something that fails: doubled each time, up to a ceiling.
+/// Exponential backoff: the delay doubles with each failure, up to a ceiling.
 public struct Backoff: Hashable, Sendable {
     private let first: Duration
     private let ceiling: Duration
-    /// In a row.
+    /// Consecutive failures.
     public private(set) var failures = 0
     /// Nil while an attempt is under way, or nothing has failed.
     public private(set) var retryAt: Instant?
@@ -27,10 +27,10 @@ public struct Backoff: Hashable, Sendable {
         return pause
     }
 
-    /// The next attempt begins, whether or not it is due.
+    /// Marks the next attempt as started, whether or not it is due.
     public mutating func begin() { retryAt = nil }
 
-    /// - Returns: whether the next attempt is due, and so begins.
+    /// - Returns: true if the next attempt is due; it is then marked as started.
     public mutating func beginIfDue(now: Instant) -> Bool {
         guard let retryAt, retryAt <= now else { return false }
         begin()

@@ -1,14 +1,14 @@
 public import ClusterModel
 public import Primitives
 
-/// How a container ended, a task's or a user's.
+/// The exit status of a task's container or a plain container.
 public struct ContainerExit: Hashable, Sendable {
     /// 0 to 255; 128 + n after signal n.
     public var code: Int32
-    /// Why it could not be started, or what is not known of its end; empty where it ran and ended.
+    /// Why the container could not start, or why its exit status is unknown; empty if it ran and exited.
     public var error: String
     public var wasOutOfMemory: Bool
-    /// Nil where its start was seen, or where it never ran.
+    /// Nil if the start was already observed, or the container never ran.
     public var startedAt: Timestamp?
     public var finishedAt: Timestamp
 
@@ -23,16 +23,16 @@ public struct ContainerExit: Hashable, Sendable {
         self.finishedAt = finishedAt
     }
 
-    /// The code of an end that nobody saw, as with Docker.
+    /// The exit code used when the exit was not observed, as in Docker.
     public static let unknownCode: Int32 = 255
 }
 
-/// What a daemon that starts again finds of a container.
+/// The state in which a restarted daemon finds a container.
 public enum RestoredContainer: Hashable, Sendable {
-    /// - Parameter since: nil where that does not matter.
+    /// - Parameter since: the start time; nil if the caller does not need it.
     case running(ContainerStatus, since: Timestamp? = nil)
     case exited(ContainerExit)
-    /// Made and never started; it was removed.
+    /// Created but never started; it has been removed.
     case unstarted
     case none
 }

@@ -1,39 +1,39 @@
 public import ClusterModel
 public import Primitives
 
-/// When a container's health is asked for, and what the answers mean (Docker's HEALTHCHECK).
+/// Schedules a container's health checks and interprets their results (Docker's HEALTHCHECK).
 ///
 /// Until a new container is healthy it is probed more often than its interval says. Failures that come sooner than the interval do not
 /// count: a program that is slow to start has all the time that its interval and retries allow.
 public struct HealthMonitor: Hashable, Sendable {
     public enum Directive: Hashable, Sendable {
-        /// Run the check now; an answer later than this counts as a failure.
+        /// Run the check now; exceeding the timeout counts as a failure.
         case probe(timeout: Duration)
     }
 
     private let interval: Duration
     private let timeout: Duration
-    /// Between probes until it is healthy; nil: as ``StartProbing`` says.
+    /// Probe interval until the container is healthy; nil uses ``StartProbing``.
     private let startInterval: Duration?
     private let retries: Int
     private let startPeriodEnd: Instant
-    /// From when on a failure of a starting container counts.
+    /// Failures of a starting container count only from this time on.
     private var countsAt: Instant
-    /// In a row.
+    /// Consecutive failures.
     public private(set) var failures = 0
-    /// Answers while it was starting.
+    /// Number of probes completed while starting.
     private var startProbes = 0
     /// Nil while no probe runs.
     private var probingSince: Instant?
 
     public private(set) var state: HealthState = .starting
-    /// When ``onTick(now:)`` wants to be called; nil while a probe runs.
+    /// When to call ``onTick(now:)``; nil while a probe runs.
     public private(set) var nextProbeAt: Instant?
 
-    /// Nil where there is nothing to check.
+    /// Returns nil if there is no health check.
     ///
-    /// - Parameter known: what an earlier run of the daemon has found of a container that runs on. It counts until a check says otherwise,
-    ///   and the next check comes soon.
+    /// - Parameter known: the health recorded by an earlier run of the daemon. It holds until the next check, which
+    ///   runs soon.
     public init?(_ check: Healthcheck?, startedAt now: Instant, known: HealthState? = nil) {
         guard let check, let kind = check.test.first, kind != "NONE" else { return nil }
         func value(_ given: Duration, _ seconds: Int) -> Duration { given > .zero ? given : .seconds(seconds) }
@@ -56,7 +56,7 @@ public struct HealthMonitor: Hashable, Sendable {
         return [.probe(timeout: timeout)]
     }
 
-    /// The check ended with this exit code; nil when it could not be run or took too long.
+    /// Handles the check's exit code, which is nil if the check could not run or timed out.
     public mutating func onResult(exitCode: Int32?, now: Instant) {
         let effort = probingSince.map { now - $0 } ?? .zero
         probingSince = nil
@@ -80,8 +80,8 @@ public struct HealthMonitor: Hashable, Sendable {
 }
 
 extension Healthcheck {
-    /// The same check, no more often than Docker runs it. Images of databases set up an empty volume, answer meanwhile, and start once more:
-    /// who waits for them would come too early.
+    /// The same check, run no more often than Docker would. Database images pass their check while initializing an
+    /// empty volume and then restart, so faster probing would let dependents start too early.
     public var withDockersPace: Healthcheck {
         guard startInterval == .zero else { return self }
         var check = self

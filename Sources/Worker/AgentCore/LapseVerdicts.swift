@@ -1,7 +1,7 @@
-/// By whose clocks the node's certificate does not count.
+/// Tracks which managers reject the node's certificate as outside its validity period.
 ///
-/// One manager's clock may be wrong: it does not speak for the others, who go on with the node. Where all that answer say so, it
-/// is the node that has to be told.
+/// A single manager's clock may be wrong while the others still accept the node. The problem is reported on the node
+/// only if all reachable managers agree.
 public struct LapseVerdicts: Sendable {
     private var lapsed: Set<String> = []
     private var silent: Set<String> = []
@@ -9,21 +9,21 @@ public struct LapseVerdicts: Sendable {
     public init() {}
 
     /// - Parameters:
-    ///   - address: of the manager that says so.
-    ///   - known: the managers that the agent knows of.
-    /// - Returns: whether none of those has said otherwise since.
+    ///   - address: the manager that rejected the certificate.
+    ///   - known: all managers known to the agent.
+    /// - Returns: true if every known manager has rejected the certificate or is unreachable.
     public mutating func onLapse(at address: String, known: [String]) -> Bool {
         silent.remove(address)
         lapsed.insert(address)
         return lapsed.union(silent).isSuperset(of: known)
     }
 
-    /// It was not reached: what it said before counts.
+    /// The manager was unreachable: its earlier rejection, if any, still counts.
     public mutating func onSilence(at address: String) {
         if !lapsed.contains(address) { silent.insert(address) }
     }
 
-    /// It takes the node's certificate.
+    /// The manager accepts the node's certificate.
     public mutating func onOther(at address: String) {
         lapsed.remove(address)
         silent.remove(address)

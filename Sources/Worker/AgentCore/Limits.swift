@@ -1,36 +1,37 @@
 public enum AgentLimits {
-    /// How long a task that others can reach stays up after it was withdrawn from names and ports, in seconds.
+    /// How long a reachable task keeps running after its removal from DNS and load balancing, in seconds.
     public static let drainSeconds = 2
-    /// A manager answers a heartbeat within half a period, or within this, in seconds.
+    /// Minimum timeout for a heartbeat response, in seconds. Half the heartbeat period applies if that is longer.
     public static let heartbeatAnswerSeconds = 1
-    /// A manager answers a registration within this, in seconds.
+    /// Timeout for the response to a registration, in seconds.
     public static let registrationAnswerSeconds = 5
-    /// Attempts to find a manager in which the one that was just lost is left out: about as long as an election takes.
+    /// Number of connection attempts that skip the manager that was just lost; together about as long as an election.
     public static let attemptsWithoutLostManager = 4
-    /// Between two looks at what tasks use, in seconds, where managers want to know it: each other heartbeat tells it.
+    /// Interval between samples of task resource usage, in seconds, if managers request it. Every second heartbeat
+    /// carries one.
     public static let usageSeconds = 8
     /// Docker's defaults for health checks, in seconds.
     public static let healthIntervalSeconds = 30
     public static let healthTimeoutSeconds = 30
     public static let healthStartIntervalSeconds = 5
     public static let healthRetries = 3
-    /// Before the first probe of whether a container is healthy or ready; doubled each time until it is.
+    /// Delay before the first health or readiness probe; doubles until a probe succeeds.
     public static let firstProbePause = Duration.milliseconds(100)
-    /// Between two changes of what the managers are told of a task that is not ready; the first come at once.
+    /// Maximum delay between updates of a task's "not ready" reason; the first updates are sent at once.
     public static let greatestReadinessNewsPause = Duration.seconds(60)
-    /// Before a stop or removal that failed is tried again; doubled each time, in seconds.
+    /// Initial backoff after a failed stop or removal, in seconds; doubles with each failure.
     public static let retrySeconds = 1
     public static let retryCeilingSeconds = 60
-    /// Before a plain container that ended is started again by its policy; doubled each time, in milliseconds.
+    /// Initial backoff before the restart policy restarts a plain container, in milliseconds; doubles each time.
     static let restartMilliseconds = 100
     static let restartCeilingMilliseconds = 60_000
-    /// One that ran for so long begins again with the shortest pause, in seconds.
+    /// A container that ran this long has its restart backoff reset, in seconds.
     static let steadySeconds = 10
-    /// Made-up names that are tried before one gets a number.
+    /// Number of random names tried before a numeric suffix is added.
     static let nameAttempts = 8
-    /// Docker has no limit; a name is a host name in its networks, too.
+    /// Docker has no limit, but the name is also a host name in the container's networks.
     static let nameBytes = 255
-    /// Before a node's networks are brought to the managers' view again after that failed; doubled each time.
+    /// Initial backoff after applying the managers' network view failed; doubles with each failure.
     public static let networkRetryPause = Duration.milliseconds(250)
     public static let networkRetryCeiling = Duration.seconds(30)
 }

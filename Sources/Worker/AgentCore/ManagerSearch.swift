@@ -1,15 +1,15 @@
-/// Which manager an agent turns to next, and whether it waits before.
+/// Chooses the manager that an agent tries next, and whether to wait first.
 ///
-/// One that does not lead names the leader. That is followed at once, but only once in a row: managers that have just
-/// elected one may name each other, or one itself. A manager that was lost is neither asked nor followed to for the next
-/// few attempts: one that stands still takes seconds to be given up, and who names it may not know yet.
+/// A follower redirects to the leader. Only the first of consecutive redirects is followed without delay: just after an
+/// election, managers may name each other or themselves. A lost manager is skipped for a few attempts, even as a
+/// redirect target: a hung one takes seconds to time out, and the redirecting manager may not have noticed yet.
 public struct ManagerSearch: Sendable {
-    /// Why there is no session with a manager any more, or none at all.
+    /// Why a session ended or could not be opened.
     public enum End: Hashable, Sendable {
         case lost
-        /// It does not lead; the leader's address, empty where it knows none.
+        /// The manager is not the leader. `leader` is the leader's address, or empty if unknown.
         case redirected(leader: String)
-        /// This node has ended its connections, to show another certificate. The manager is there.
+        /// This node closed its connections to present a new certificate. The manager is still reachable.
         case cutOff
     }
 
@@ -20,7 +20,7 @@ public struct ManagerSearch: Sendable {
 
     public init() {}
 
-    /// - Parameter known: the managers that the agent knows of; nil is returned when there is none.
+    /// Picks the next address from the known managers; nil if there is none.
     public mutating func next(of known: [String]) -> String? {
         isFollowing = hint != nil
         if let address = hint {
@@ -33,9 +33,9 @@ public struct ManagerSearch: Sendable {
         return known[turn % known.count]
     }
 
-    /// A session with the manager ended, or never began.
+    /// A session with the manager ended or could not be opened.
     ///
-    /// - Returns: whether the agent waits before it turns to the next.
+    /// - Returns: whether the agent should wait before the next attempt.
     public mutating func onEnded(at address: String, _ end: End) -> Bool {
         if let attempts = lost?.attempts { lost = attempts > 1 ? lost.map { ($0.address, attempts - 1) } : nil }
         switch end {

@@ -1,14 +1,15 @@
 public import Primitives
 
-/// Whether the manager of a session still answers: one that stands still, or whose machine is off, ends no connection.
+/// Detects an unresponsive manager: one that hangs or is powered off does not close its connections.
 ///
-/// It answers each heartbeat. What an agent may wait follows its heartbeats, since its node is down after three missed ones.
+/// The manager answers every heartbeat. The timeout depends on the heartbeat period, because the node is marked down
+/// after three missed heartbeats.
 public struct ManagerSilence: Sendable {
-    /// When the first thing was sent that has no answer yet.
+    /// When the oldest unanswered message was sent.
     private var askedAt: Instant?
     private var hasAnswered = false
 
-    /// A session begins, which the manager answers with all assignments.
+    /// Starts with a pending request: the manager answers a new session with all assignments.
     public init(now: Instant) {
         askedAt = now
     }
@@ -17,13 +18,13 @@ public struct ManagerSilence: Sendable {
         if askedAt == nil { askedAt = now }
     }
 
-    /// Whatever the manager says shows that it is there.
+    /// Any message from the manager proves that it is alive.
     public mutating func onMessage() {
         askedAt = nil
         hasAnswered = true
     }
 
-    /// Whether the agent looks for another manager.
+    /// Whether the manager has timed out, so that the agent should try another.
     public func isTooLong(heartbeatPeriod: Duration, now: Instant) -> Bool {
         guard let askedAt else { return false }
         let least: Duration =

@@ -1,29 +1,29 @@
 public import ClusterModel
 public import Primitives
 
-/// Brings a node's networks to what the managers say, one view at a time, and by itself again where that failed: names would stay old,
-/// and other nodes' tasks would wait for this one's answer before they stop.
+/// Applies the managers' network views to a node one at a time, and retries after a failure. Without the retry DNS
+/// would stay stale, and tasks on other nodes would wait for this node's acknowledgement before they stop.
 ///
 /// An Instance: the shell applies the views.
 public struct NetworkUpdates: Sendable {
     public enum Step: Hashable, Sendable {
-        /// Bring the node to this view → ``onApplied()`` or ``onFailure(now:)``.
+        /// Apply this view → ``onApplied()`` or ``onFailure(now:)``.
         case apply(NetworkView)
-        /// The node leads its clients as the view says.
+        /// The node already routes according to the view.
         case done
     }
 
     private var applied: NetworkView?
     private var underWay: NetworkView?
     private var backoff = Backoff(first: AgentLimits.networkRetryPause, ceiling: AgentLimits.networkRetryCeiling)
-    /// When to look again though the managers say nothing new.
+    /// When to retry even without a new view.
     public var retryAt: Instant? { backoff.retryAt }
 
     public init() {}
 
     public var isUnderWay: Bool { underWay != nil }
 
-    /// To be called where nothing is under way, with what the managers say now.
+    /// Call with the managers' current view, only while no update is in progress.
     public mutating func step(to view: NetworkView) -> Step {
         backoff.begin()
         if view == applied { return .done }
@@ -36,9 +36,9 @@ public struct NetworkUpdates: Sendable {
         backoff.reset()
     }
 
-    /// Nobody knows how much of the view is in force.
+    /// The view may be partially applied.
     ///
-    /// - Returns: the pause until the next attempt, which grows with each failure.
+    /// - Returns: the backoff until the next attempt.
     @discardableResult
     public mutating func onFailure(now: Instant) -> Duration {
         (applied, underWay) = (nil, nil)

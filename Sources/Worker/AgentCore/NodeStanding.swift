@@ -1,111 +1,111 @@
 public import ClusterModel
 public import Primitives
 
-/// Where a node stands with its cluster: its part in Raft, what the managers want it to be, and what an answer with a
-/// certificate makes of it.
+/// A node's membership state: its role in Raft, the role that the managers want for it, and the transition that a
+/// certificate response causes.
 ///
-/// `Manager` is what runs on a node that is one; a state that has none holds none.
+/// `Manager` is the running manager component; only the states in which it runs hold one.
 public struct NodeStanding<Manager: Sendable>: Sendable {
-    /// The node's part in Raft.
+    /// The node's role in Raft.
     public enum Part: Sendable {
-        /// None.
+        /// Not a Raft member.
         case worker
-        /// None any more, but its log is still to be removed: its key must not lie open beside it.
+        /// No longer a member, but the log is not removed yet. The log key must not be stored unencrypted until it is.
         case retired
-        /// It is a member whose manager has not begun yet, or has ended for the next one.
+        /// A member whose manager has not started yet, or has stopped to be replaced.
         case waiting(raftID: UInt64)
-        /// Its manager has been started here, and not been ended.
+        /// The manager is running.
         case manager(Manager, raftID: UInt64)
-        /// Its manager ends; until it has, nothing else begins.
+        /// The manager is shutting down; no other transition starts until it has.
         case ending(Ending)
-        /// The log of this member must not be begun here, and why.
+        /// This member's log is lost and must not be recreated here, for the given reason.
         case lost(raftID: UInt64, Failure)
-        /// Only a start of the daemon anew helps: nothing more is done. A log that is still written may not be touched.
+        /// Terminal: only a daemon restart helps. A log that is still being written must not be touched.
         case failed(Failure, isLogWritten: Bool)
     }
 
-    /// What a manager ends for.
+    /// Why a manager is shutting down.
     public enum Ending: Sendable {
-        /// Its log must not speak for its member again, and is set aside.
+        /// Its log must never be used for this member again, and is set aside.
         case settingAside(raftID: UInt64, Failure)
-        /// Raft went on without it, and wants another member here.
+        /// Raft removed this member, and the node is to rejoin with a new Raft id.
         case replacement(raftID: UInt64)
-        /// The node is a worker from now on.
+        /// The node is being demoted to worker.
         case retirement
     }
 
-    /// What follows from an answer.
+    /// The transition that a certificate response causes.
     public enum Step: Sendable {
-        /// The certificate alone is another one.
+        /// Only the certificate changes.
         case renew
         /// The node becomes a manager, with an empty log.
         case promote
-        /// Raft went on without this manager: it ends, then the node becomes another member.
+        /// Raft removed this member: stop the manager, then rejoin with a new Raft id.
         case replace(Manager)
-        /// The manager ends, and what is left of its log goes.
+        /// Stop the manager and remove its log.
         case demote
     }
 
-    /// What the managers have said last.
+    /// The managers' latest verdict on this node.
     private enum Verdict {
         case known
-        /// One leads another state of this node's cluster.
+        /// A manager leads a diverged state of this node's cluster.
         case parted(Failure)
-        /// They have nothing to do with this node any more.
+        /// The managers reject this node.
         case refused(Failure)
     }
 
     public private(set) var part: Part
     private var verdict = Verdict.known
     private var wanted: WantedRole?
-    /// Digest of what the node is to trust; empty: what it does.
+    /// Digest of the trust configuration that the managers want; empty means no change.
     private var wantedTrust: [UInt8] = []
-    /// Answers that were taken.
+    /// Number of certificate responses applied.
     public private(set) var answersTaken = 0
 
-    /// A node that has just been started.
+    /// The state of a node that has just started.
     public init(_ part: Part) {
         self.part = part
     }
 
-    /// The one that runs.
+    /// The running manager, if any.
     public var manager: Manager? {
         if case .manager(let manager, _) = part { manager } else { nil }
     }
 
-    // MARK: What the managers say
+    // MARK: Messages from managers
 
-    /// - Parameter role: nil: as it is.
+    /// - Parameter role: nil leaves the wanted role unchanged.
     public mutating func onAssignments(role: WantedRole?, trust: [UInt8]) {
         verdict = .known
         if let role { wanted = role }
         wantedTrust = trust
     }
 
-    /// - Returns: whether it is news.
+    /// - Returns: true unless the node was already rejected.
     public mutating func onRefusal(_ failure: Failure) -> Bool {
         defer { verdict = .refused(failure) }
         return refusal == nil
     }
 
-    /// A manager leads another state of this node's cluster.
+    /// A manager leads a diverged state of this node's cluster.
     public mutating func onParting(_ failure: Failure) {
         if refusal == nil { verdict = .parted(failure) }
     }
 
-    /// A token has let the node in again.
+    /// The node was readmitted with a token.
     public mutating func onReadmission() { verdict = .known }
 
     private var refusal: Failure? {
         if case .refused(let failure) = verdict { failure } else { nil }
     }
 
-    /// Another machine is this node, and this one is a copy.
+    /// Whether this machine is a clone, locked out because another machine has the node's identity.
     public var isFenced: Bool { refusal?.code == .alreadyExists }
 
-    /// What keeps the node from being what it is to be; nil while nothing does.
+    /// The error that keeps the node from taking its wanted role; nil if there is none.
     ///
-    /// - Parameter hasLeader: its own manager knows one, and does without one of another state.
+    /// - Parameter hasLeader: the local manager knows a leader, so a leader of a diverged state does not matter.
     public func hindrance(hasLeader: Bool) -> Failure? {
         switch (verdict, part) {
         case (.refused(let failure), _), (_, .lost(_, let failure)), (_, .failed(let failure, _)): failure
@@ -114,43 +114,43 @@ public struct NodeStanding<Manager: Sendable>: Sendable {
         }
     }
 
-    // MARK: What is due
+    // MARK: Pending actions
 
-    /// The node is to be a manager, and its log is gone.
+    /// Whether the node should be a manager but has lost its log.
     public var hasLostLog: Bool {
         if case .lost = part { true } else { false }
     }
 
-    /// Whether the node is not what it is to be, and asking helps.
+    /// Whether the node's role differs from the wanted one, and requesting a certificate would fix that.
     ///
-    /// - Parameter role: the one of its certificate.
+    /// - Parameter role: the role in the current certificate.
     public func isRoleDue(certified role: NodeRole) -> Bool {
         guard refusal == nil, let wanted else { return false }
         switch (wanted, part) {
         case (_, .ending), (_, .failed): return false
         case (.worker, .manager): return true
         case (.worker, _): return role == .manager
-        // Where Raft went on without it and wants it again, it is to be another member: it may have promised things since.
+        // A node that Raft removed must rejoin with a new id: its old member may have made promises since.
         case (.manager(let other), .manager(_, let raftID)): return role != .manager || other ?? raftID != raftID
-        // The member whose log is lost is not begun again.
+        // A member whose log is lost is never restarted.
         case (.manager(let other), .lost(let raftID, _)): return other ?? raftID != raftID
         case (.manager, .worker), (.manager, .retired), (.manager, .waiting): return true
         }
     }
 
     /// - Parameters:
-    ///   - renewsAt: when half of the certificate's time is over.
-    ///   - trust: digest of what the node trusts.
+    ///   - renewsAt: the midpoint of the certificate's lifetime.
+    ///   - trust: digest of the node's current trust configuration.
     public func isCertificateDue(renewsAt: Timestamp, trust: [UInt8], now: Timestamp) -> Bool {
         guard refusal == nil else { return false }
         return renewsAt <= now || !wantedTrust.isEmpty && wantedTrust != trust
     }
 }
 
-// MARK: - Answers
+// MARK: - Certificate responses
 
 extension NodeStanding {
-    /// The manager of before ends for an answer: the next one waits for its turn.
+    /// Whether the previous manager is shutting down because of a response. The next response must wait.
     public var isTaking: Bool {
         switch part {
         case .ending(.replacement), .ending(.retirement): true
@@ -158,14 +158,15 @@ extension NodeStanding {
         }
     }
 
-    /// Takes an answer in.
+    /// Applies a certificate response.
     ///
     /// - Parameters:
-    ///   - role: what the node is by the answer.
-    ///   - raftID: likewise; 0 for a worker.
-    ///   - known: ``answersTaken`` as it was when it was asked for.
-    /// - Returns: nil where another answer was taken since then: this one may name the member of before.
-    /// - Throws: ``Failure`` `unavailable` while a manager ends; the refusal of a copy. Nothing is taken then.
+    ///   - role: the role that the response grants.
+    ///   - raftID: the Raft id that it grants; 0 for a worker.
+    ///   - known: ``answersTaken`` at the time of the request.
+    /// - Returns: nil if another response was applied since the request: this one may name the previous member.
+    /// - Throws: ``Failure`` `unavailable` while a manager is shutting down, or the rejection of a fenced clone.
+    ///   Nothing changes in either case.
     public mutating func take(_ role: NodeRole, raftID: UInt64, askedAfter known: Int) throws(Failure) -> Step? {
         if case .failed = part {
             throw Failure(.unavailable, "this node is about to be started anew: try again in a moment")
@@ -181,7 +182,7 @@ extension NodeStanding {
             part = .ending(.replacement(raftID: own))
             return .replace(manager)
         case (.manager, .manager): return .renew
-        // Only another member of Raft may begin with an empty log.
+        // Only a new Raft member may start with an empty log.
         case (.manager, .lost(let own, _)) where own == raftID: return .renew
         case (.manager, _): return .promote
         case (.worker, .worker), (.worker, .retired): return .renew
@@ -189,50 +190,50 @@ extension NodeStanding {
         }
     }
 
-    /// Another machine may be found to be this node while an answer is under way.
+    /// The node may get fenced as a clone while a response is being applied.
     private func checkFence() throws(Failure) {
         if isFenced, let refusal { throw refusal }
     }
 
-    /// The manager that an answer replaces has ended.
+    /// The manager that a response replaces has stopped.
     ///
-    /// - Throws: the refusal of a copy: it becomes no other member.
+    /// - Throws: the rejection of a fenced clone, which must not become a new member.
     public mutating func onReplacedManagerEnded() throws(Failure) {
         guard case .ending(.replacement(let raftID)) = part else { return }
         part = .waiting(raftID: raftID)
         try checkFence()
     }
 
-    /// The node is another member of Raft from now on; what was lost was the log of the one before.
+    /// The node is now a new Raft member; any lost log belonged to the previous one.
     public mutating func onMember(_ raftID: UInt64) { part = .waiting(raftID: raftID) }
 
-    /// The manager of that member is started.
+    /// The waiting member's manager has started.
     public mutating func onStarted(_ manager: Manager) {
         guard case .waiting(let raftID) = part else { return }
         part = .manager(manager, raftID: raftID)
     }
 
-    /// The node is no member of Raft any more.
+    /// The node is no longer a Raft member.
     ///
-    /// - Returns: the manager that is to end; nil where none runs.
+    /// - Returns: the manager to stop; nil if none runs.
     public mutating func onRetirement() -> Manager? {
         let former = manager
         part = former == nil ? .retired : .ending(.retirement)
         return former
     }
 
-    /// The manager of a worker has ended.
+    /// The manager of a demoted node has stopped.
     public mutating func onRetiredManagerEnded() {
         if case .ending(.retirement) = part { part = .retired }
     }
 
-    /// Nothing is left of the log of a worker.
+    /// The log of a demoted node has been removed.
     public mutating func onLogRemoved() {
         if case .retired = part { part = .worker }
     }
 
-    /// The node is what an answer says: until the next assignments say more, since those of before may have asked for what
-    /// is done now.
+    /// Sets the wanted role to the granted one until the next assignments arrive, because the previous ones may have
+    /// requested the change that is now done.
     public mutating func onTaken(_ role: NodeRole, raftID: UInt64) {
         wanted = role == .worker ? .worker : .manager(raftID: raftID)
     }
@@ -241,22 +242,23 @@ extension NodeStanding {
 // MARK: - Managers that stop
 
 extension NodeStanding {
-    /// The manager's log must not speak for its member again: another machine has voted and acknowledged for it since, or the
-    /// other managers know of more than it holds. No answer is taken until it is set aside.
+    /// The manager's log must never be used for its member again: another machine has since voted and acknowledged as
+    /// that member, or the other managers know of entries that it lacks. No response is applied until the log is set
+    /// aside.
     ///
-    /// - Returns: the manager that is to end first; nil where none runs, or it ends already.
+    /// - Returns: the manager to stop first; nil if none runs or it is already stopping.
     public mutating func beginSettingAside(_ loss: Failure) -> Manager? {
         guard case .manager(let manager, let raftID) = part else { return nil }
         part = .ending(.settingAside(raftID: raftID, loss))
         return manager
     }
 
-    /// The node goes on as a worker, until it is another member of Raft.
+    /// The node continues as a worker until it rejoins Raft as a new member.
     public mutating func onLogSetAside() {
         if case .ending(.settingAside(let raftID, let loss)) = part { part = .lost(raftID: raftID, loss) }
     }
 
-    /// What only a start anew can mend; the first one counts.
+    /// Records a failure that only a daemon restart can fix. The first one is kept.
     public mutating func onFailure(_ failure: Failure, isLogWritten: Bool) {
         if case .failed = part { return }
         part = .failed(failure, isLogWritten: isLogWritten)

@@ -1,13 +1,13 @@
 import ClusterModel
 import Primitives
 
-/// How often a container is probed that has just started. Others wait for it, so probes come soon: less and less so, and for no more than
-/// half of the time.
+/// The probe interval for a container that has just started. Dependents wait for it, so probes begin frequent and back
+/// off. They run at most half of the time.
 enum StartProbing {
     /// - Parameters:
-    ///   - probes: how many there were since the start.
-    ///   - effort: how long the last one took.
-    ///   - interval: between probes of a container that is up.
+    ///   - probes: the number of probes since the start.
+    ///   - effort: the duration of the last probe.
+    ///   - interval: the regular probe interval.
     static func pause(after probes: Int, effort: Duration = .zero, interval: Duration) -> Duration {
         let growing = AgentLimits.firstProbePause * (1 << min(probes, 16))
         return min(interval, max(effort, min(growing, ModelLimits.readinessStartPause)))

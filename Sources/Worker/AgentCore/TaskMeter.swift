@@ -1,13 +1,13 @@
 public import ClusterModel
 public import Primitives
 
-/// What this node's tasks use, as its heartbeats tell those managers that want to know it.
+/// Measures the resource usage of this node's tasks, which heartbeats report to managers that request it.
 public struct TaskMeter: Sendable {
-    /// What the kernel has counted of a task up to now.
+    /// A task's current kernel counters.
     public struct Reading: Hashable, Sendable {
-        /// Of processors, since it began.
+        /// CPU time since the task started.
         public var cpuNanoseconds: UInt64
-        /// Without what the kernel could take back at once.
+        /// Excludes memory that the kernel can reclaim immediately.
         public var memoryBytes: UInt64
 
         public init(cpuNanoseconds: UInt64, memoryBytes: UInt64) {
@@ -23,7 +23,7 @@ public struct TaskMeter: Sendable {
 
     public init() {}
 
-    /// Whether it is time for another look, which ends with ``onReadings(_:now:)``.
+    /// Whether a sample is due. If so, the caller must take it and call ``onReadings(_:now:)``.
     public mutating func begins(now: Instant) -> Bool {
         if isLooking { return false }
         if let nextLook, now < nextLook { return false }
@@ -32,14 +32,14 @@ public struct TaskMeter: Sendable {
         return true
     }
 
-    /// The second look at a task tells the first figure: what it has used in between.
+    /// Computes usage since the previous sample, so a task's first figure needs two samples.
     public mutating func onReadings(_ readings: [TaskID: Reading], now: Instant) {
         isLooking = false
         defer { former = (readings, now) }
         guard let former, now > former.at else { return }
         let seconds = Double((now - former.at).wholeNanoseconds) / 1e9
         news = readings.sorted { $0.key < $1.key }.compactMap { task, reading in
-            // Less than before: its container has gone meanwhile.
+            // A lower counter means that the container has gone in the meantime.
             guard let before = former.readings[task], reading.cpuNanoseconds >= before.cpuNanoseconds else {
                 return nil
             }
@@ -49,7 +49,7 @@ public struct TaskMeter: Sendable {
         }
     }
 
-    /// What is new since it was asked last.
+    /// Returns the figures computed since the last call.
     public mutating func take() -> [TaskUsage] {
         defer { news = [] }
         return news

@@ -1,7 +1,7 @@
 public import ClusterModel
 public import Primitives
 
-/// A task on this node: what is wanted of it and how far it is.
+/// A task on this node, with its desired state and phase.
 public struct TaskRecord: Hashable, Sendable {
     public enum Phase: Hashable, Sendable {
         case accepted
@@ -10,23 +10,23 @@ public struct TaskRecord: Hashable, Sendable {
         case prepared
         case starting
         case running
-        /// Withdrawn from names and ports; told to stop at this time.
+        /// Removed from DNS and load balancing; to be stopped at this time.
         case draining(until: Instant)
         case stopping
-        /// Nothing runs; the folder with its logs is still here.
+        /// Not running; the directory with its logs still exists.
         case ended
         case removing
     }
 
     public var task: ClusterTask
     public var phase: Phase
-    /// What the managers were told last.
+    /// The status last reported to the managers.
     public var status: TaskStatus
-    /// The managers do not know it any more: it goes once it has ended.
+    /// The managers no longer assign the task: remove it once it has exited.
     public var isForgotten: Bool
-    /// The check in force: the service's, and for what it leaves open the image's.
+    /// The effective health check: the service's, with unset fields taken from the image.
     public var healthcheck: Healthcheck?
-    /// The log driver in force: the service's, and for what it leaves open the node's.
+    /// The effective log driver: the service's, with the node's defaults.
     public var logDriver: LogDriver?
 
     public init(task: ClusterTask, phase: Phase, status: TaskStatus, isForgotten: Bool = false) {
@@ -48,13 +48,13 @@ public struct TaskRecord: Hashable, Sendable {
 
     var isWantedRunning: Bool { task.desiredState <= .running && !isForgotten }
 
-    /// Nothing of it has run: it begins anew once the managers say again what it needs.
+    /// Resets a task that never ran. It starts over once the managers resend its dependencies.
     mutating func beginAnew(at wallClock: Timestamp) {
         phase = .accepted
         status = TaskStatus(state: .accepted, timestamp: wallClock, message: "accepted")
     }
 
-    /// Nobody knows how it ended.
+    /// Marks the task as failed with an unknown exit status.
     mutating func loseContainer(at wallClock: Timestamp) {
         phase = .ended
         status.container?.exitCode = ContainerExit.unknownCode

@@ -2,14 +2,14 @@ import ContainerRuntime
 public import NIOCore
 import Synchronization
 
-/// What makes an archive a piece at a time; nil is its end.
+/// Produces an archive chunk by chunk; nil marks the end.
 protocol ArchiveMaking: Sendable {
     mutating func next() throws(FileProblem) -> ByteBuffer?
 }
 
-/// An archive that is made as it is read: nothing is done, and no thread is held, while the reader has enough.
+/// An archive produced on demand: no work is done and no thread is held until the reader asks for the next chunk.
 ///
-/// To be read once. Letting go of it closes what it holds open.
+/// It can be read only once. Releasing it closes its open files.
 public struct ArchivePieces: AsyncSequence, Sendable {
     public typealias Element = ByteBuffer
     public typealias Failure = any Error
@@ -20,7 +20,7 @@ public struct ArchivePieces: AsyncSequence, Sendable {
         init(_ archive: any ArchiveMaking) { self.archive = Mutex(archive) }
 
         func next() throws -> ByteBuffer? {
-            // One reads at a time, so the lock is never waited for, although its holder reads files.
+            // There is only one reader, so the lock is uncontended even though it is held during file I/O.
             try archive.withLock { archive in
                 if let piece = try archive?.next() { return piece }
                 archive = nil

@@ -4,36 +4,37 @@ import ImageStore
 import LinuxSystem
 import Primitives
 
-/// Writes what is in an archive into a folder of a container.
+/// Extracts an archive into a directory of a container.
 ///
-/// Each path of the archive is looked up as a program in the container would, links included. A file is replaced once its successor is
-/// whole: whoever reads it meanwhile sees the one or the other.
+/// Paths are resolved as inside the container, including symlinks. Files are replaced atomically: a concurrent reader
+/// sees either the old or the new one.
 struct ArchiveUnpacking {
     struct Options: Sendable {
-        /// A folder is not replaced by something else, nor something else by a folder.
+        /// Refuse to replace a directory with a non-directory, or the reverse.
         var keepsFolders = false
-        /// A folder that comes upon a link to another is merged with that one, as `cp -r` does: images have links such as /bin.
+        /// Merge a directory into an existing symlink to a directory, as `cp -r` does: images have symlinks such as
+        /// /bin.
         var followsLinks = false
-        /// Whose all files are; nil: whose the archive says.
+        /// The owner of all files; nil keeps the archive's owners.
         var owner: (user: UInt32, group: UInt32)?
-        /// The folder was empty, and nobody looks into it: files get their names at once.
+        /// The directory is empty and has no readers, so files are created directly under their final names.
         var isNew = false
     }
 
     private let view: TreeView
-    /// The folder, with a slash at its end.
+    /// The destination directory, with a trailing slash.
     private let target: [UInt8]
     private let options: Options
-    /// What was written to last: archives go folder by folder.
+    /// Caches the last directory written to: archives list their entries directory by directory.
     private var latest: (path: [UInt8], folder: SharedDescriptor)?
-    /// Set when all is written, since that changes them.
+    /// Applied at the end, because writing into a directory changes its times.
     private var folderTimes = FolderTimes(bytesMax: Limits.folderTimesBytes)
-    /// Nothing follows the file that was written last.
+    /// The archive ends with the file that was written last.
     private var isAtEnd = false
-    /// What is not whole yet has this name.
+    /// The name of an entry until it is complete.
     private let temporary = nullTerminated(".swarm-copy-\(UInt64.random(in: 0 ... .max))".utf8)
 
-    /// - Parameter folder: a path without links.
+    /// - Parameter folder: a path without symlinks.
     init(into folder: String, of view: TreeView, _ options: Options) {
         self.view = view
         target = Array((folder == "/" ? "/" : folder + "/").utf8)
@@ -48,7 +49,7 @@ struct ArchiveUnpacking {
             } catch let error as Errno { throw FileProblem(path: target + entry.path, error: error) }
         }
         for (path, time) in folderTimes.sorted {
-            // A later member may have taken its place.
+            // A later entry may have replaced the directory.
             guard let folder = try? folder(path.split(separator: slash)[...]) else { continue }
             _ = futimens(folder.descriptor.number, [time, time])
         }
@@ -56,7 +57,7 @@ struct ArchiveUnpacking {
 
     private mutating func add(_ entry: TarEntry, from tar: TarReader) throws {
         let names = try ArchiveUnpacking.names(of: entry.path)
-        // The folder itself stays as it is.
+        // The destination directory itself stays unchanged.
         guard let last = names.last else { return }
         let folder = try folder(names.dropLast())
         let name = nullTerminated(last)
@@ -89,7 +90,7 @@ struct ArchiveUnpacking {
 
     // MARK: Paths
 
-    /// `..` is taken off by the text, and must not lead above the folder.
+    /// Splits a path. `..` is resolved lexically and must not escape the destination.
     private static func names(of path: [UInt8]) throws(Failure) -> [ArraySlice<UInt8>] {
         var names: [ArraySlice<UInt8>] = []
         for part in path.split(separator: slash) where !part.elementsEqual(".".utf8) {
@@ -106,7 +107,7 @@ struct ArchiveUnpacking {
         return names
     }
 
-    /// The folder of these names below the target; missing ones are made, as tar does.
+    /// Opens the directory at these components below the target, creating missing ones as tar does.
     private mutating func folder(_ names: ArraySlice<ArraySlice<UInt8>>) throws(Errno) -> SharedDescriptor {
         let path = target + names.joined(separator: [slash])
         if let latest, latest.path == path { return latest.folder }
@@ -137,14 +138,15 @@ struct ArchiveUnpacking {
         SharedDescriptor(try view.root.open(nullTerminated(path), O_RDONLY | O_DIRECTORY))
     }
 
-    /// Folders are merged, and files replaced; where one is to become the other, what is there goes first.
+    /// Removes the existing entry if exactly one of the two is a directory. Otherwise directories are merged and files
+    /// replaced.
     private mutating func makeWay(for entry: TarEntry, _ folder: SharedDescriptor, _ name: [CChar]) throws {
         guard let existing = try folder.descriptor.status(of: name) else { return }
         let isFolder = existing.st_mode & S_IFMT == S_IFDIR
         var wantsFolder = false
         if case .directory = entry.kind { wantsFolder = true }
         guard isFolder != wantsFolder else {
-            // The path of the latest folder may lead through this link.
+            // The cached directory's path may go through this symlink.
             if existing.st_mode & S_IFMT == S_IFLNK { latest = nil }
             return
         }
@@ -160,16 +162,16 @@ struct ArchiveUnpacking {
         try File.removeTree(name, in: folder.descriptor)
     }
 
-    // MARK: Members
+    // MARK: Entries
 
     private func addFolder(_ entry: TarEntry, _ parent: SharedDescriptor, _ name: [CChar]) throws(Errno) {
         if mkdirat(parent.descriptor.number, name, 0o700) == -1, Errno.current != .exists { throw Errno.current }
         try setAttributes(entry, of: try parent.descriptor.open(name, O_RDONLY | O_DIRECTORY))
     }
 
-    /// Makes something under the temporary name, and gives it its own when it is whole.
+    /// Creates an entry under the temporary name and renames it when complete.
     ///
-    /// - Parameter make: gets the name that it is made under.
+    /// - Parameter make: creates the entry under the name passed to it.
     private func putInPlace(_ folder: SharedDescriptor, _ name: [CChar], _ make: ([CChar]) throws -> Void) throws {
         let number = folder.descriptor.number
         if options.isNew {
@@ -179,12 +181,12 @@ struct ArchiveUnpacking {
                 return try make(name)
             }
         }
-        // Of a hard link to the same file, renaming leaves both names (rename(2)).
+        // If both names are hard links to the same file, rename(2) leaves both in place.
         defer { unlinkat(number, temporary, 0) }
         try make(temporary)
         guard renameat(number, temporary, number, name) == -1 else { return }
         let error = Errno.current
-        // Something is mounted there, as on /etc/hosts: a file gets the new content.
+        // The target is a mount point, like /etc/hosts: overwrite its content instead.
         guard error == .busy, let there = try folder.descriptor.status(of: name), there.st_mode & S_IFMT == S_IFREG
         else {
             throw error
@@ -196,8 +198,8 @@ struct ArchiveUnpacking {
         }
     }
 
-    /// - Returns: whether the archive ends behind the file's last byte, without what fills its block. So it does where `docker build -f -`
-    ///   has added the Dockerfile to a context.
+    /// - Returns: whether the archive ends right after the file's last byte, without block padding. This happens when
+    ///   `docker build -f -` adds the Dockerfile to a context.
     private func addFile(
         _ entry: TarEntry, from tar: TarReader, in folder: SharedDescriptor, as name: [CChar]
     ) throws -> Bool {
@@ -206,7 +208,7 @@ struct ArchiveUnpacking {
         var isLast = false
         do {
             try tar.content { bytes, offset in
-                // What is between is a hole.
+                // The gap is a hole in a sparse file.
                 if offset != end { try checked(lseek(file.number, off_t(offset), SEEK_SET)) }
                 try file.write(buffer: bytes)
                 end = offset + Int64(bytes.count)
@@ -255,13 +257,14 @@ struct ArchiveUnpacking {
             let text = String(decoding: name.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
             guard PortableAttributes.contains(text) else { continue }
             let result = value.withUnsafeBytes { fsetxattr(file.number, name, $0.baseAddress, $0.count, 0) }
-            // A file system without them, or without room for large ones, is no reason to refuse a file. A full disk shows at the next write.
+            // Missing xattr support, or no room for a large one, is no reason to fail. A full disk fails the next
+            // write.
             let harmless: [Errno] = [.notSupported, .operationNotPermitted, .noSpace, Errno(E2BIG)]
             if result == -1, !harmless.contains(Errno.current) { throw Errno.current }
         }
     }
 
-    /// Of what cannot be opened.
+    /// For entries that cannot be opened: symlinks, FIFOs and devices.
     private func setOwnerAndTime(_ entry: TarEntry, in folder: SharedDescriptor, _ name: [CChar]) throws(Errno) {
         let owner = owner(of: entry)
         let number = folder.descriptor.number
@@ -271,7 +274,7 @@ struct ArchiveUnpacking {
 }
 
 extension ArchiveProblem {
-    /// libarchive's words for a tar archive that ends within a block.
+    /// Matches libarchive's message for a tar archive that ends within a block.
     fileprivate var isOfLastBlock: Bool { description.hasPrefix("Truncated input file") }
 }
 

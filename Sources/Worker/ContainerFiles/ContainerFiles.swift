@@ -8,21 +8,22 @@ public import NIOCore
 public import Primitives
 import Synchronization
 
-/// What lies at a path of a container.
+/// The metadata of a path in a container.
 public struct FileStatus: Hashable, Sendable {
-    /// The path's last part; `.` or `/` where it ends so.
+    /// The last path component; `.` or `/` for a path that ends in `.` or is the root.
     public var name: String
     public var sizeBytes: Int64
     /// stat(2)'s `st_mode`.
     public var mode: UInt32
     public var modified: Timestamp
-    /// Where a link leads to in the end; empty for anything else.
+    /// The fully resolved target of a symlink; empty for other files.
     public var linkTarget: String
 }
 
-/// Reads and writes the files of containers, whether these run or not.
+/// Reads and writes the files of running and stopped containers.
 ///
-/// Work that waits for a disk has threads of its own. Errors are ``Failure``s with Docker's words where its clients know them.
+/// Blocking disk I/O runs on dedicated threads. Errors are ``Failure``s, with Docker's wording if its clients depend on
+/// it.
 public final class ContainerFiles: Sendable {
     let copying: BlockingPool
     private let counting: BlockingPool
@@ -35,7 +36,7 @@ public final class ContainerFiles: Sendable {
         counting = try BlockingPool(threads: Limits.countingThreads)
     }
 
-    /// For work that reads and writes files.
+    /// Runs blocking file I/O on the copying pool.
     func copyWork<Result: Sendable>(_ work: @escaping @Sendable () throws -> Result) async throws -> Result {
         try await copying.run(work)
     }
@@ -47,7 +48,7 @@ public final class ContainerFiles: Sendable {
         return try await copying.run { try ContainerFiles.status(of: path, in: view, tree) }
     }
 
-    /// An archive of what lies at the path, with its status.
+    /// Returns the status of the path and an archive of its content.
     public func read(_ path: String, in tree: ContainerTree) async throws -> (
         status: FileStatus, archive: ArchivePieces
     ) {
@@ -61,14 +62,14 @@ public final class ContainerFiles: Sendable {
         }
     }
 
-    /// All files, without what is mounted.
+    /// An archive of the root file system, without mounts.
     public func export(_ tree: ContainerTree) async throws -> ArchivePieces {
         try await archive(of: try await TreeView.withoutMounts(tree), .root, tree)
     }
 
-    /// What the container has written, as an image's layer.
+    /// The container's changes, as an image layer.
     ///
-    /// - Parameter hasProcess: what a program's runtime may have made, and not the program, is left out.
+    /// - Parameter hasProcess: omit files that the runtime, rather than the program, may have created.
     public func layer(of tree: ContainerTree, hasProcess: Bool = true) async throws -> ArchivePieces {
         try await archive(of: try await TreeView.ofChanges(tree), hasProcess ? .layer : .copies, tree)
     }
@@ -98,7 +99,7 @@ public final class ContainerFiles: Sendable {
         } catch { throw notFound(path.text, tree, error) }
     }
 
-    /// What Docker says of a path that nothing has.
+    /// Maps a failed lookup to a failure, with Docker's message for a missing path.
     private static func notFound(_ path: String, _ tree: ContainerTree, _ error: Errno) -> Failure {
         error == .noSuchFile
             ? Failure(.notFound, "Could not find the file \(path) in container \(tree.name)")
@@ -107,11 +108,11 @@ public final class ContainerFiles: Sendable {
 
     // MARK: Writing
 
-    /// Unpacks an archive, plain or compressed, into a folder.
+    /// Extracts an archive, plain or compressed, into a directory.
     ///
     /// - Parameters:
-    ///   - keepsFolders: a folder is not replaced by something else, nor something else by a folder.
-    ///   - user: whose the files are to be, as a container's configuration names its user; nil: whose the archive says.
+    ///   - keepsFolders: refuse to replace a directory with a non-directory, or the reverse.
+    ///   - user: the owner of the files, in the format of a container's `User`; nil keeps the archive's owners.
     public func write(
         _ archive: any AsyncSequence<ByteBuffer, any Error> & Sendable, to path: String, in tree: ContainerTree,
         keepsFolders: Bool = false, asUser user: String? = nil
@@ -129,8 +130,8 @@ public final class ContainerFiles: Sendable {
         }
     }
 
-    /// Unpacks an archive, plain or compressed, into a new folder of the machine that nobody looks into yet. All of it is root's then. Waits
-    /// where many do this.
+    /// Extracts an archive, plain or compressed, into a new host directory that has no readers yet. All files are owned
+    /// by root. Waits if too many extractions are running.
     public func receive(
         _ archive: any AsyncSequence<ByteBuffer, any Error> & Sendable, into folder: String
     ) async throws {
@@ -172,7 +173,7 @@ public final class ContainerFiles: Sendable {
         try await outcome
     }
 
-    /// The path of the folder without links.
+    /// Returns the directory's path with symlinks resolved.
     private static func writableFolder(
         at path: String, in view: TreeView, _ tree: ContainerTree
     ) throws(Failure) -> String {
@@ -205,7 +206,7 @@ public final class ContainerFiles: Sendable {
 
     // MARK: Comparing and counting
 
-    /// What the container's files differ in from its image's, by path.
+    /// The differences between the container's files and its image, sorted by path.
     public func changes(in tree: ContainerTree) async throws -> [FileChange] {
         let (image, upper) = try await TreeView.ofLayers(tree)
         return try await copying.run {
@@ -215,7 +216,8 @@ public final class ContainerFiles: Sendable {
         }
     }
 
-    /// Bytes of what the container has written, and of its image's layers. Others do not wait for it.
+    /// The size in bytes of the container's writable layer and of its image's layers. Runs on a separate pool, so
+    /// copies do not wait for it.
     public func sizes(of tree: ContainerTree) async throws -> (written: Int64, image: Int64) {
         try await counting.run { [layerSizes] in
             try reporting("count the files of container \(tree.name)") {
@@ -228,7 +230,7 @@ public final class ContainerFiles: Sendable {
     }
 }
 
-/// Gives errors of files and archives the operation's name, and the code that people get.
+/// Converts file and archive errors to a ``Failure`` with the operation's name and a suitable code.
 func reporting<Result>(_ operation: String, _ body: () throws -> Result) throws(Failure) -> Result {
     do {
         return try body()

@@ -2,15 +2,15 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A path in a container as people give it, read as Docker does: from the root, `..` taken off by the text, and what stands at the
-/// end tells what is meant.
+/// A user-supplied path in a container, interpreted as by Docker: relative to the root, with `..` resolved lexically
+/// and a significant ending.
 struct ContainerPath: Hashable, Sendable {
     enum Ending: Hashable, Sendable {
-        /// A link is meant itself.
+        /// Refers to a symlink itself, not its target.
         case name
-        /// A folder, also behind a link.
+        /// Refers to a directory, following a symlink.
         case slash
-        /// What is in the folder: an archive of it does not name it.
+        /// Refers to the directory's content: an archive of it omits the directory's name.
         case dot
     }
 
@@ -23,23 +23,23 @@ struct ContainerPath: Hashable, Sendable {
         ending = last == "." ? .dot : last.isEmpty && !names.isEmpty ? .slash : .name
     }
 
-    /// Without what stands at the end.
+    /// The absolute path without the trailing `/` or `/.`.
     var text: String { "/" + names.joined(separator: "/") }
 
-    /// What Docker calls what lies there, and what an archive's names begin with.
+    /// The base name as Docker reports it, and the prefix of the names in an archive.
     var base: String { ending == .dot ? "." : names.last ?? "/" }
 
-    /// Whether a link at the end is looked through.
+    /// Whether a final symlink is followed.
     var meansFolder: Bool { ending != .name || names.isEmpty }
 }
 
 extension TreeView {
-    /// What lies at the path; a descriptor that only names it.
+    /// Opens the path with `O_PATH`.
     func find(_ path: ContainerPath) throws(Errno) -> OwnedDescriptor {
         try root.open(path.text, File.pathOnly | (path.meansFolder ? O_DIRECTORY : O_NOFOLLOW))
     }
 
-    /// The path that another one leads to, with all links followed; names that nothing has are kept.
+    /// Resolves all symlinks in a path; components that do not exist are kept.
     func resolve(_ path: ContainerPath) throws(Errno) -> String {
         var pending = path.names[...]
         var names: [String] = []

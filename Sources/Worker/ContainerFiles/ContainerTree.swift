@@ -1,15 +1,15 @@
 public import LinuxSystem
 
-/// Where a container's files are: read-only layers, a folder for what it writes, and what is mounted in between.
+/// The location of a container's files: read-only layers, a writable directory, and mounts.
 public struct ContainerTree: Hashable, Sendable {
-    /// What else is in the container's tree: a volume, or something of the machine.
+    /// A mount in the container's tree, such as a volume or a host path.
     public struct Mount: Hashable, Sendable {
         public enum Source: Hashable, Sendable, CustomStringConvertible {
-            /// A folder or a file of the machine.
+            /// A directory or file on the host.
             case path(String)
-            /// What a path means in a folder of the machine that others write to: no link in it leads out.
+            /// A subpath of a host directory that others can write to. Symlinks cannot escape the directory.
             case part(of: String, path: String)
-            /// An image's files, or those at a path in it; its layers as those of a container.
+            /// An image's files, or a subpath of them. `layers` is ordered as for a container.
             case image(layers: [String], path: String)
 
             public var description: String {
@@ -21,7 +21,7 @@ public struct ContainerTree: Hashable, Sendable {
             }
         }
 
-        /// In the container.
+        /// The path in the container.
         public var target: String
         public var source: Source
         public var isReadOnly: Bool
@@ -33,22 +33,23 @@ public struct ContainerTree: Hashable, Sendable {
         }
     }
 
-    /// What messages call it.
+    /// The name used in error messages.
     public var name: String
-    /// The image's, topmost first.
+    /// The image's layers, topmost first.
     public var layers: [String]
-    /// What the container has written, as overlayfs keeps it.
+    /// The overlayfs upper directory.
     public var upper: String
-    /// overlayfs' own folder, beside the upper one.
+    /// The overlayfs work directory, a sibling of the upper one.
     public var work: String
     /// The container's first process, as long as it runs.
     public var process: ProcessIdentity?
-    /// In the order in which they are made.
+    /// In mount order.
     public var mounts: [Mount]
     public var rootIsReadOnly: Bool
-    /// What is written need not outlive a power cut. Else the end of each look at it writes out all that its file system has in memory.
+    /// Writes need not survive a power failure. Otherwise each unmount of the overlay syncs the whole underlying file
+    /// system.
     public var isTransient = false
-    /// A folder that is made if it is missing: the working directory of a container that has not been started yet.
+    /// The working directory of a container that has not started yet; created if missing.
     public var workingDirectory = ""
 
     public init(
@@ -64,6 +65,6 @@ public struct ContainerTree: Hashable, Sendable {
         self.rootIsReadOnly = rootIsReadOnly
     }
 
-    /// What the machine keeps of the container: ``upper`` is in it.
+    /// The container's directory on the host, which contains ``upper``.
     var folder: String { String(upper[..<(upper.lastIndex(of: "/") ?? upper.startIndex)]) }
 }

@@ -2,7 +2,7 @@ import CLinux
 import Glibc
 import LinuxSystem
 
-/// Which file a name stands for: others may stand for the same.
+/// Identifies a file across its hard links.
 struct Inode: Hashable {
     var device: dev_t
     var number: ino_t
@@ -13,9 +13,9 @@ struct Inode: Hashable {
     }
 }
 
-/// What files have beside their content, as archives carry it.
+/// Extended attributes, as stored in archives.
 enum FileAttributes {
-    /// Those of an open file that go with it to other machines: all, or the rights of a program alone.
+    /// Reads a file's portable extended attributes, or only its file capabilities.
     static func read(
         _ file: borrowing OwnedDescriptor, capabilitiesOnly: Bool
     ) throws(Errno) -> [(name: [CChar], value: [UInt8])] {
@@ -31,7 +31,7 @@ enum FileAttributes {
         try value(of: "trusted.overlay.opaque", folder) == [UInt8(ascii: "y")]
     }
 
-    /// Nil where the file has none of this name.
+    /// Nil if the file has no such attribute.
     private static func value(of name: String, _ file: borrowing OwnedDescriptor) throws(Errno) -> [UInt8]? {
         // Most files have none: ask for the size first.
         let size = fgetxattr(file.number, name, nil, 0)

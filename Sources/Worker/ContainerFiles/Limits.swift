@@ -1,8 +1,8 @@
 /// Every bound of the module, with its unit in its name.
 enum Limits {
-    /// What is read, and then sent, at once.
+    /// The chunk size for reading and sending.
     static let pieceBytes = 1 << 20
-    /// Folders below each other; each is held open while what is in it is read.
+    /// Maximum directory depth; each level holds a descriptor open.
     static let depthFolders = 1_024
     /// Linux's own bound of a path (PATH_MAX).
     static let pathBytes = 4_096
@@ -10,24 +10,24 @@ enum Limits {
     static let linksInPath = 40
     /// XATTR_SIZE_MAX of Linux.
     static let attributeBytes = 64 << 10
-    /// Reading and writing of archives that others wait for.
+    /// Threads for archive reads and writes, which clients wait for.
     static let copyingThreads = 4
-    /// Counting may take long and is never urgent.
+    /// Computing sizes may take long and is never urgent.
     static let countingThreads = 1
-    /// Of one copy between trees: what there is to know of each is in memory.
+    /// Files per copy between trees; the metadata of each is kept in memory.
     static let copiedFiles = 4_000_000
-    /// Folders that are held open to see whether copied files are in nobody's way.
+    /// Directories held open while checking a copy for conflicts.
     static let mergedFolders = 128
-    /// Whose sizes are remembered.
+    /// Entries in the cache of layer sizes.
     static let layerSizes = 10_000
     /// Each upload has a thread of its own, which waits for its client.
     static let uploadsAtOnce = 32
-    /// The same, of uploads into new folders.
+    /// Concurrent uploads into new directories; each also has its own thread.
     static let foldersAtOnce = 32
-    /// Of an upload that wait to be unpacked: small pieces are taken together, since each change of threads may cost milliseconds on a busy
-    /// machine.
+    /// Upload bytes buffered for extraction. Small chunks are coalesced, because each thread switch can cost
+    /// milliseconds on a busy machine.
     static let waitingUploadBytes = 256 << 10
-    /// The paths of an uploaded archive's folders, kept until all of it is written.
+    /// Memory for the directory paths of an uploaded archive, which are kept until extraction ends.
     static let folderTimesBytes = 64 << 20
     /// /proc/PID/mountinfo.
     static let mountListBytes = 16 << 20

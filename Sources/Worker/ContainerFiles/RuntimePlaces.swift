@@ -1,5 +1,5 @@
-/// Where the runtime mounts something of its own in every container. What it had to make there to mount on, an empty file or folder, is
-/// not the container's doing: neither a change nor part of an image.
+/// The paths at which the runtime mounts something in every container. Empty files or directories that it created there
+/// as mount points count neither as changes nor as part of an image.
 enum RuntimePlaces {
     private static let all: Set<[UInt8]> = Set(
         ["/dev", "/proc", "/sys", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf"].map { Array($0.utf8) })

@@ -2,7 +2,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A file that something could not be done to.
+/// A system call error with the path that it occurred on.
 struct FileProblem: Error, CustomStringConvertible {
     var path: [UInt8]
     var error: Errno
@@ -19,7 +19,7 @@ extension OwnedDescriptor {
         return status
     }
 
-    /// Of what has the name in this folder, a link itself; nil where nothing has.
+    /// The status of an entry in this directory, without following a symlink; nil if it does not exist.
     func status(of name: [CChar]) throws(Errno) -> stat? {
         var status = stat()
         if fstatat(number, name, &status, AT_SYMLINK_NOFOLLOW) == 0 { return status }
@@ -28,7 +28,7 @@ extension OwnedDescriptor {
         throw error
     }
 
-    /// Opens a name in this folder; a link at it is an error.
+    /// Opens an entry in this directory; fails on a symlink.
     func open(_ name: [CChar], _ flags: Int32, mode: mode_t = 0) throws(Errno) -> OwnedDescriptor {
         while true {
             let opened = openat(number, name, flags | O_NOFOLLOW | O_CLOEXEC, mode)
@@ -38,7 +38,7 @@ extension OwnedDescriptor {
         }
     }
 
-    /// What a link in this folder says.
+    /// Reads the target of a symlink in this directory.
     func link(_ name: [CChar]) throws(Errno) -> [UInt8] {
         var target = [UInt8](repeating: 0, count: Limits.pathBytes)
         let count = try checked(
@@ -50,7 +50,7 @@ extension OwnedDescriptor {
         return Array(target.prefix(count))
     }
 
-    /// The names in this folder as the bytes that they are, sorted, without `.` and `..`.
+    /// The names in this directory as raw bytes, sorted, without `.` and `..`.
     func names() throws(Errno) -> [[UInt8]] {
         let copy = try open([CChar(UInt8(ascii: ".")), 0], O_RDONLY | O_DIRECTORY)
         let copied = copy.release()

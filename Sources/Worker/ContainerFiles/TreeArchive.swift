@@ -6,18 +6,20 @@ import LinuxSystem
 import NIOCore
 import Primitives
 
-/// A tar archive of files, made a piece at a time: between two pieces it holds folders open, and no thread.
+/// A tar archive of a tree, produced chunk by chunk. Between chunks it holds open directories, but no thread.
 ///
-/// The container may change its files meanwhile. What has gone is left out, and a file is as long as its header says.
+/// The container may change its files meanwhile. Deleted files are omitted, and content is truncated or padded to the
+/// size in the header.
 struct TreeArchive: ArchiveMaking {
     enum Form: Sendable {
-        /// Files for somebody's own machine: of the extended attributes only a program's rights, which every machine can keep.
+        /// Files for a user's machine. Of the extended attributes only file capabilities are kept, which every machine
+        /// supports.
         case files
-        /// A whole root folder.
+        /// A whole root file system.
         case root
-        /// What overlayfs keeps of a program's changes, as an image's layer has them (OCI image spec, layer.md).
+        /// A program's changes in the overlayfs upper directory, in image layer format (OCI image spec, layer.md).
         case layer
-        /// The same where no program ran.
+        /// Like `layer`, for a tree in which no program ran.
         case copies
 
         var isOfChanges: Bool { self == .layer || self == .copies }
@@ -26,9 +28,9 @@ struct TreeArchive: ArchiveMaking {
     private struct Level {
         let folder: SharedDescriptor
         var names: ArraySlice<[UInt8]>
-        /// What stands before a name in the archive.
+        /// Prepended to the names in the archive.
         let prefix: [UInt8]
-        /// The folder's path in the container, with a slash at its end.
+        /// The directory's path in the container, with a trailing slash.
         let place: [UInt8]
     }
 
@@ -37,17 +39,17 @@ struct TreeArchive: ArchiveMaking {
         let path: [UInt8]
         var bytesLeft: Int64
         let padding: Int
-        /// The file has become shorter: zeros stand for what it no longer has.
+        /// The file has shrunk: the rest is padded with zeros.
         var isShort = false
     }
 
     private let form: Form
-    /// Kept until the end, since the mounts go with it.
+    /// Retained until the end, because releasing it drops the mounts.
     private let view: TreeView
     private var levels: [Level] = []
     private var content: Content?
     private var first: [UInt8] = []
-    /// Names of files that have others too, with how many of these may still come.
+    /// The first name of each hard-linked file, and how many more links may follow.
     private var linked: [Inode: (path: [UInt8], left: UInt64)] = [:]
     private var isAtEnd = false
 
@@ -56,7 +58,7 @@ struct TreeArchive: ArchiveMaking {
         self.view = view
     }
 
-    /// Of what lies at the path; the names begin with the path's last one.
+    /// Archives a path; entry names start with its last component.
     init(of path: ContainerPath, in view: TreeView) throws(FileProblem) {
         self.init(.files, view)
         do throws(Errno) {
@@ -77,7 +79,7 @@ struct TreeArchive: ArchiveMaking {
         } catch { throw FileProblem(path: Array(path.text.utf8), error: error) }
     }
 
-    /// Of all that is in the view, without its root folder.
+    /// Archives the whole view, excluding the root directory itself.
     init(contentOf view: TreeView, _ form: Form) throws(FileProblem) {
         self.init(form, view)
         do throws(Errno) {
@@ -115,7 +117,7 @@ struct TreeArchive: ArchiveMaking {
         return piece
     }
 
-    // MARK: Members
+    // MARK: Entries
 
     private mutating func add(_ name: [UInt8], of level: Level, to piece: inout ByteBuffer) throws(Errno) {
         let folder = level.folder
@@ -168,7 +170,7 @@ struct TreeArchive: ArchiveMaking {
     private mutating func addFile(
         _ name: [CChar], _ path: [UInt8], _ folder: SharedDescriptor, to piece: inout ByteBuffer
     ) throws(Errno) {
-        // A pipe may have taken its place, and would not be opened before it is written to.
+        // O_NONBLOCK: the file may have been replaced by a FIFO, whose open blocks until it has a writer.
         guard let file = try open(name, in: folder, O_RDONLY | O_NONBLOCK) else { return }
         let status = try file.descriptor.status()
         guard status.st_mode & S_IFMT == S_IFREG else { return }
@@ -180,7 +182,7 @@ struct TreeArchive: ArchiveMaking {
             file: file, path: path, bytesLeft: entry.size, padding: TarFormat.padding(after: entry.size))
     }
 
-    /// Nil where the name has gone, or stands for something else now.
+    /// Nil if the entry was removed or replaced in the meantime.
     private func open(_ name: [CChar], in folder: SharedDescriptor, _ flags: Int32) throws(Errno) -> SharedDescriptor? {
         do throws(Errno) {
             return SharedDescriptor(try folder.descriptor.open(name, flags))
@@ -199,7 +201,7 @@ struct TreeArchive: ArchiveMaking {
         return entry
     }
 
-    /// The name under which the archive has the file already.
+    /// The name under which the archive already contains this inode, if any.
     private mutating func otherName(of status: stat, _ path: [UInt8]) -> [UInt8]? {
         guard status.st_nlink > 1, status.st_rdev == 0, status.st_mode & S_IFMT != S_IFCHR else { return nil }
         let inode = Inode(status)

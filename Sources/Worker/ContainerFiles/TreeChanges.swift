@@ -3,7 +3,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// What a container has made of its image's files.
+/// A difference between a container's files and its image.
 public struct FileChange: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
         case modified, added, deleted
@@ -18,7 +18,8 @@ public struct FileChange: Hashable, Sendable {
     }
 }
 
-/// Compares the folder that a container writes to with its image. What the folder has is changed, gone or new; only that is looked at.
+/// Compares a container's upper directory with its image. Only entries in the upper directory can differ, so only those
+/// are visited.
 struct TreeChanges {
     private(set) var found: [FileChange] = []
 
@@ -30,22 +31,22 @@ struct TreeChanges {
         } catch { throw FileProblem(path: [UInt8(ascii: "/")], error: error) }
     }
 
-    /// What a look into a folder has shown of it.
+    /// The result of comparing one directory.
     private struct Contents {
-        /// Whether names have come or gone.
+        /// Whether entries were added or deleted.
         var hasOtherNames = false
-        /// Whether there is something that the runtime has made.
+        /// Whether it contains mount points created by the runtime.
         var hasPlaces = false
     }
 
-    /// - Parameter image: the image's folder at the same path; nil where it has none.
+    /// - Parameter image: the image's directory at the same path; nil if there is none.
     private mutating func compare(
         _ upper: SharedDescriptor, _ image: SharedDescriptor?, _ path: [UInt8], depth: Int
     ) throws(Errno) -> Contents {
         guard depth < Limits.depthFolders else { throw .nameTooLong }
         var names = try upper.descriptor.names()
         var gone: Set<[UInt8]> = []
-        // Of the image's folder nothing shows through one that the container has made in its place.
+        // An opaque directory hides all of the image's entries.
         if let image, try FileAttributes.isOpaque(upper.descriptor) {
             gone = Set(try image.descriptor.names()).subtracting(names)
             names = (names + gone).sorted { $0.lexicographicallyPrecedes($1) }
@@ -100,7 +101,7 @@ struct TreeChanges {
             parent.hasOtherNames = true
             return
         }
-        // A folder is in the upper one as soon as anything below it is written to: that alone has not changed it.
+        // A write anywhere below a directory copies it up; that alone is not a change.
         if !wasFolder || contents.hasOtherNames
             || TreeChanges.differ(earlier, status.now, withTime: !contents.hasPlaces)
         {

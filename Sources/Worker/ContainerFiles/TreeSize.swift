@@ -2,9 +2,9 @@ import Glibc
 public import LinuxSystem
 import Synchronization
 
-/// Counts bytes of files below folders; of one with several names once.
+/// Sums file sizes below a directory, counting hard-linked files once.
 public enum TreeSize {
-    /// What goes while it is counted is not.
+    /// Files deleted during the walk are skipped.
     public static func bytes(below path: String) throws(Errno) -> Int64 {
         var total: Int64 = 0
         var seen: Set<Inode> = []
@@ -12,7 +12,7 @@ public enum TreeSize {
         do throws(Errno) {
             top = try File.open(path, O_RDONLY | O_DIRECTORY)
         } catch {
-            // One that was never started has written nothing.
+            // A container that never started has no upper directory.
             if error == .noSuchFile { return 0 }
             throw error
         }
@@ -41,7 +41,7 @@ public enum TreeSize {
     }
 }
 
-/// Sizes of layers, which never change, so that each is counted once.
+/// Caches layer sizes, which never change.
 final class LayerSizes: Sendable {
     private let known = Mutex<[String: Int64]>([:])
 

@@ -3,13 +3,13 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A container's files as they are seen from inside, held open. Nothing of it appears among the machine's own mounts, and nothing of
-/// the machine is in it, so that no path leads there.
+/// An open view of a container's files as seen from inside. Its mounts do not appear on the host, and no path in it
+/// leads to the host.
 ///
-/// Devices cannot be opened through it: those of a container are nobody else's to use.
+/// Devices cannot be opened through it: only the container may use its devices.
 final class TreeView: Sendable {
     let root: AnchoredFolder
-    /// A mount namespace that nobody is in falls apart, unless it is held.
+    /// Keeps the mount namespace alive while no thread is in it.
     private let namespace: SharedDescriptor?
     /// The namespace of the container's program, while that runs.
     private let containers: SharedDescriptor?
@@ -22,13 +22,13 @@ final class TreeView: Sendable {
         self.containers = containers
     }
 
-    /// Moves the calling thread to where the container's mounts are, before it writes.
+    /// Moves the calling thread into the namespace with the container's mounts. Call before writing.
     ///
-    /// A name that something is mounted on can be removed by whoever does not see the mount, and that goes with it, in the container
-    /// too (Linux 3.18). Whoever sees it is told that it is busy.
+    /// Since Linux 3.18, a mount point can be removed from a namespace that does not see the mount, which also unmounts
+    /// it in the container. In the mount's own namespace the removal fails with EBUSY.
     func enter() throws(Errno) {
         try Namespaces.mount.unshare()
-        // The thread's own now; what it makes has the mode that is asked for.
+        // The umask is now private to this thread; files get exactly the requested mode.
         umask(0)
         if let containers {
             try Namespaces.mount.enter(containers.descriptor)
@@ -37,14 +37,13 @@ final class TreeView: Sendable {
         }
     }
 
-    /// What a view is for.
     enum Purpose: Sendable {
-        /// What is made on the way, the places of mounts, is not the container's.
+        /// Mount points created for the view do not reach the container's upper directory.
         case reading
         case writing
     }
 
-    /// The container's files with its volumes and what else it has mounted, except the kernel's own file systems.
+    /// The container's files with its volumes and other mounts, except for kernel file systems.
     static func withMounts(_ tree: ContainerTree, for purpose: Purpose) async throws -> TreeView {
         try await OwnThread.run("container files") {
             try attempt(tree) { () throws in
@@ -54,7 +53,7 @@ final class TreeView: Sendable {
         }
     }
 
-    /// The container's files alone.
+    /// The container's files without mounts.
     static func withoutMounts(_ tree: ContainerTree) async throws -> TreeView {
         try await OwnThread.run("container files") {
             try attempt(tree) { () throws in
@@ -64,7 +63,7 @@ final class TreeView: Sendable {
         }
     }
 
-    /// The image's files alone, and the container's changes as overlayfs keeps them.
+    /// Separate views of the image's files and of the container's overlayfs upper directory.
     static func ofLayers(_ tree: ContainerTree) async throws -> (image: TreeView, upper: TreeView) {
         try await OwnThread.run("container files") {
             try attempt(tree) { () throws in
@@ -73,7 +72,7 @@ final class TreeView: Sendable {
                 try makeUpper(tree)
                 let written = try File.open(tree.upper, File.pathOnly | O_DIRECTORY)
                 let upper = try copy(of: written)
-                // An empty folder is wanted; this one is hidden here alone.
+                // The overlay needs an empty mount point; the tmpfs hides the upper directory in this namespace only.
                 try DetachedMount(fileSystem: "tmpfs").attach(to: written)
                 try MountTree.mountOverlay(lower: tree.layers, at: tree.upper)
                 let image = try copy(of: File.open(tree.upper, File.pathOnly | O_DIRECTORY))
@@ -82,9 +81,9 @@ final class TreeView: Sendable {
         }
     }
 
-    /// Layers alone, to read. Without a change of the root, for whose end the kernel waits for all processors.
+    /// A read-only view of the layers. Avoids pivot_root, whose teardown makes the kernel wait for all CPUs.
     ///
-    /// - Parameter tree: its upper folder is empty, or none yet.
+    /// - Parameter tree: a tree whose upper directory is empty or missing.
     static func ofImage(_ tree: ContainerTree) async throws -> TreeView {
         try await OwnThread.run("container files") {
             try attempt(tree) { () throws in
@@ -97,7 +96,7 @@ final class TreeView: Sendable {
         }
     }
 
-    /// What the container has written alone, as overlayfs keeps it.
+    /// The container's overlayfs upper directory only.
     static func ofChanges(_ tree: ContainerTree) async throws -> TreeView {
         try await OwnThread.run("container files") {
             try attempt(tree) { () throws in
@@ -107,7 +106,7 @@ final class TreeView: Sendable {
         }
     }
 
-    /// A folder of the machine as the root of all that is in it, without what is mounted below it.
+    /// A view rooted at a host directory, without submounts.
     static func ofFolder(_ path: String) throws(Errno) -> TreeView {
         try copy(of: File.open(path, File.pathOnly | O_DIRECTORY))
     }
@@ -122,24 +121,25 @@ final class TreeView: Sendable {
         }
     }
 
-    // MARK: For threads that end afterwards
+    // MARK: Helpers for disposable threads
 
-    /// A container that was never started has none yet. What is above it is closed to others: a program in it may run as its owner.
+    /// Creates the upper directory if the container never started. Its parent is mode 0700, because it may contain
+    /// setuid programs.
     private static func makeUpper(_ tree: ContainerTree) throws(Errno) {
         try File.createFolders(tree.folder, mode: 0o700)
         try File.createFolders(tree.upper)
     }
 
-    /// A mount of its own for a folder, without what is mounted below it.
+    /// A detached, non-recursive copy of a directory's mount.
     private static func copy(of folder: borrowing OwnedDescriptor) throws(Errno) -> TreeView {
         let mount = try DetachedMount(copyOf: folder, isRecursive: false)
         try mount.set(DetachedMount.Attributes.noDevices, isRecursive: false)
         return TreeView(root: AnchoredFolder(try mount.descriptor.duplicate()), namespace: nil)
     }
 
-    /// Returns the namespace that the thread is in then.
+    /// Enters the process's mount namespace and returns it.
     private static func enter(_ process: ProcessIdentity) throws(Errno) -> SharedDescriptor {
-        // A thread that shares its root with others may not go to another namespace (setns(2)); this gives it one of its own.
+        // setns(2) fails for a thread that shares its root with others; unsharing gives it its own.
         try Namespaces.mount.unshare()
         let mounts = try File.open("/proc/\(process.pid)/ns/mnt", O_RDONLY)
         guard process.isAlive else { throw .noSuchProcess }
@@ -152,7 +152,7 @@ final class TreeView: Sendable {
         return try copy(of: File.open("/", File.pathOnly | O_DIRECTORY))
     }
 
-    /// A copy of the container's mounts: the program may change its own meanwhile.
+    /// Works on a copy of the container's mount namespace, because the program may change its own meanwhile.
     private static func ofRunning(_ process: ProcessIdentity) throws(Errno) -> TreeView {
         let kernel = try File.open("/proc", File.pathOnly | O_DIRECTORY)
         let containers = try enter(process)
@@ -161,9 +161,9 @@ final class TreeView: Sendable {
         let mounts = OwnedDescriptor(
             adopting: try checked(openat(kernel.number, "thread-self/mountinfo", O_RDONLY | O_CLOEXEC)))
         let text = String(decoding: try mounts.readAll(maximumBytes: Limits.mountListBytes), as: UTF8.self)
-        // The latest first: each stands above those before it.
+        // Newest first, because later mounts cover earlier ones.
         for mount in MountInfo.parse(text).reversed() where isKernels(mount) {
-            // One that went with another is gone already.
+            // Ignore errors: the mount may have been detached with its parent.
             _ = umount2(mount.mountPoint, Int32(MNT_DETACH) | unmountNoFollow)
         }
         return try ofThisThread(kernel, containers: containers)
@@ -175,7 +175,7 @@ final class TreeView: Sendable {
         "hugetlbfs", "mqueue", "nsfs", "proc", "pstore", "securityfs", "selinuxfs", "sysfs", "tracefs",
     ]
 
-    /// What looks like files and is none: some never end, some do things when they are read.
+    /// Whether the mount is a pseudo file system. Reading its files may never end, or have side effects.
     private static func isKernels(_ mount: MountInfo) -> Bool {
         kernelFileSystems.contains(mount.fileSystem) || mount.mountPoint == "/dev"
     }
@@ -188,7 +188,7 @@ final class TreeView: Sendable {
         try MountTree.makePrivate()
         try makeUpper(tree)
         let root = try mountRoot(tree, purpose)
-        // A file in its place is what the start fails with.
+        // Ignore errors: if a file is in the way, the container's start reports it.
         if !tree.workingDirectory.isEmpty { _ = try? root.createFolders(tree.workingDirectory) }
         if withMounts {
             for (number, mount) in tree.mounts.enumerated() {
@@ -204,7 +204,7 @@ final class TreeView: Sendable {
         switch purpose {
         case .writing:
             try File.createFolders(tree.work, mode: 0o700)
-            // Above the folder that it writes to, which it holds by a descriptor: that one is there.
+            // Mount over the upper directory, which is known to exist; the overlay holds it by descriptor.
             try MountTree.mountOverlay(
                 lower: tree.layers, upper: tree.upper, work: tree.work, at: tree.upper, isTransient: tree.isTransient)
             return try AnchoredFolder(path: tree.upper)
@@ -221,7 +221,7 @@ final class TreeView: Sendable {
         }
     }
 
-    /// - Parameter imagePlace: an empty folder of the machine, or none yet, where an image is put together for this thread alone.
+    /// - Parameter imagePlace: an empty or missing host directory at which an image is mounted, for this thread only.
     private static func attach(
         _ mount: ContainerTree.Mount, to root: borrowing AnchoredFolder, imagePlace: String
     ) throws(Failure) {
@@ -248,9 +248,9 @@ final class TreeView: Sendable {
         }
     }
 
-    /// All that the calling thread sees.
+    /// A view of the calling thread's whole mount namespace.
     ///
-    /// - Parameter kernel: /proc, which need not be there any more.
+    /// - Parameter kernel: an open /proc, which may no longer be mounted.
     private static func ofThisThread(
         _ kernel: borrowing OwnedDescriptor, containers: SharedDescriptor? = nil
     ) throws(Errno) -> TreeView {

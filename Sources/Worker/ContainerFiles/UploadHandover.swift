@@ -3,10 +3,10 @@ import NIOCore
 import Primitives
 import Synchronization
 
-/// Hands an upload over to a thread that unpacks it: a sender that is much faster waits.
+/// Passes an upload to the thread that extracts it, with backpressure on the sender.
 final class UploadHandover: Sendable {
     private struct State {
-        /// All that was sent and not taken yet.
+        /// Bytes sent but not read yet.
         var piece: ByteBuffer?
         var sender: CheckedContinuation<Bool, Never>?
         var end: Result<Void, any Error>?
@@ -20,7 +20,7 @@ final class UploadHandover: Sendable {
 
     // MARK: The sender
 
-    /// Passes all of it on; returns early once nobody reads any more.
+    /// Forwards the whole body; returns early if the reader has closed.
     func send(_ body: any AsyncSequence<ByteBuffer, any Error> & Sendable) async {
         do {
             for try await piece in body where piece.readableBytes > 0 {
@@ -35,7 +35,7 @@ final class UploadHandover: Sendable {
         arrived.signal()
     }
 
-    /// Returns when there is room for more; false where nobody takes it.
+    /// Returns once there is room for more; false if the reader has closed.
     private func offer(_ piece: ByteBuffer) async -> Bool {
         await withCheckedContinuation { sender in
             let (answer, isFirst): (Bool?, Bool) = state.withLock { state in
@@ -55,7 +55,7 @@ final class UploadHandover: Sendable {
 
     // MARK: The reader
 
-    /// Blocks until there is a piece; nil at the end.
+    /// Blocks until a chunk is available; nil at the end.
     func next() throws -> ByteBuffer? {
         while true {
             let (piece, sender, end) = state.withLock { state in
@@ -75,7 +75,7 @@ final class UploadHandover: Sendable {
         }
     }
 
-    /// To be called when nothing more is read, so that the sender goes on.
+    /// Call when done reading, to unblock the sender.
     func close() {
         let sender = state.withLock { state in
             defer { state.sender = nil }

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// Lets a number of uploads in at once. The others wait, in the order in which they came.
+/// Limits the number of concurrent uploads. The others wait in FIFO order.
 final class UploadTurns: Sendable {
     private struct State {
         var free: Int

@@ -39,7 +39,7 @@ public struct ContainerID: Hashable, Comparable, Sendable, CustomStringConvertib
         return Hexadecimal.text(of: bytes)
     }
 
-    /// Its name as far as networks and volumes are concerned, which know tasks alone.
+    /// The container's id in networks and volumes, which know only task ids.
     public var task: TaskID { TaskID(value: high) }
 
     public static func < (a: Self, b: Self) -> Bool { (a.high, a.low) < (b.high, b.low) }

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// How containers are named and found.
+/// Validates, generates and looks up container names.
 public enum ContainerNames {
     public static func check(_ name: String) throws(Failure) {
         let isFit = name.utf8.allSatisfy { $0.isLetterOrDigit || "_.-".utf8.contains($0) }
@@ -13,7 +13,7 @@ public enum ContainerNames {
         }
     }
 
-    /// A container as people may name it.
+    /// The id and names by which users can refer to a container.
     public struct Entry: Hashable, Sendable {
         /// 64 hexadecimal digits.
         public var id: String
@@ -25,7 +25,7 @@ public enum ContainerNames {
         }
     }
 
-    /// The place of the one that is meant: by its id, a name, or the beginning of its id, in this order.
+    /// Returns the index of the entry that matches by full id, name or id prefix, in this order.
     public static func find(_ text: String, in entries: [Entry]) throws(Failure) -> Int {
         let name = text.hasPrefix("/") ? String(text.dropFirst()) : text
         if let place = entries.firstIndex(where: { $0.id == name }) { return place }
@@ -41,7 +41,7 @@ public enum ContainerNames {
 
     public static func unknown(_ text: String) -> Failure { Failure(.notFound, "No such container: \(text)") }
 
-    /// Two words, and a number where these are taken again and again.
+    /// Generates a name of two words, with a numeric suffix if all attempts collide.
     static func madeUp(seed: UInt64, isTaken: (String) -> Bool) -> String {
         var random = SeededRandom(seed: seed)
         var name = ""

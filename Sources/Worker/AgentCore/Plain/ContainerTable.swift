@@ -1,13 +1,13 @@
 import Primitives
 
-/// The containers by id, with what would have to be looked for among all of them at each step: who has a name, and who waits for a time.
+/// The containers by id, with indexes by name and wake-up time that avoid a full scan at each step.
 struct ContainerTable: Sendable {
     private var entries: [ContainerID: PlainContainer] = [:]
-    /// One a name, but for records of before a power cut.
+    /// One id per name, except that records from before a power failure may share a name.
     private var owners: [String: Set<ContainerID>] = [:]
     private var wakeUps: [ContainerID: Instant] = [:]
 
-    /// By id.
+    /// Sorted by id.
     var all: [PlainContainer] { entries.values.sorted { $0.record.id < $1.record.id } }
 
     subscript(id: ContainerID) -> PlainContainer? {
@@ -27,7 +27,7 @@ struct ContainerTable: Sendable {
 
     var nextWakeUp: Instant? { wakeUps.values.min() }
 
-    /// Those whose time has come, by id.
+    /// The containers whose wake-up time has passed, sorted by id.
     func due(at now: Instant) -> [PlainContainer] {
         wakeUps.filter { $0.value <= now }.keys.sorted().compactMap { entries[$0] }
     }

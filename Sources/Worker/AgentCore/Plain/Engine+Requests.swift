@@ -1,8 +1,8 @@
 public import Primitives
 
-/// What users ask for. Each throws a ``Failure`` where it cannot be done, and nothing has changed then.
+/// User requests. Each throws a ``Failure`` and changes nothing if it is rejected.
 extension Engine {
-    /// - Parameter seed: random bits for a name where the record has none.
+    /// - Parameter seed: seeds the generated name if the record has none.
     public mutating func create(_ record: PlainContainer.Record, seed: UInt64) throws(Failure) -> [Directive] {
         if isEnding { throw Engine.isGoingDown }
         var record = record
@@ -20,7 +20,7 @@ extension Engine {
         return save(record.id)
     }
 
-    /// - Returns: nothing to do where it runs, or is about to.
+    /// - Returns: no directives if the container is running or starting.
     public mutating func start(_ id: ContainerID, now: Instant) throws(Failure) -> [Directive] {
         let container = try find(id)
         if isEnding { throw Engine.isGoingDown }
@@ -31,7 +31,7 @@ extension Engine {
         switch container.phase {
         case .running, .starting: return []
         case .stopping:
-            // Whoever stops it was first: it ends, and runs again.
+            // The stop request came first: let it finish, then start again.
             containers[id]?.record.wish = .restarted
             return save(id)
         case .resting, .waiting, .removing: break
@@ -41,16 +41,16 @@ extension Engine {
 
     private static let isLeaving = Failure(.conflict, "container is marked for removal and cannot be started")
 
-    /// - Returns: nothing to do where it does not run.
+    /// - Returns: no directives if the container is not running.
     public mutating func stop(_ id: ContainerID, _ order: StopOrder, now: Instant) throws(Failure) -> [Directive] {
         let container = try find(id)
         if container.phase == .resting || container.phase == .removing { return [] }
-        // It ends already, and whoever wants it gone is waiting for that.
+        // It is already stopping for a removal, which takes precedence.
         if container.record.wish.isRemoval { return save(id) }
         return ask(id, .stopped, order, now: now)
     }
 
-    /// As stop and start, in one: it runs again even if the daemon ends in between.
+    /// Stops and starts as one request: the container runs again even if the daemon exits in between.
     public mutating func restart(_ id: ContainerID, _ order: StopOrder, now: Instant) throws(Failure) -> [Directive] {
         let container = try find(id)
         if isEnding { throw Engine.isGoingDown }
@@ -62,16 +62,16 @@ extension Engine {
         return ask(id, .restarted, order, now: now)
     }
 
-    /// A user sends it the signal that it ends by: the rule does not start it again.
+    /// A user is sending the container its stop signal, so the restart policy must not restart it.
     ///
-    /// - Returns: what is to be kept; the signal is the caller's work.
+    /// - Returns: directives that persist this; the caller sends the signal.
     public mutating func expectEnd(_ id: ContainerID) throws(Failure) -> [Directive] {
         guard try find(id).record.wish == .running else { return [] }
         containers[id]?.record.wish = .leaving
         return save(id)
     }
 
-    /// - Parameter isForced: kills it first where it runs.
+    /// - Parameter isForced: kill the container first if it is running.
     public mutating func remove(
         _ id: ContainerID, isForced: Bool, withVolumes: Bool, now: Instant
     ) throws(Failure) -> [Directive] {
@@ -94,12 +94,13 @@ extension Engine {
                 "cannot remove container \"/\(name)\": container is \(state): stop the container before removing or "
                     + "force remove")
         }
-        // Those of one that would go by itself go with it, whoever was first, and also where it never ran.
+        // An auto-remove container always loses its anonymous volumes, even if removed explicitly or never started.
         let takesVolumes = withVolumes || container.record.isRemovedAtEnd
         return ask(id, .removal(withVolumes: takesVolumes), .kill, now: now)
     }
 
-    /// Notes a wish and the way to it. What ends already is told again, and it may be told otherwise.
+    /// Records the desired state and the stop options. A container that is already stopping is stopped again with the
+    /// new options.
     private mutating func ask(
         _ id: ContainerID, _ wish: PlainContainer.Wish, _ order: StopOrder, now: Instant
     ) -> [Directive] {
@@ -120,7 +121,7 @@ extension Engine {
         return save(id)
     }
 
-    /// - Throws: ``Failure`` where the container cannot have the rule.
+    /// - Throws: ``Failure`` if the container cannot have this restart policy.
     public func check(_ rule: RestartRule, for id: ContainerID) throws(Failure) {
         guard try find(id).record.isRemovedAtEnd, rule != .no else { return }
         throw Failure(

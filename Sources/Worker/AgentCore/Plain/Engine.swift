@@ -1,22 +1,22 @@
 public import ClusterModel
 public import Primitives
 
-/// The plain containers of a node: what users ask of them, what became of them, what is to be done next.
+/// The state machine of a node's plain containers: turns user requests and container events into directives.
 ///
 /// An Instance: no I/O. Every event returns the directives that the shell performs, in order.
 public struct Engine: Sendable {
     public enum Directive: Hashable, Sendable {
-        /// Durably, before what follows is done.
+        /// Persist the record durably before performing the following directives.
         case save(PlainContainer.Record)
-        /// Make it and let it run → ``onStarted`` or ``onStartFailed``, and after its end ``onEnded``.
+        /// Create and start the container → ``onStarted`` or ``onStartFailed``, and ``onEnded`` when it exits.
         case start(ContainerID)
         /// Signal, wait, kill → ``onEnded``, or ``onStopFailed(_:now:)``.
         case stop(ContainerID, StopOrder)
-        /// Remove all that it has left → ``onRemoved(_:)``, or ``onRemovalFailed(_:_:now:)``.
+        /// Remove the container and its resources → ``onRemoved(_:)``, or ``onRemovalFailed(_:_:now:)``.
         case remove(ContainerID, withVolumes: Bool)
         /// Run the health check → ``onHealthResult``.
         case probe(ContainerID, timeout: Duration)
-        /// Whoever waits for it, and those who watch.
+        /// Notify waiting clients and event subscribers.
         case tell(ContainerID, Notice)
     }
 
@@ -24,9 +24,9 @@ public struct Engine: Sendable {
         case started
         case startFailed(ContainerExit)
         case ended(ContainerExit)
-        /// It has ended because somebody has it started again.
+        /// The container stopped as part of a requested restart.
         case stopped
-        /// It had ended and was to run again, and now it is not: somebody has stopped it in between.
+        /// The container was waiting for a restart, which a user has cancelled.
         case staysEnded
         case health(HealthState)
         case removalFailed(String)
@@ -39,18 +39,18 @@ public struct Engine: Sendable {
 
     public init() {}
 
-    /// By id.
+    /// Sorted by id.
     public var all: [PlainContainer] { containers.all }
     public subscript(id: ContainerID) -> PlainContainer? { containers[id] }
     /// The container that has exactly this name.
     public func owner(of name: String) -> ContainerID? { containers.owner(of: name) }
 
-    /// When ``onTick(now:)`` has something to do next.
+    /// When to call ``onTick(now:)`` next.
     public var nextWakeUp: Instant? { containers.nextWakeUp }
 
     // MARK: Start of the daemon
 
-    /// A container of an earlier run of the daemon, or of the machine. To be called once for each, before anything else.
+    /// Restores a container from before a daemon restart or reboot. Call once per container, before any other event.
     public mutating func onRestored(
         _ record: PlainContainer.Record, _ found: RestoredContainer, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
@@ -58,7 +58,7 @@ public struct Engine: Sendable {
         containers[id] = PlainContainer(record)
         switch found {
         case .running(_, let since):
-            // The record may have the start of the run before this one.
+            // The record may still have the start time of the previous run.
             if let since { containers[id]?.record.startedAt = since }
             containers[id]?.record.isUp = true
             // A container that was starting may not have set up its data yet.
@@ -67,25 +67,25 @@ public struct Engine: Sendable {
         case .exited(let end) where record.isUp: return onEnded(id, end, now: now) + comeBack(id, now: now)
         case .unstarted where record.isUp, .none where record.isUp:
             let error = "it ended with the machine, or with its supervisor: nobody saw how"
-            // Its start is on the disk only once something else was written after it.
+            // The start time is persisted only with a later write, so it may be missing.
             let end = ContainerExit(
                 code: ContainerExit.unknownCode, error: error, startedAt: record.startedAt ?? record.created,
                 finishedAt: wallClock)
             return onEnded(id, end, now: now) + comeBack(id, now: now)
         case .exited, .unstarted, .none:
-            // Whoever made one for a moment is gone.
+            // The client of an auto-remove container has disconnected.
             if record.isRemovedAtEnd { containers[id]?.record.wish = .removedWithVolumes }
             return reconcile(id, now: now) + comeBack(id, now: now)
         }
     }
 
-    /// What the rule says of containers that do not run when the daemon starts.
+    /// Applies the restart policy to a container that is not running when the daemon starts.
     private mutating func comeBack(_ id: ContainerID, now: Instant) -> [Directive] {
         guard let container = containers[id] else { return [] }
         let record = container.record
         let isWanted =
             switch (container.phase, record.wish) {
-            // The machine's start is no failure of the container.
+            // A reboot is not a failure of the container.
             case (.waiting, .running): true
             case (.resting, .stopped), (.resting, .leaving): record.rule == .always
             case (.resting, .ended):
@@ -95,7 +95,7 @@ public struct Engine: Sendable {
         return isWanted ? begin(id, isStartedByUser: false, now: now) : []
     }
 
-    /// Starts what does not run; the rule counts its restarts from here.
+    /// Starts a stopped container and resets its restart count.
     mutating func begin(_ id: ContainerID, isStartedByUser: Bool, now: Instant) -> [Directive] {
         containers[id]?.record.wish = .running
         containers[id]?.record.restarts = 0
@@ -105,7 +105,7 @@ public struct Engine: Sendable {
         return reconcile(id, now: now)
     }
 
-    // MARK: What became of it
+    // MARK: Container events
 
     /// - Parameter hasEmptyStorage: see ``Healthcheck/withDockersPace``.
     public mutating func onStarted(
@@ -125,7 +125,7 @@ public struct Engine: Sendable {
         containers[id]?.health = HealthMonitor(check, startedAt: now, known: record?.health)
     }
 
-    /// Nothing of it runs.
+    /// The start failed and left no process running.
     public mutating func onStartFailed(_ id: ContainerID, _ end: ContainerExit, now: Instant) -> [Directive] {
         guard let container = containers[id], container.phase == .starting else { return [] }
         let notices = [Directive.tell(id, .startFailed(end))]
@@ -135,7 +135,7 @@ public struct Engine: Sendable {
         return settle(id, end, notices, now: now)
     }
 
-    /// Its program has ended, and all that it had started.
+    /// The container's program and all its descendants have exited.
     public mutating func onEnded(_ id: ContainerID, _ end: ContainerExit, now: Instant) -> [Directive] {
         guard let container = containers[id], container.record.isUp else { return [] }
         if let since = container.upSince, now - since >= .seconds(AgentLimits.steadySeconds) {
@@ -145,7 +145,7 @@ public struct Engine: Sendable {
         return settle(id, end, notices.map { .tell(id, $0) }, now: now)
     }
 
-    /// Nothing runs any more; what follows from that?
+    /// Records the exit, then applies the restart policy and auto-removal.
     private mutating func settle(
         _ id: ContainerID, _ end: ContainerExit, _ notices: [Directive], now: Instant
     ) -> [Directive] {
@@ -164,7 +164,7 @@ public struct Engine: Sendable {
             let record = container.record
             if record.rule.isRestarted(exitCode: end.code, restarts: record.restarts) {
                 container.isStartedByUser = false
-                // What ends with the machine is no failure of the container.
+                // An exit caused by machine shutdown is not a failure of the container.
                 if !isEnding { container.record.restarts += 1 }
                 container.phase = .waiting(until: now + container.restart.onFailure(now: now))
             } else {
@@ -177,7 +177,7 @@ public struct Engine: Sendable {
         let isOver = ![.running, .restarted].contains(container.record.wish)
         if container.record.isRemovedAtEnd, isOver { container.record.wish = .removedWithVolumes }
         containers[id] = container
-        // Its removal is as durable as its end would be.
+        // An auto-remove container needs no save: its removal is just as durable.
         let save: [Directive] = container.record.isRemovedAtEnd ? [] : [.save(container.record)]
         return save + notices + reconcile(id, now: now)
     }
@@ -192,21 +192,22 @@ public struct Engine: Sendable {
         return [.tell(id, .removed)]
     }
 
-    /// What is left of it is removed later.
+    /// Retries the removal later, with backoff.
     public mutating func onRemovalFailed(_ id: ContainerID, _ reason: String, now: Instant) -> [Directive] {
         guard containers[id]?.phase == .removing else { return [] }
         containers[id]?.retry.onFailure(now: now)
         return [.tell(id, .removalFailed(reason))]
     }
 
-    /// A health check's exit code; nil when it could not be run or took too long. An unhealthy container goes on.
+    /// Handles a health check's exit code, which is nil if the check could not run or timed out. An unhealthy container
+    /// keeps running.
     ///
-    /// Of one that is being stopped it says nothing: the check may have ended with it.
+    /// Results for a stopping container are ignored: the check may have been killed with it.
     public mutating func onHealthResult(_ id: ContainerID, exitCode: Int32?, now: Instant) -> [Directive] {
         guard containers[id]?.phase == .running, let before = containers[id]?.health?.state else { return [] }
         containers[id]?.health?.onResult(exitCode: exitCode, now: now)
         guard let state = containers[id]?.health?.state, state != before else { return [] }
-        // A daemon that is started again goes on from there.
+        // Persisted, so that a restarted daemon resumes from this state.
         containers[id]?.record.health = state
         return save(id) + [.tell(id, .health(state))]
     }
@@ -237,10 +238,10 @@ public struct Engine: Sendable {
         }
     }
 
-    // MARK: The machine's end
+    // MARK: Machine shutdown
 
-    /// The machine is about to go down: what runs is told to end, and nothing starts any more. What is wanted of each counts again when the
-    /// machine is back.
+    /// The machine is shutting down: stops running containers and starts no more. Each container's desired state
+    /// applies again after the reboot.
     public mutating func onMachineEnd(now: Instant) -> [Directive] {
         isEnding = true
         return all.flatMap { reconcile($0.record.id, now: now) }
@@ -249,9 +250,9 @@ public struct Engine: Sendable {
     static let isGoingDown = Failure(
         .unavailable, "this machine is shutting down: containers start again once swarmd was restarted")
 
-    // MARK: Moving on
+    // MARK: Reconciliation
 
-    /// The next step towards what is wanted of the container.
+    /// Takes the next step towards the container's desired state.
     mutating func reconcile(_ id: ContainerID, now: Instant) -> [Directive] {
         guard let container = containers[id] else { return [] }
         if isEnding, !container.record.wish.isRemoval {

@@ -1,27 +1,27 @@
 public import ClusterModel
 public import Primitives
 
-/// A container that a user of this node asked for, no service: what is wanted of it and how far it is.
+/// A container created directly on this node, outside any service, with its desired state and phase.
 public struct PlainContainer: Hashable, Sendable {
-    /// What outlives the daemon and the machine: nobody else knows it.
+    /// The state that survives daemon restarts and reboots. It is stored only on this node.
     public struct Record: Hashable, Sendable {
         public var id: ContainerID
         public var name: String
         public var created: Timestamp
         public var rule: RestartRule
-        /// It goes once it has ended (`--rm`).
+        /// Remove the container when it exits (`--rm`).
         public var isRemovedAtEnd: Bool
         public var wish = Wish.created
-        /// It ran or was being started when this was written.
+        /// Whether the container was running or starting when the record was written.
         public var isUp = false
-        /// By the rule, since a user started it.
+        /// Restarts by the policy since a user last started the container.
         public var restarts = 0
-        /// Nil: never.
+        /// Nil if never started.
         public var startedAt: Timestamp?
         public var end: ContainerExit?
-        /// Of the user, and for what that leaves open of the image.
+        /// The user's health check, with unset fields taken from the image.
         public var healthcheck: Healthcheck?
-        /// What the checks of this run have found; nil before the first result.
+        /// The health of the current run; nil before the first result.
         public var health: HealthState?
 
         public init(id: ContainerID, name: String, created: Timestamp, rule: RestartRule, isRemovedAtEnd: Bool) {
@@ -33,33 +33,33 @@ public struct PlainContainer: Hashable, Sendable {
         }
     }
 
-    /// What was last asked for.
+    /// The desired state.
     public enum Wish: String, Hashable, Sendable, Codable {
-        /// Nobody has started it yet.
+        /// Never started.
         case created
         case running
-        /// An end, then running.
+        /// Stop, then start again.
         case restarted
-        /// It has ended by itself, or could not be started.
+        /// Exited by itself, or failed to start.
         case ended
-        /// A user's signal should end it; once it has, it stays so.
+        /// A user's signal is expected to stop it; it then stays stopped.
         case leaving
         case stopped
         case removed, removedWithVolumes
 
-        /// - Parameter withVolumes: those that have no name.
+        /// - Parameter withVolumes: also remove anonymous volumes.
         static func removal(withVolumes: Bool) -> Wish { withVolumes ? .removedWithVolumes : .removed }
         var isRemoval: Bool { self == .removed || self == .removedWithVolumes }
     }
 
     public enum Phase: Hashable, Sendable {
-        /// Nothing runs.
+        /// Not running.
         case resting
         case starting
         case running
-        /// Told to end.
+        /// Told to stop.
         case stopping
-        /// Ended, and started again at this time.
+        /// Exited, and restarts at this time.
         case waiting(until: Instant)
         case removing
     }
@@ -67,21 +67,21 @@ public struct PlainContainer: Hashable, Sendable {
     public internal(set) var record: Record
     public internal(set) var phase = Phase.resting
     public internal(set) var isPaused = false
-    /// Nil where nothing asks for its health.
+    /// Nil if no health check is active.
     public internal(set) var health: HealthMonitor?
-    /// How it is to be told to end.
+    /// The signal and timeout to stop it with.
     var order = StopOrder()
-    /// Whoever started it hears when that fails; what the rule starts is tried again.
+    /// If true, a failed start is reported to the user; a failed start by the restart policy is retried.
     public internal(set) var isStartedByUser = false
     var upSince: Instant?
-    /// Between its ends and the starts that follow by the rule.
+    /// Backoff between an exit and the restart by the policy.
     var restart = Backoff(
         first: .milliseconds(AgentLimits.restartMilliseconds),
         ceiling: .milliseconds(AgentLimits.restartCeilingMilliseconds))
-    /// After a stop or removal that failed.
+    /// Backoff after a failed stop or removal.
     var retry = Backoff.ofContainer
 
-    /// It runs, or is about to; what waits to be started again does not.
+    /// Whether the container is starting, running or stopping. Waiting for a restart does not count.
     public var isUp: Bool { [.starting, .running, .stopping].contains(phase) }
 
     var hasProcess: Bool { phase == .running || phase == .stopping }
@@ -89,10 +89,10 @@ public struct PlainContainer: Hashable, Sendable {
     /// It could not be removed so far.
     public var isRemovalFailing: Bool { phase == .removing && retry.failures > 0 }
 
-    /// When it has waited long enough for the next step; nil where it waits for nothing, or for an event.
+    /// When the next timed step is due; nil if there is none.
     var wakeUp: Instant? {
         if case .waiting(let until) = phase { return until }
-        // What ends, or stands still, is not asked for its health.
+        // Stopping and paused containers get no health checks.
         let probe = phase == .running && !isPaused ? health?.nextProbeAt : nil
         return [probe, retry.retryAt].compactMap { $0 }.min()
     }
@@ -100,11 +100,11 @@ public struct PlainContainer: Hashable, Sendable {
     init(_ record: Record) { self.record = record }
 }
 
-/// How a container is told to end; what is left open is as the container says.
+/// Options for stopping a container; nil fields default to the container's configuration.
 public struct StopOrder: Hashable, Sendable {
     /// `SIGTERM`, `TERM` or `15`.
     public var signal: String?
-    /// Until it is killed; a negative number is without end.
+    /// Grace period before the kill; negative means unlimited.
     public var seconds: Int?
 
     public init(signal: String? = nil, seconds: Int? = nil) {

@@ -1,17 +1,17 @@
 public import Primitives
 
-/// When a container that has ended is started again (Docker's restart policy).
+/// Docker's restart policy.
 public enum RestartRule: Hashable, Sendable {
     case no
-    /// After an exit code other than 0; so many times since a user started it, 0 is without limit.
+    /// After a non-zero exit code, at most `maximum` times since a user started the container; 0 means unlimited.
     case onFailure(maximum: Int)
     case always
-    /// As always, but one that a user has stopped stays so when the machine or the daemon starts.
+    /// Like `always`, but a container stopped by a user stays stopped when the machine or daemon starts.
     case unlessStopped
 
     /// - Parameters:
-    ///   - name: Docker's word; empty is `no`.
-    ///   - maximum: of `on-failure` alone.
+    ///   - name: Docker's policy name; empty means `no`.
+    ///   - maximum: the retry limit, valid only for `on-failure`.
     public init(name: String, maximum: Int) throws(Failure) {
         guard maximum >= 0 else {
             throw Failure(.invalidArgument, "invalid restart policy: maximum retry count cannot be negative")
@@ -46,7 +46,7 @@ public enum RestartRule: Hashable, Sendable {
 
     public var maximum: Int { if case .onFailure(let maximum) = self { maximum } else { 0 } }
 
-    /// Whether one that ended by itself with this exit code runs again.
+    /// Whether a container that exited by itself with this code is restarted.
     func isRestarted(exitCode: Int32, restarts: Int) -> Bool {
         switch self {
         case .no: false

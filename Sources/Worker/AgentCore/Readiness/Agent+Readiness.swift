@@ -2,9 +2,9 @@ public import ClusterModel
 public import Primitives
 
 extension Agent {
-    /// What the probe of a running task said.
+    /// Handles the result of a running task's readiness probe.
     ///
-    /// - Parameter answer: nil where the task is ready, else why it is not, for people.
+    /// - Parameter answer: nil if the task is ready, otherwise a human-readable reason.
     public mutating func onReadinessAnswer(
         _ id: TaskID, _ answer: String?, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
@@ -13,12 +13,12 @@ extension Agent {
         var status = judged(record.status, of: id)
         guard status != record.status else { return [] }
         let isReady = status.container?.isReady ?? before
-        // A new text alone is no new state.
+        // A changed reason alone is not a state change.
         if isReady != before { status.timestamp = wallClock }
         return move(id, to: .running, status) + (isReady == before ? [] : [.admit(id, isReady)])
     }
 
-    /// A running task's status with what is known of its readiness. A health check comes first.
+    /// Adds readiness to a running task's status. The task serves only after passing its health check, if it has one.
     func judged(_ status: TaskStatus, of id: TaskID) -> TaskStatus {
         guard let monitor = readiness[id] else { return status }
         var status = status

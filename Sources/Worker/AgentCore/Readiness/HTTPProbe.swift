@@ -1,11 +1,11 @@
 public import ClusterModel
 
-/// What is said and heard in a probe by HTTP.
+/// Builds the request of an HTTP readiness probe and evaluates the response.
 extension Readiness.HTTP {
     public var request: [UInt8] {
         var all = ["Accept": "*/*", "Connection": "close", "Host": "localhost", "User-Agent": "swarm-readiness"]
         for (name, value) in headers {
-            // Names have no case: there is one of each.
+            // Header names are case-insensitive: replace a header that differs only in case.
             for usual in all.keys where usual.lowercased() == name.lowercased() { all[usual] = nil }
             all[name] = value
         }
@@ -13,8 +13,8 @@ extension Readiness.HTTP {
         return Array("GET \(path) HTTP/1.1\r\n\(lines.joined())\r\n".utf8)
     }
 
-    /// - Parameter answer: its beginning, with the whole first line.
-    /// - Returns: nil where the task is ready, else why it is not.
+    /// - Parameter answer: the start of the response, including the whole status line.
+    /// - Returns: nil if the task is ready, otherwise the reason.
     public func fault(in answer: [UInt8]) -> String? {
         let place = "GET \(path) at port \(port)"
         if answer.isEmpty { return "\(place): closed without an answer" }

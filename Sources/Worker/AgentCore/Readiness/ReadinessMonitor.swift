@@ -1,24 +1,24 @@
 import ClusterModel
 import Primitives
 
-/// When a container is asked whether it is ready, and what the answers mean.
+/// Schedules a container's readiness probes and interprets their results.
 struct ReadinessMonitor: Hashable, Sendable {
     let readiness: Readiness
     private let startedAt: Instant
     private(set) var isReady: Bool
-    /// Why it is not, as the managers are told.
+    /// Why the container is not ready, as reported to the managers.
     private(set) var fault = ""
-    /// How often that text has changed since it was ready, and when it may again.
+    /// How often `fault` has changed since the container was last ready, and when it may change next.
     private var faultsTold = 0
     private var nextFaultAt: Instant
     /// Failures in a row.
     private var failures: UInt32 = 0
-    /// Nil while nobody asks.
+    /// Nil while no probe runs.
     private var askedAt: Instant?
-    /// Nil while somebody asks.
+    /// Nil while a probe runs.
     private(set) var nextProbeAt: Instant?
 
-    /// - Parameter isReady: what was known of it before this agent ran.
+    /// - Parameter isReady: the readiness recorded by an earlier run of the agent.
     init(_ readiness: Readiness, isReady: Bool, now: Instant) {
         self.readiness = readiness
         self.isReady = isReady
@@ -26,7 +26,7 @@ struct ReadinessMonitor: Hashable, Sendable {
         nextProbeAt = now + StartProbing.pause(after: 0, interval: readiness.interval)
     }
 
-    /// - Returns: whether the container is to be asked now.
+    /// - Returns: whether to run a probe now.
     mutating func onTick(now: Instant) -> Bool {
         guard askedAt == nil, let due = nextProbeAt, due <= now else { return false }
         askedAt = now
@@ -34,13 +34,13 @@ struct ReadinessMonitor: Hashable, Sendable {
         return true
     }
 
-    /// - Parameter answer: nil where it is ready, else why it is not.
+    /// - Parameter answer: nil if the container is ready, otherwise the reason.
     mutating func onAnswer(_ answer: String?, now: Instant) {
         let effort = askedAt.map { now - $0 } ?? .zero
         askedAt = nil
         if let answer {
             failures = min(failures, .max - 1) + 1
-            // One that was ready may have a bad moment.
+            // A ready container tolerates transient failures.
             if !isReady || failures >= readiness.retries { note(answer, now: now) }
         } else {
             (failures, isReady, fault, faultsTold) = (0, true, "", 0)
@@ -48,8 +48,8 @@ struct ReadinessMonitor: Hashable, Sendable {
         nextProbeAt = now + pause(after: effort, now: now)
     }
 
-    /// Each change of the text is a write of the managers', and one with a time in it would come with every probe: they come less and
-    /// less often.
+    /// Updates the reason, with exponential backoff: each change costs the managers a write, and a reason that contains
+    /// a timestamp would change with every probe.
     private mutating func note(_ answer: String, now: Instant) {
         guard isReady || fault != answer && nextFaultAt <= now else { return }
         isReady = false

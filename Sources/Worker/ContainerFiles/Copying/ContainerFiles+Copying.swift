@@ -6,13 +6,13 @@ import LinuxSystem
 import NIOCore
 import Primitives
 
-/// Where chosen files go in another tree, and as whose.
+/// The destination path, owner and mode of files copied to another tree.
 public struct CopyDestination: Hashable, Sendable {
     /// An absolute path.
     public var path: String
-    /// It is a folder, whether there is one yet or not.
+    /// Treat the path as a directory, even if it does not exist yet.
     public var isFolder: Bool
-    /// As a container's configuration names its user; nil: whose the files are, and root for folders that are made.
+    /// In the format of a container's `User`. Nil keeps the files' owners, and root owns created directories.
     public var owner: String?
     public var mode: ModeChange?
 
@@ -24,26 +24,26 @@ public struct CopyDestination: Hashable, Sendable {
     }
 }
 
-/// Files of a tree that stay as they are, held open for all who look for some.
+/// An immutable tree, kept open for repeated file selections.
 public struct OpenFiles: Sendable {
     let view: TreeView
 }
 
-/// Copies from tree to tree, for builds. A tree that is written to has no process.
+/// Copying between trees, for builds. The destination tree must have no running process.
 extension ContainerFiles {
-    /// - Parameter tree: one that nobody has written to: its layers are looked into.
+    /// - Parameter tree: a tree without changes; only its layers are read.
     public func open(_ tree: ContainerTree) async throws -> OpenFiles {
         OpenFiles(view: try await TreeView.ofImage(tree))
     }
 
-    /// A folder of the machine, in which no path leads out of it.
+    /// Opens a host directory as a root that paths cannot escape.
     public func open(folder: String) async throws -> OpenFiles {
         try await copyWork { try reporting("open \(folder)") { OpenFiles(view: try TreeView.ofFolder(folder)) } }
     }
 
-    /// Looks for files, each choice behind the other.
+    /// Finds the files for each choice, in order.
     ///
-    /// - Throws: ``Failure`` naming a path that nothing has.
+    /// - Throws: ``Failure`` naming a path that does not exist.
     public func select(_ choices: [FileChoice], in files: OpenFiles) async throws -> FileSelection {
         try await copyWork { try reporting("look for files") { try FileSearch.find(choices, in: files.view) } }
     }
@@ -52,7 +52,7 @@ extension ContainerFiles {
         try await select(choices, in: OpenFiles(view: try await TreeView.withoutMounts(tree)))
     }
 
-    /// Of what the files are and have, but for their times.
+    /// A digest of the files' content and metadata, excluding timestamps.
     public func digest(of selection: FileSelection) async throws -> ContentDigest {
         try await copyWork {
             try reporting("read the files") {
@@ -65,7 +65,8 @@ extension ContainerFiles {
         }
     }
 
-    /// Writes chosen files into a tree. What is there is replaced, but no folder by something else, nor something else by a folder.
+    /// Copies selected files into a tree. Existing files are replaced, but never a directory by a non-directory or the
+    /// reverse.
     public func copy(
         _ selection: FileSelection, to destination: CopyDestination, in tree: ContainerTree
     ) async throws {
@@ -84,9 +85,9 @@ extension ContainerFiles {
         }
     }
 
-    /// Unpacks an archive that lies in one tree into a folder of another.
+    /// Extracts an archive in one tree into a directory of another.
     ///
-    /// - Returns: false for a file that is no archive; nothing is written then.
+    /// - Returns: false, without writing anything, if the file is not an archive.
     public func unpack(
         _ path: String, of selection: FileSelection, to destination: CopyDestination, in tree: ContainerTree
     ) async throws -> Bool {
@@ -101,7 +102,7 @@ extension ContainerFiles {
                 var wanted = destination
                 wanted.isFolder = true
                 let place = try CopyPlace(wanted, FileSelection(source), owner, in: view)
-                // What is in its way is replaced, as Docker does with archives alone.
+                // Conflicting entries of any type are replaced; Docker does this only for archives.
                 var unpacking = ArchiveUnpacking(into: place.folder, of: view, .init(owner: owner))
                 try unpacking.unpack(DecompressedBytes(pieces: try ContainerFiles.pieces(of: path, in: source)))
             }
@@ -109,14 +110,14 @@ extension ContainerFiles {
         return true
     }
 
-    /// Whose files are that a build makes. As with Docker, a number alone is the group's, too.
+    /// Resolves the owner of files that a build creates. As in Docker, a lone number is also the group id.
     static func owner(_ text: String, in view: TreeView) throws -> (user: UInt32, group: UInt32) {
         try numbers(of: UInt32(text) == nil ? text : "\(text):\(text)", in: view)
     }
 
     // MARK: Archives in trees
 
-    /// Whether a file begins as a tar archive does, compressed or not, and has something in it.
+    /// Whether the file starts like a non-empty tar archive, compressed or not.
     private static func isArchive(_ path: String, in view: TreeView) -> Bool {
         do {
             let tar = try TarReader(try DecompressedBytes(pieces: try pieces(of: path, in: view)))
@@ -133,7 +134,7 @@ extension ContainerFiles {
     }
 }
 
-/// For who takes pieces from a closure.
+/// Adapts an archive for consumers that pull chunks from a closure.
 private final class PieceSource {
     private var archive: SelectionArchive
     init(_ archive: SelectionArchive) { self.archive = archive }

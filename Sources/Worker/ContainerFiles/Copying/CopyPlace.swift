@@ -3,14 +3,14 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// The folder that files are copied into, made where it is missing.
+/// The destination directory of a copy, created if missing.
 struct CopyPlace {
-    /// Without links.
+    /// With symlinks resolved.
     let folder: String
-    /// What the only file is called there; nil: as it was.
+    /// The new name of a single copied file; nil keeps its name.
     let name: [UInt8]?
 
-    /// - Parameter owner: whose folders are that are made.
+    /// - Parameter owner: the owner of created directories.
     init(
         _ destination: CopyDestination, _ selection: FileSelection, _ owner: (user: UInt32, group: UInt32)?,
         in view: TreeView
@@ -28,7 +28,7 @@ struct CopyPlace {
         if !isFolder {
             try CopyPlace.makeFolders(path, owner ?? (0, 0), in: view)
             if let root = selection.root {
-                // A new folder is as the one whose content it gets.
+                // A new directory takes the owner and mode of the source directory.
                 let made = try view.root.open(path, O_RDONLY | O_DIRECTORY)
                 let owner = owner ?? (root.user, root.group)
                 try checked(fchown(made.number, owner.user, owner.group))
@@ -47,7 +47,7 @@ struct CopyPlace {
         } catch { return false }
     }
 
-    /// Those that are there stay as they are.
+    /// Creates missing directories along the path; existing ones stay unchanged.
     static func makeFolders(_ path: String, _ owner: (user: UInt32, group: UInt32), in view: TreeView) throws {
         var made = ""
         for name in ContainerPath(try view.resolve(ContainerPath(path))).names {

@@ -5,7 +5,8 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Looks for what is to be copied. Links of a path that was asked for are followed within the tree; those below it are copied.
+/// Finds the files to copy. Symlinks in a requested path are followed within the tree; symlinks below it are copied as
+/// links.
 struct FileSearch {
     private let view: TreeView
     private var found: FileSelection
@@ -41,7 +42,7 @@ struct FileSearch {
         if paths.count > 1 { found.goIntoFolder() }
     }
 
-    /// `assets/./**/*.png`
+    /// Adds files with their parent directories, for paths such as `assets/./**/*.png`.
     private mutating func addWithParents(_ choice: FileChoice) throws {
         found.goIntoFolder()
         let pivot = choice.path.firstRange(of: "/./")
@@ -67,7 +68,7 @@ struct FileSearch {
 
     // MARK: Patterns
 
-    /// - Returns: names from the root on, and whether something in the path stands for others.
+    /// - Returns: the components of each matching path, and whether the path contains wildcards.
     private func paths(matching text: String) throws -> (paths: [[[UInt8]]], isPattern: Bool) {
         var paths: [[[UInt8]]] = [[]]
         var isPattern = false
@@ -93,7 +94,7 @@ struct FileSearch {
         return (paths.filter(exists), isPattern)
     }
 
-    /// A link is there, whatever it leads to: else files would be left out, and nobody would know.
+    /// A dangling symlink counts as existing: otherwise files would be omitted silently.
     private func exists(_ names: [[UInt8]]) -> Bool {
         do {
             _ = try view.root.open(FileSearch.text(names), File.pathOnly | O_NOFOLLOW)
@@ -105,7 +106,7 @@ struct FileSearch {
         nullTerminated([UInt8(ascii: "/")] + names.joined(separator: [UInt8(ascii: "/")]))
     }
 
-    /// A folder is open for reading.
+    /// Opens a directory for reading, and anything else with `O_PATH`.
     private func open(_ names: [[UInt8]]) throws -> (SharedDescriptor, FileSelection.File) {
         let path = FileSearch.text(names)
         let place: SharedDescriptor
@@ -122,13 +123,13 @@ struct FileSearch {
         return (SharedDescriptor(try view.root.open(path, O_RDONLY | O_DIRECTORY)), file)
     }
 
-    // MARK: Folders
+    // MARK: Directories
 
     private struct Walk {
-        /// Nil takes everything.
+        /// Nil matches everything.
         var pattern: PathPattern?
         var excludes: IgnoreRules
-        /// The names before it.
+        /// The path components of the directory where the walk starts.
         var start: [[UInt8]]
 
         func leavesOut(_ path: String) -> Bool {
@@ -138,7 +139,7 @@ struct FileSearch {
         }
     }
 
-    /// - Parameter path: of the folder below the walk's start; empty for that itself.
+    /// - Parameter path: the directory's path relative to the start of the walk; empty for the start itself.
     private mutating func add(
         _ folder: SharedDescriptor, _ parent: FileSelection.File, _ path: String, _ walk: Walk, depth: Int
     ) throws {
@@ -163,7 +164,7 @@ struct FileSearch {
             let place = found.files.count
             let inner = SharedDescriptor(try folder.descriptor.open(terminated, O_RDONLY | O_DIRECTORY))
             try add(inner, file, text, walk, depth: depth + 1)
-            // What is taken has its folders with it.
+            // Include the parent directories of selected files.
             if !isTaken, found.files.count > place { found.insert(file, at: place) }
         }
     }

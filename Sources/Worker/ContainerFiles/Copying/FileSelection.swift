@@ -1,10 +1,10 @@
 public import Dockerfile
 
-/// What is to be taken out of a tree.
+/// Specifies files to copy from a tree.
 public struct FileChoice: Hashable, Sendable {
-    /// From the tree's root on; `*` and its like may stand in it.
+    /// Relative to the tree's root; may contain wildcards.
     public var path: String
-    /// Files keep the folders that they are in. Those before `/./` do not count.
+    /// Preserve parent directories, except for those before `/./`.
     public var keepsParents: Bool
     public var excludes: IgnoreRules
 
@@ -14,13 +14,13 @@ public struct FileChoice: Hashable, Sendable {
         self.excludes = excludes
     }
 
-    /// A path in which every character means itself, as `/pages/[id]`.
+    /// A path without wildcard expansion, such as `/pages/[id]`.
     public init(literal path: String, excludes: IgnoreRules = IgnoreRules()) {
         self.init(path: path.map { "\\*?[".contains($0) ? "\\\($0)" : String($0) }.joined(), excludes: excludes)
     }
 }
 
-/// Files of a tree that were chosen, with names for where they go. Their content is read when it is copied.
+/// Files selected from a tree, with their destination names. Their content is not read until the copy.
 public struct FileSelection: Sendable {
     struct File: Sendable {
         enum Kind: Sendable {
@@ -31,9 +31,9 @@ public struct FileSelection: Sendable {
             case device(isBlock: Bool, major: UInt32, minor: UInt32)
         }
 
-        /// In the tree, with a slash at its beginning, as the bytes that it has.
+        /// The absolute path in the tree, as raw bytes.
         var path: [UInt8]
-        /// Below the place that it is copied to.
+        /// The path relative to the destination.
         var name: [UInt8]
         var kind: Kind
         /// Permissions.
@@ -42,31 +42,31 @@ public struct FileSelection: Sendable {
         var group: UInt32
         var sizeBytes: Int64
         var modifiedSeconds: Int
-        /// Of a file that has other names, too.
+        /// Set if the file has several hard links.
         var inode: Inode?
-        /// Itself, and not a folder that it is in.
+        /// Whether the file was requested directly, not through a parent directory.
         var isAskedFor = false
     }
 
     let view: TreeView
     private(set) var files: [File] = []
-    /// A folder whose content was chosen: a new one in its place becomes as it is.
+    /// The directory whose content was selected. A newly created destination takes its owner and mode.
     private(set) var root: File?
-    /// Whether all goes into a folder: else it is one file, which may get another name.
+    /// Whether the destination must be a directory. Otherwise the selection is a single file, which may be renamed.
     private(set) var needsFolder = false
 
     init(_ view: TreeView) { self.view = view }
 
     public var isEmpty: Bool { files.isEmpty && root == nil }
 
-    /// The paths of files that were chosen themselves: an archive among them may be unpacked.
+    /// The paths of directly requested regular files; archives among them may be extracted.
     public var askedForFiles: [String] {
         files.compactMap { file in
             if case .file = file.kind, file.isAskedFor { String(decoding: file.path, as: UTF8.self) } else { nil }
         }
     }
 
-    /// The paths of all files that have a content.
+    /// The paths of all regular files.
     public var filePaths: [String] {
         files.compactMap { file in
             if case .file = file.kind { String(decoding: file.path, as: UTF8.self) } else { nil }
@@ -83,7 +83,7 @@ public struct FileSelection: Sendable {
 
     mutating func goIntoFolder() { needsFolder = true }
 
-    /// Without files whose content was unpacked instead.
+    /// A copy without these files, for archives that were extracted instead.
     public func without(_ paths: Set<String>) -> FileSelection {
         var rest = self
         rest.files.removeAll { paths.contains(String(decoding: $0.path, as: UTF8.self)) }

@@ -5,19 +5,20 @@ import ImageStore
 import LinuxSystem
 import Primitives
 
-/// Where copied files stand in a layer that is written without copying them first.
+/// The position of copied files in a layer that is streamed directly, without copying them to disk first.
 struct LayerPlace {
-    /// The folders that they are in, as members of an archive.
+    /// Tar headers of the parent directories.
     private(set) var folders: [UInt8] = []
     private(set) var rules: SelectionArchive.Rules
 
     private static let slash = UInt8(ascii: "/")
-    /// 1980, before which some archives know no time: of folders that nothing says a time of. The same steps give the same layer.
+    /// 1980, the earliest time that some archive formats support. Used for directories with no source time, so that
+    /// layers are reproducible.
     private static let oldestSeconds = 315_532_800
 
-    /// Of a new folder with the missing ones above it.
+    /// Describes a new directory and its missing parents.
     ///
-    /// - Returns: nil where it is there.
+    /// - Returns: nil if the directory exists.
     init?(folder path: String, owner: (user: UInt32, group: UInt32), onto below: TreeView) throws {
         rules = SelectionArchive.Rules(owner: owner)
         let path = try below.resolve(ContainerPath(path))
@@ -38,8 +39,9 @@ struct LayerPlace {
             modified: timespec(tv_sec: seconds, tv_nsec: 0))
     }
 
-    /// - Parameter below: what the layer comes upon.
-    /// - Returns: nil where that decides what becomes of some of the files: links are followed, and no folder is replaced.
+    /// - Parameter below: the tree that the layer is stacked on.
+    /// - Returns: nil if the result depends on that tree's content: a copy follows symlinks and never replaces a
+    ///   directory.
     init?(_ selection: FileSelection, at destination: CopyDestination, onto below: TreeView) throws {
         let owner = try destination.owner.map { try ContainerFiles.owner($0, in: below) }
         rules = SelectionArchive.Rules(owner: owner, mode: destination.mode, keepsHardLinks: true)
@@ -56,7 +58,7 @@ struct LayerPlace {
             folder += "/" + name
             var made = LayerPlace.folder(folder, owner, newest ?? LayerPlace.oldestSeconds)
             if index == names.count - 1, let root = selection.root {
-                // A new folder is as the one whose content it gets.
+                // A new directory takes the owner and mode of the source directory.
                 made.mode = destination.mode?.applied(to: root.mode, isFolder: true) ?? root.mode
                 made.owner = owner?.user ?? root.user
                 made.group = owner?.group ?? root.group
@@ -67,10 +69,10 @@ struct LayerPlace {
         guard try LayerPlace.isFree(folder, for: selection, as: rules.name, in: below) else { return nil }
     }
 
-    /// `usr/bin/`
+    /// A directory's name in a tar archive, such as `usr/bin/`.
     private static func member(_ path: String) -> [UInt8] { Array(path.utf8.dropFirst()) + [slash] }
 
-    /// A folder that is there stays as it is; nil where nothing is.
+    /// An entry that preserves an existing directory's metadata; nil if the path does not exist.
     private static func existing(_ path: String, in below: TreeView) throws -> TarEntry? {
         do throws(Errno) {
             let folder = try below.root.open(path, O_RDONLY | O_DIRECTORY)
@@ -86,13 +88,13 @@ struct LayerPlace {
         }
     }
 
-    /// Whether files come where nothing is, or one file in the place of another.
+    /// Whether the copy is free of conflicts: each entry is new, replaces a non-directory, or merges two directories.
     private static func isFree(
         _ folder: String, for selection: FileSelection, as name: [UInt8]?, in below: TreeView
     ) throws(Errno) -> Bool {
-        // Where several sources have a name, the later one counts, and folders become one.
+        // If several sources have the same name, the later one must win and directories must merge.
         if Set(selection.files.map(\.name)).count < selection.files.count { return false }
-        // Folders of the selection that are there, too, by their names.
+        // The selection's directories that also exist in the tree, by name.
         var there: [[UInt8]: SharedDescriptor] = [:]
         do throws(Errno) {
             let top = try below.root.open(folder.isEmpty ? "/" : folder, O_RDONLY | O_DIRECTORY)
@@ -109,7 +111,7 @@ struct LayerPlace {
             guard let status = try place.descriptor.status(of: last) else { continue }
             let isFolder = status.st_mode & S_IFMT == S_IFDIR
             if case .folder = file.kind {
-                // Where much is there already, copying is as good.
+                // With many existing directories, an ordinary copy is just as good.
                 guard isFolder, there.count < Limits.mergedFolders else { return false }
                 there[path] = SharedDescriptor(try place.descriptor.open(last, O_RDONLY | O_DIRECTORY))
             } else if isFolder {
@@ -121,9 +123,9 @@ struct LayerPlace {
 }
 
 extension ContainerFiles {
-    /// The layer that comes of copying chosen files onto a tree, written as it is read: no file is copied for it.
+    /// Streams the layer that results from copying selected files onto a tree, without copying any file to disk.
     ///
-    /// - Returns: nil where they have to be copied (``copy(_:to:in:)``).
+    /// - Returns: nil if the files must be copied with ``copy(_:to:in:)``.
     public func layer(
         of selection: FileSelection, at destination: CopyDestination, onto tree: ContainerTree
     ) async throws -> ArchivePieces? {
@@ -136,10 +138,10 @@ extension ContainerFiles {
         }
     }
 
-    /// The layer with a new folder and the missing ones above it.
+    /// The layer that creates a directory and its missing parents.
     ///
-    /// - Parameter owner: whose those are that are made; empty is root.
-    /// - Returns: nil where it is there, so that nothing changes.
+    /// - Parameter owner: the owner of created directories; empty means root.
+    /// - Returns: nil if the directory exists.
     public func layer(
         withFolder path: String, owner: String, onto tree: ContainerTree
     ) async throws -> ArchivePieces? {

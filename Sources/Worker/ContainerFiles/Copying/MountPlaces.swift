@@ -1,15 +1,15 @@
 import Glibc
 import LinuxSystem
 
-/// What the runtime had to make in a container to mount something there: it is not the container's doing, and belongs in no image.
+/// Mount points that the runtime created in a container are not the container's changes, and belong in no image.
 extension ContainerFiles {
-    /// Takes away what stands empty at these places, with folders that are empty without them, unless the image has them. To be called
-    /// when the container has ended.
+    /// Removes empty mount points at these paths, and parent directories that become empty, unless the image contains
+    /// them. Call after the container has exited.
     public func removeMountPlaces(_ paths: [String], of tree: ContainerTree) async throws {
         try await copyWork {
             try reporting("clear the places of mounts") {
                 let upper = try AnchoredFolder(path: tree.upper)
-                // What is in a folder goes before it.
+                // Deepest paths first.
                 for path in paths.map({ ContainerPath($0).names }).sorted(by: { $0.count > $1.count }) {
                     for length in stride(from: path.count, to: 0, by: -1) {
                         let names = Array(path.prefix(length))
@@ -35,7 +35,7 @@ extension ContainerFiles {
         return false
     }
 
-    /// - Returns: false for what is not there, or not empty.
+    /// - Returns: false if the path is missing or not empty.
     private static func removeEmpty(_ names: [String], in upper: borrowing AnchoredFolder) -> Bool {
         guard let name = names.last else { return false }
         do {

@@ -7,19 +7,20 @@ import LinuxSystem
 import NIOCore
 import Primitives
 
-/// A tar archive of chosen files, made a piece at a time.
+/// A tar archive of selected files, produced chunk by chunk.
 struct SelectionArchive: ArchiveMaking {
     struct Rules: Sendable {
-        /// Whose all files are; nil: whose they were.
+        /// The owner of all files; nil keeps their owners.
         var owner: (user: UInt32, group: UInt32)?
         var mode: ModeChange?
-        /// For a digest: when a file was changed says nothing of what is in it.
+        /// For digests: the modification time says nothing about the content.
         var leavesOutTimes = false
-        /// Of the only file.
+        /// The new name of a single file.
         var name: [UInt8]?
-        /// Stands before each name.
+        /// Prepended to each name.
         var prefix: [UInt8] = []
-        /// Further names of a file are links to its first one: only where no name comes twice, and nothing is in the way.
+        /// Write further names of a file as hard links to the first. Safe only without duplicate names or conflicts at
+        /// the destination.
         var keepsHardLinks = false
     }
 
@@ -34,9 +35,9 @@ struct SelectionArchive: ArchiveMaking {
     private let rules: Rules
     private var files: ArraySlice<FileSelection.File>
     private var content: Content?
-    /// The first names of files that have several.
+    /// The first name of each file with several hard links.
     private var linked: [Inode: [UInt8]] = [:]
-    /// What stands before all files.
+    /// Bytes written before the first file.
     private var first: [UInt8]
     private var isAtEnd = false
 
@@ -134,7 +135,7 @@ struct SelectionArchive: ArchiveMaking {
             }
         }
         if let failure { throw failure }
-        // Nobody writes to what is copied: it is a layer, or a context of this build alone.
+        // The source cannot shrink: it is a layer, or this build's private context.
         guard count > 0 else { throw .inputOutput }
         content.bytesLeft -= Int64(count)
         if content.bytesLeft > 0 { return content }
