@@ -3,8 +3,9 @@ import Primitives
 import WorkerNode
 
 extension Daemon {
-    /// The machine goes down. The managers are told, tasks are withdrawn from names and ports, all containers are stopped as they say, and
-    /// then nothing of their networks is left. Until the daemon is started again no container starts.
+    /// Prepares for a machine shutdown: notifies the managers, withdraws tasks from DNS and published ports, stops all
+    /// containers with their stop settings, and removes their networks. No container starts until the daemon is
+    /// restarted.
     ///
     /// - Throws: ``Failure`` `unavailable` while the node joins or leaves.
     func endContainers() async throws {

@@ -39,7 +39,7 @@ extension Daemon {
         }
     }
 
-    /// - Returns: what was asked for and is not done; nil where nothing is.
+    /// - Returns: a warning about a part of the request that was not applied, or nil.
     func join(_ request: JoinRequest) async throws -> String? {
         try await changing { daemon in
             if request.isRenewal {
@@ -65,8 +65,8 @@ extension Daemon {
         }
     }
 
-    /// This node comes back as who it is, with its containers: its certificate had run out, its managers have moved, or its
-    /// log is lost.
+    /// Readmits this node with its identity and containers, after its certificate has expired, its managers have moved,
+    /// or its log was lost.
     private func rejoin(_ request: JoinRequest) async throws {
         if case .locked = state { throw Failure(.unavailable, "this manager is locked: run `swarmctl unlock` first") }
         guard let runtime else { throw Failure(.unavailable, "This node is not part of a swarm") }
@@ -77,9 +77,9 @@ extension Daemon {
         try await runtime.keeper.readmit { try await joining.run() }
     }
 
-    /// Keeps who the node is from now on, and takes part; where that fails it is as before, unjoined and reusable.
+    /// Persists the node's identity and starts it as a member. On failure the node is left unjoined and can try again.
     ///
-    /// - Parameter tables: of a cluster whose first manager this is.
+    /// - Parameter tables: the initial state, if this node is the cluster's first manager.
     func enter(_ admitted: Admitted, beginningWith tables: ClusterTables? = nil) async throws {
         for kept in try folder.makeRoomForLog() {
             log.notice("a log without its key was here: it is kept in \(kept) until you remove it")
@@ -87,7 +87,8 @@ extension Daemon {
         do {
             let keys = KeyRing(admitted.keys, node: admitted.credentials.identity.node, folder: folder)
             try keys.save(lock: admitted.lock)
-            // Before the node is a member: a manager that is cut off here would lead a cluster without settings for ever.
+            // Write the log before the membership: a manager interrupted in between would otherwise lead a cluster
+            // without settings forever.
             if let tables { try beginLog(with: tables, of: admitted.membership.raftID, keys) }
             try folder.save(admitted.membership, admitted.credentials)
             try await start(admitted.membership, admitted.credentials, keys)
@@ -105,7 +106,7 @@ extension Daemon {
     }
 
     private func abandon() async {
-        // A log that may be written stays; the daemon ends.
+        // If the log may still be written, leave it in place and exit the daemon.
         if let hanging = await stop() { return failed(hanging) }
         forgetCluster()
         await machine.standAlone()
@@ -119,7 +120,7 @@ extension Daemon {
         } catch { log.error("\(error); nobody can read it: its key is gone") }
     }
 
-    /// - Returns: what is left to do elsewhere; nil where nothing is.
+    /// - Returns: a message about cleanup that remains to be done on a manager, or nil.
     func leave(force: Bool) async throws -> String? {
         try await changing { daemon in
             let agent: LocalAgent
@@ -153,7 +154,7 @@ extension Daemon {
         }
     }
 
-    /// - Throws: ``Failure`` `unauthenticated` for a wrong key, `conflict` where nothing is locked.
+    /// - Throws: ``Failure`` `unauthenticated` for a wrong key, `conflict` if the node is not locked.
     func unlock(with text: String) async throws {
         let key = try UnlockKey(parsing: text)
         try await changing { daemon in

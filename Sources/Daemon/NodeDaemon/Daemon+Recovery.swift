@@ -9,7 +9,7 @@ import Logging
 import ManagerNode
 import Primitives
 
-/// Where this node is to be from then on, and what it needs to go on alone.
+/// The surviving manager: its addresses after the recovery, and everything it needs to continue alone.
 private struct Survivor {
     let agent: LocalAgent
     let keys: KeyRing
@@ -20,7 +20,7 @@ private struct Survivor {
 }
 
 extension Daemon {
-    /// Without a leader for so long the managers are not just electing one.
+    /// After this long without a leader, the managers are not merely holding an election.
     private static let leaderless = Duration.seconds(3)
     private static let leaderLook = Duration.milliseconds(50)
 
@@ -29,7 +29,7 @@ extension Daemon {
         guard let manager = runtime?.manager else { throw notASurvivor }
         let deadline = Clock.now + Daemon.leaderless
         repeat {
-            // It may find out meanwhile that its log does not count: then there is nothing here to go on from.
+            // The manager may discover meanwhile that its log is not valid, which leaves nothing to recover from.
             if let failure = manager.failure { throw failure }
             guard manager.leaderID == nil else {
                 throw Failure(
@@ -71,18 +71,18 @@ extension Daemon {
             agent: agent, keys: runtime.keys, credentials: runtime.credentials.current, addresses: addresses)
     }
 
-    /// Makes this manager a cluster of one, from all that its log holds.
+    /// Turns this manager into a single-manager cluster, using all entries of its log.
     func recover(_ request: RecoveryRequest) async throws -> RecoveryPlan {
         try await changing { daemon in
             _ = try await daemon.planRecovery(request)
             let survivor = try daemon.survivor(request)
             try NodeRuntime.checkListening(survivor.addresses.listen, besides: daemon.runtime?.membership.listenAddress)
             let manager = daemon.runtime?.manager
-            // A session that ends may be about to set the log aside; and the log is written by one at a time.
+            // Stop both: an ending session may be about to set the log aside, and the log allows only one writer.
             await daemon.runtime?.keeper.pause()
             try await daemon.stopWriting()
             do {
-                // It runs until the last moment, and nobody sets its log aside any more.
+                // Check again: the manager ran until just now, and its log can no longer be set aside.
                 if let loss = manager?.failure, loss.code == .dataLoss { throw loss }
                 if let loss = try LogMark(daemon.folder).loss(of: survivor.agent.record.value.raftID) { throw loss }
                 let tables = try daemon.replaceLog(survivor)
@@ -90,15 +90,15 @@ extension Daemon {
                 daemon.log.notice("this manager goes on alone, from change \(tables.index)")
                 return daemon.plan(survivor, tables)
             } catch {
-                // Either the log is as it was, or this node is its only voter and `recover` can be said again: the daemon
-                // that is started anew finds out from the disk.
+                // Either the log is unchanged, or this node is its only voter and `recover` can be repeated. The
+                // restarted daemon finds out from the disk.
                 daemon.failed(error)
                 throw error
             }
         }
     }
 
-    /// Begins the cluster of a backup again; where that fails this node is as before.
+    /// Recreates a cluster from a backup. On failure this node is left unchanged.
     func restore(_ backup: ClusterTables, _ request: RecoveryRequest) async throws -> RecoveryPlan {
         try await changing { daemon in
             try daemon.requireOutside()
@@ -115,7 +115,8 @@ extension Daemon {
         }
     }
 
-    /// The swarm of the backup may be well but for this machine: it would go on beside the one that is about to begin.
+    /// Throws if a manager of the backup still responds: its cluster may be healthy, and would keep running alongside
+    /// the restored one.
     private static func checkGone(_ managers: [Node]) async throws {
         let addresses = managers.compactMap(\.manager?.address)
         let answering = await withTaskGroup(of: String?.self) { group in
@@ -132,7 +133,7 @@ extension Daemon {
         )
     }
 
-    /// - Returns: the state before it.
+    /// - Returns: the state before the replacement.
     private func replaceLog(_ survivor: Survivor) throws -> ClusterTables {
         let raftID = UInt64.random(in: 1 ... .max)
         let now = Clock.wallTime
@@ -150,7 +151,7 @@ extension Daemon {
             membership.peers = [:]
             membership.listenAddress = survivor.addresses.listen
             membership.advertiseAddress = survivor.addresses.advertise
-            // Else the next start would take the address of the interface that had the one before.
+            // Otherwise the next start would adopt the address of the previously advertised interface.
             membership.interface = survivor.addresses.interface
             membership.dataPathAddress = survivor.addresses.dataPath
         }

@@ -3,12 +3,12 @@ import LinuxSystem
 import Logging
 import Primitives
 
-/// A machine that gets another address while the daemon runs: a new lease, another network.
+/// Handles an address change while the daemon runs, such as a new DHCP lease or another network.
 extension Daemon {
-    /// Between two looks at the machine's addresses. Its node is down only after three missed heartbeats.
+    /// Polling interval for the machine's addresses. A node is marked down only after three missed heartbeats.
     private static let addressLook = Duration.seconds(1)
 
-    /// Until cancelled.
+    /// Runs until cancelled.
     func followAddress() async {
         var seen: String?
         var lastComplaint: String?
@@ -24,7 +24,7 @@ extension Daemon {
             if let complaint, complaint != lastComplaint { log.warning("\(complaint)") }
             lastComplaint = complaint
             let address = settled.advertiseAddress == membership.advertiseAddress ? nil : settled.advertiseAddress
-            // Addresses come and go one by one: what counts is there twice.
+            // Addresses change one at a time, so act only on an address seen in two consecutive polls.
             if let address, address == seen {
                 do { try await move() } catch { log.warning("this node is not at \(address) yet: \(error)") }
             }
@@ -39,7 +39,7 @@ extension Daemon {
         }
     }
 
-    /// Takes part anew, from where the machine is now; containers go on. All connections of before are broken in any case.
+    /// Restarts the node at its new address. Containers keep running; the old connections are broken anyway.
     private func move() async throws {
         try await changing { daemon in
             daemon.isMoving = true
@@ -49,7 +49,7 @@ extension Daemon {
             do {
                 switch former {
                 case .outside: return
-                // Whoever has unlocked its keys need not do so again.
+                // Reuse the keys in memory, so that an unlocked manager need not be unlocked again.
                 case .member(let runtime, _, _):
                     try await daemon.start(
                         try daemon.relocated(runtime.membership), runtime.credentials.current, runtime.keys)

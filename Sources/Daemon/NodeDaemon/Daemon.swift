@@ -14,12 +14,12 @@ import Primitives
 import Synchronization
 import WorkerNode
 
-/// The whole of a node: owns the state folder, the API and, once it is a member, the node's runtime.
+/// The top-level object of a node. Owns the state directory, the API and, once the node is a member, its runtime.
 public actor Daemon {
     enum State {
-        /// In no cluster.
+        /// Not in a cluster.
         case outside
-        /// Its keys are locked: containers go on, and somebody has to unlock it.
+        /// The node's keys are locked until an operator unlocks them. Containers keep running.
         case locked(LockedNode, LocalAgent)
         case member(NodeRuntime, LocalAgent, Task<Void, any Error>)
     }
@@ -28,22 +28,23 @@ public actor Daemon {
     let folder: StateFolder
     let log: Logger
     let machine: Machine
-    /// Of the node's sessions, also where it takes part anew: the managers may not have noticed yet that the one before has ended.
+    /// The marks of the node's sessions. They outlive a restart of the runtime, because the managers may not have
+    /// noticed yet that the previous session has ended.
     private let marks = SessionMarkBook()
-    /// Read by every request: not worth a hop to the actor.
+    /// Kept in a mutex because every request reads it, which is not worth an actor hop.
     private nonisolated let held = Mutex(State.outside)
     private var isChanging = false
-    /// The change is one that the daemon makes by itself.
+    /// The change in progress is an address change started by the daemon itself.
     var isMoving = false
     private nonisolated let nodeFailure = Mutex<Failure?>(nil)
     private let nodeEnd: (stream: AsyncStream<Failure>, source: AsyncStream<Failure>.Continuation)
 
-    /// Between two looks whether it is done.
+    /// Polling interval while waiting for an address change to finish.
     private static let moveLook = Duration.milliseconds(50)
-    /// For answers under way after the node has failed: whoever asked shall hear why.
+    /// Delay between a node failure and the daemon's exit, so that requests in flight can return the error.
     private static let lastAnswers = Duration.seconds(1)
 
-    /// - Throws: ``Failure`` where the state folder cannot be used, or another daemon uses it.
+    /// - Throws: ``Failure`` if the state directory is unusable or in use by another daemon.
     public init(settings: DaemonSettings, log: Logger) throws {
         self.settings = settings
         self.log = log
@@ -53,9 +54,9 @@ public actor Daemon {
         machine = try Machine(settings: settings, log: log)
     }
 
-    /// Until the node or the API fails: whoever supervises the daemon starts it again.
+    /// Runs until the node or the API fails. The service manager is expected to restart the daemon then.
     public func run() async throws {
-        // Containers that are started before the API answers may mount its socket.
+        // Create the socket first: containers that start before the API is serving may mount it.
         let socket = try RunFolder.openSocket(settings)
         try await machine.open()
         do {
@@ -70,7 +71,7 @@ public actor Daemon {
     private func serve(_ socket: LocalSocket) async throws {
         let managersSocket = try RunFolder.socket(at: settings.containersSocket, mode: 0o600)
         try await resume()
-        // Not before it is known which tasks run here.
+        // Must come after `resume()`, when the tasks that run here are known.
         await machine.limitImages()
         var api = EngineAPI(
             cluster: ClusterAdapter(daemon: self), images: machine.images, volumes: machine.volumes, node: machine,
@@ -124,7 +125,7 @@ public actor Daemon {
 
     // MARK: Starting and stopping
 
-    /// Takes part again in what the state folder says.
+    /// Resumes the membership recorded in the state directory.
     func resume() async throws {
         switch try folder.loadIdentity() {
         case .none: await machine.standAlone()
@@ -137,15 +138,17 @@ public actor Daemon {
         }
     }
 
-    /// Where the node is, now that its machine has started or moved.
+    /// The membership with the node's current addresses, after a start or an address change.
     func relocated(_ known: NodeMembership) throws -> NodeMembership {
         try Relocation(told: settings.advertiseAddress, interfaces: Interfaces.all())
             .settle(known, in: folder, log: log)
     }
 
-    /// Containers come before the log: their names answer again at once, however long the log is.
+    /// Restores the containers. This precedes loading the log, so that their names resolve at once however long the log
+    /// is.
     ///
-    /// Each start notes which interface has the advertised address: that is how a node knows later that it has moved.
+    /// Each start records which interface has the advertised address, so that the node can detect a later address
+    /// change.
     func pickUp(_ known: NodeMembership, _ identity: PeerIdentity) async throws -> LocalAgent {
         let membership = try Relocation(told: nil, interfaces: Interfaces.all()).settle(known, in: folder, log: log)
         let tasks = try await machine.tasks(for: membership, identity)
@@ -153,9 +156,9 @@ public actor Daemon {
             membership, calling: settings.namedManagers, folder: folder, tasks: tasks, log: log)
     }
 
-    /// Starts the node; a failure of it later on ends the daemon.
+    /// Starts the node's runtime. If it fails later, the daemon exits.
     ///
-    /// - Throws: ``Failure``; the agent is as it was then.
+    /// - Throws: ``Failure``; the agent is left unchanged.
     func begin(_ agent: LocalAgent, _ credentials: Credentials, _ keys: KeyRing) async throws {
         let surroundings = NodeRuntime.Surroundings(
             folder: folder, hostRoutes: machine.hostRoutes(), overlayMTU: machine.overlayMTU(agent.record.value),
@@ -175,7 +178,7 @@ public actor Daemon {
                 try await runtime.run()
                 throw Failure(.internal, "the services of this node have ended")
             } catch {
-                // Asked to end: the node leaves, or the daemon ends.
+                // Cancellation is no failure: the node is leaving, or the daemon is exiting.
                 if !Task.isCancelled { self.failed(error) }
                 throw error
             }
@@ -194,9 +197,9 @@ public actor Daemon {
         }
     }
 
-    /// The node takes no part any more; its containers stay as they are.
+    /// Stops participating in the cluster. Containers keep running.
     ///
-    /// - Returns: why its log may be written all the same; nil where it is not.
+    /// - Returns: the reason why the log may still be written to, or nil if writing has stopped.
     @discardableResult
     func stop() async -> Failure? {
         var hanging: Failure?
@@ -213,16 +216,16 @@ public actor Daemon {
         return hanging
     }
 
-    /// As ``stop()``, for what then touches the log.
+    /// Like ``stop()``, for callers that modify the log afterwards.
     ///
-    /// - Throws: ``Failure`` where it may still be written; the daemon ends.
+    /// - Throws: ``Failure`` if the log may still be written to. The daemon then exits.
     func stopWriting() async throws(Failure) {
         guard let hanging = await stop() else { return }
         failed(hanging)
         throw hanging
     }
 
-    /// The daemon ends: what it finds on the disk when it starts again counts.
+    /// Makes the daemon exit. After its restart, the state on disk is authoritative.
     func failed(_ error: any Error) {
         let failure = error as? Failure ?? Failure(.internal, "\(error)")
         nodeFailure.withLock { $0 = failure }
@@ -245,7 +248,8 @@ public actor Daemon {
     func changing<Value: Sendable>(
         _ body: @Sendable (isolated Daemon) async throws -> Value
     ) async throws -> Value {
-        // Nobody has asked for it, so nobody is refused for it; where it fails, the daemon ends.
+        // No user asked for an address change, so wait for it instead of rejecting the request. If it fails, the daemon
+        // exits.
         while isChanging, isMoving { try await Task.sleep(for: Daemon.moveLook) }
         guard !isChanging else {
             throw Failure(
@@ -257,9 +261,9 @@ public actor Daemon {
     }
 }
 
-/// The folder of sockets.
+/// The directory of the sockets.
 enum RunFolder {
-    /// Makes the folder and the API's socket, where nobody listens yet.
+    /// Creates the directory and the API socket. The socket is not served yet.
     static func openSocket(_ settings: DaemonSettings) throws(Failure) -> LocalSocket {
         if mkdir(settings.run, 0o755) != 0 && errno != EEXIST {
             throw Failure(.unavailable, "cannot make \(settings.run): \(String(cString: strerror(errno)))")
@@ -267,7 +271,7 @@ enum RunFolder {
         return try socket(at: settings.socket, mode: 0o660, group: settings.socketGroup)
     }
 
-    /// In place of a leftover: the state folder's lock has shown that no other swarmd is alive here.
+    /// Creates a socket, replacing a stale one: the lock on the state directory proves that no other swarmd is running.
     static func socket(at path: String, mode: UInt32, group: UInt32? = nil) throws(Failure) -> LocalSocket {
         do throws(Errno) {
             return try LocalSocket(at: path, mode: mode, group: group)

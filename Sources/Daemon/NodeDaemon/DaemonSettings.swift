@@ -3,12 +3,12 @@ public import EngineAPI
 import Glibc
 public import Primitives
 
-/// What the daemon's command line says.
+/// The daemon's command-line settings.
 public struct DaemonSettings: Sendable {
     var state: String
     var run: String
     var socket: String
-    /// Whose members may use it; nil: root's.
+    /// The group that may use the API socket; nil means root's group.
     var socketGroup: UInt32?
     var containerInit: String
     var cgroupParent: String
@@ -19,32 +19,32 @@ public struct DaemonSettings: Sendable {
     /// `HOST:PORT` each.
     var namedManagers: [String]
     var genericResources: [GenericResource]
-    /// Of this node's engine: `engine.labels.NAME` in constraints.
+    /// Engine labels, matched as `engine.labels.NAME` in constraints.
     private(set) var labels: [String: String] = [:]
-    /// The log settings that containers do not set themselves.
+    /// Default log settings for containers.
     private(set) var logs = LogDefaults()
-    /// What images may take on the disk; nil: all there is.
+    /// Disk space limit for images; nil means unlimited.
     public var imageLimitBytes: Int64?
-    /// Pulled layers become images of a file system, where the kernel can use them.
+    /// Whether to store pulled layers as file system images, if the kernel supports them.
     public var makesLayerImages = false
-    /// Of the predefined network `bridge`; nil: it has IPv4 alone.
+    /// The IPv6 subnet of the predefined network `bridge`; nil means IPv4 only.
     private(set) var bridgeIPv6: IPv6Network?
 
-    /// Managers' commands for this node's containers come in by it.
+    /// The socket that receives managers' requests for this node's containers.
     var containersSocket: String { "\(run)/containers.sock" }
 
     /// - Parameters:
-    ///   - state: folder of what survives a reboot.
-    ///   - run: folder of sockets and what needs not survive one.
-    ///   - socket: of the HTTP API.
-    ///   - socketGroup: whose members may use it beside root; nil: those of `swarm`, where there is such a group.
+    ///   - state: directory for data that survives a reboot.
+    ///   - run: directory for sockets and data that need not survive a reboot.
+    ///   - socket: path of the HTTP API's socket.
+    ///   - socketGroup: the group that may use the socket besides root; nil means `swarm`, if that group exists.
     ///   - containerInit: the program that supervises a container.
-    ///   - secure: where the API answers over TCP; nil: nowhere.
-    ///   - metrics: where metrics are told over TCP; nil: at the API's addresses alone.
+    ///   - secure: the API's TCP listener; nil means none.
+    ///   - metrics: a separate TCP listener for metrics; if nil, they are served only at the API's addresses.
     ///   - advertiseAddress: `ADDRESS|INTERFACE[:PORT]`: where other nodes reach this one from now on.
-    ///   - namedManagers: called on when all may have moved, `HOST:PORT` each.
-    ///   - genericResources: what the node has for tasks beside processors and memory, `KIND=NUMBER` or `KIND=NAME` each.
-    /// - Throws: ``Failure`` for resources that are written otherwise, and for a group that is not there.
+    ///   - namedManagers: managers to contact in case all known ones have moved, `HOST:PORT` each.
+    ///   - genericResources: the node's resources for tasks besides CPU and memory, `KIND=NUMBER` or `KIND=NAME` each.
+    /// - Throws: ``Failure`` for a malformed resource or an unknown group.
     public init(
         state: String, run: String, socket: String, socketGroup: String? = nil, containerInit: String,
         cgroupParent: String, insecureRegistries: [String], secure: SecureListener?, metrics: MetricsListener? = nil,
@@ -64,20 +64,20 @@ public struct DaemonSettings: Sendable {
         self.genericResources = try GenericResource.parse(genericResources)
     }
 
-    /// Gives the node's engine labels.
+    /// Sets the engine labels.
     ///
     /// - Parameter texts: `KEY=VALUE` each.
-    /// - Throws: ``Failure`` for what is written otherwise, and for two values of a key.
+    /// - Throws: ``Failure`` for a malformed label, or a key with two different values.
     public mutating func setLabels(_ texts: [String]) throws(Failure) {
         labels = try DaemonSettings.pairs(texts, of: "--label", example: "zone=eu")
     }
 
-    /// Chooses the log driver of containers that name none.
+    /// Sets the default log driver of containers.
     ///
     /// - Parameters:
-    ///   - driver: nil is ``LogDriver/standard``.
+    ///   - driver: nil means ``LogDriver/standard``.
     ///   - options: `KEY=VALUE` each.
-    /// - Throws: ``Failure`` for what would have no effect.
+    /// - Throws: ``Failure`` for a driver or option that would have no effect.
     public mutating func setLogs(driver: String?, options: [String]) throws(Failure) {
         let options = try DaemonSettings.pairs(options, of: "--log-opt", example: "max-size=50m")
         do {
@@ -87,7 +87,7 @@ public struct DaemonSettings: Sendable {
         }
     }
 
-    /// - Parameter option: whose values they are.
+    /// - Parameter option: the command-line option, for error messages.
     static func pairs(_ texts: [String], of option: String, example: String) throws(Failure) -> [String: String] {
         var pairs: [String: String] = [:]
         for text in texts {
@@ -106,10 +106,10 @@ public struct DaemonSettings: Sendable {
         return pairs
     }
 
-    /// Gives the predefined network `bridge` IPv6.
+    /// Enables IPv6 on the predefined network `bridge`.
     ///
-    /// - Parameter subnet: nil: one that nobody has outside.
-    /// - Throws: ``Failure`` for what is no subnet, or too small a one.
+    /// - Parameter subnet: nil selects a default private subnet.
+    /// - Throws: ``Failure`` if the subnet is malformed or too small.
     public mutating func enableBridgeIPv6(_ subnet: String?) throws(Failure) {
         guard let subnet else {
             bridgeIPv6 = NetworkDefinition.bridgeIPv6

@@ -3,14 +3,14 @@ import Logging
 import Primitives
 import WorkerNode
 
-/// The node's containers, picked up: they go on whether or not the node takes part in the cluster.
+/// The node's agent with its restored containers, which run whether or not the node participates in the cluster.
 struct LocalAgent: Sendable {
     let record: MembershipRecord
     let worker: Worker
     let tasks: ContainerTasks
 
-    /// - Parameter managers: asked before those that the membership names.
-    /// - Throws: ``Failure``; nothing is held then.
+    /// - Parameter managers: addresses to try before those in the membership.
+    /// - Throws: ``Failure``, after releasing all resources.
     static func pickUp(
         _ membership: NodeMembership, calling managers: [String], folder: StateFolder, tasks: ContainerTasks,
         log: Logger
@@ -32,7 +32,7 @@ struct LocalAgent: Sendable {
         return agent
     }
 
-    /// Lets go of everything; containers stay as they are.
+    /// Releases all resources. The containers keep running.
     func stop() async {
         await worker.stop()
         await tasks.stop()

@@ -13,7 +13,7 @@ import Primitives
 import Synchronization
 import WorkerNode
 
-/// A node that is a member: its listener, its agent, and its manager while it is one.
+/// The running parts of a cluster member: its listener, its agent and, if it has that role, its manager.
 final class NodeRuntime: Sendable {
     private let record: MembershipRecord
     let credentials: CredentialStore
@@ -23,37 +23,37 @@ final class NodeRuntime: Sendable {
     private let slot: ManagerSlot
     let worker: Worker
     let tasks: ContainerTasks
-    /// Until ``run()`` gives it away.
+    /// Held until ``run()`` passes it to the server.
     private let listener: Mutex<OwnedDescriptor?>
     private let containersSocket: String
     private let log: Logger
     private let hang = Mutex<Failure?>(nil)
 
-    /// Why the log may be written although the node has ended.
+    /// The reason why the log may still be written to although the node has stopped, or nil.
     var hanging: Failure? { hang.withLock { $0 } ?? keeper.hanging }
     var id: NodeID { credentials.current.identity.node }
     var membership: NodeMembership { record.value }
     var manager: Manager? { slot.manager }
 
-    /// What a manager finds on its machine.
+    /// Host information and operations that a manager needs.
     struct Surroundings: Sendable {
         var folder: StateFolder
         var hostRoutes: [IPv4Network]
         var overlayMTU: UInt16
-        /// Called on at the start, when all may have moved.
+        /// Managers to contact at startup, in case all known ones have moved.
         var namedManagers: [String]
-        /// Where managers' commands for this node's containers are answered.
+        /// The socket that serves managers' requests for this node's containers.
         var containersSocket: String
         var marks: SessionMarkBook
-        /// Removes the log, when this node is no manager any more; also one that was set aside, if `all`.
+        /// Removes the log once this node is no longer a manager and, if `all`, also one that was set aside.
         var wipe: @Sendable (_ all: Bool) throws(Failure) -> Void
-        /// Takes the log out of use for good, durably, and keeps it.
+        /// Permanently and durably takes the log out of use, without deleting it.
         var setAside: @Sendable () throws(Failure) -> Void
     }
 
-    /// Takes the node's ports and opens what is stored; ``run()`` then takes part.
+    /// Binds the node's ports and opens its stored state. ``run()`` then starts the services.
     ///
-    /// - Throws: ``Failure``; nothing is held then but the agent.
+    /// - Throws: ``Failure``, after releasing everything except the agent.
     static func open(
         agent: LocalAgent, credentials: Credentials, keys: KeyRing, surroundings: Surroundings, log: Logger
     ) async throws -> NodeRuntime {
@@ -67,12 +67,12 @@ final class NodeRuntime: Sendable {
             wipe: surroundings.wipe, setAside: surroundings.setAside)
         var loss: Failure?
         do {
-            // Of a demotion that was cut off: the log goes before its key is left open.
+            // Finish an interrupted demotion: the log must be removed before its key is stored unencrypted.
             if record.value.raftID == 0 { try surroundings.wipe(true) }
             loss = try LogMark(surroundings.folder).loss(of: record.value.raftID)
             if loss == nil, record.value.raftID != 0 { slot.set(try parts.open(record.value)) }
         } catch let failure as Failure where [.dataLoss, .failedPrecondition].contains(failure.code) {
-            // It goes on as a worker, and the way back needs it.
+            // Continue as a worker: the node has to be running in order to become a manager again.
             loss = failure
         } catch {
             connections.close()
@@ -118,12 +118,12 @@ final class NodeRuntime: Sendable {
         self.log = log
     }
 
-    /// Whether the node could listen at another address than now.
+    /// Throws if the node could not listen on `address`, unless that is its current address.
     static func checkListening(_ address: String, besides own: String?) throws {
         if address != own { _ = try listen(address) }
     }
 
-    /// - Throws: ``Failure`` naming the process that has the port.
+    /// - Throws: ``Failure`` naming the process that uses the port.
     private static func listen(_ address: String) throws -> OwnedDescriptor {
         let (host, port) = try HostPort.split(address)
         do throws(Errno) {
@@ -145,7 +145,7 @@ final class NodeRuntime: Sendable {
         let files = try PosixLogFiles(folder: "\(surroundings.folder.path)/raft")
         let (storage, restored, snapshot) = try SegmentedStorage.open(
             files, founders: [], sealing: try keys.logSealing())
-        // The log is begun by now, and a mark without one would be a loss.
+        // Write the mark only now that the log exists: a mark without a log means that the log was lost.
         try LogMark(surroundings.folder).write(membership.raftID)
         let manager = Manager(
             settings: .init(
@@ -158,12 +158,12 @@ final class NodeRuntime: Sendable {
         return manager
     }
 
-    /// Locks the node's keys on disk as this manager's state says, now rather than in a moment.
+    /// Applies the cluster's autolock setting to the key file now, without waiting for the periodic check.
     func followLock() throws {
         if let cluster = manager?.roster.cluster { try keys.follow(cluster) }
     }
 
-    /// Until cancelled, or until a part of it fails.
+    /// Runs until cancelled, or until a component fails.
     func run() async throws {
         guard let listener = listener.withLock({ $0.take() }) else {
             throw Failure(.internal, "the node's services were started before")
@@ -191,7 +191,7 @@ final class NodeRuntime: Sendable {
             }
         } catch { failure = error }
         connections.close()
-        // Whoever comes next may open the log.
+        // Stop the manager before returning, because the caller may open the log next.
         do throws(Failure) {
             try await manager?.end()
         } catch {

@@ -2,15 +2,15 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// The node's state folder: taken by one daemon at a time; holds who this node is.
+/// The node's state directory, which holds its identity. Only one daemon can use it at a time.
 final class StateFolder: Sendable {
     let path: String
     private let lock: Int32
 
-    /// - Throws: ``Failure`` when the folder cannot be used, or another swarmd uses it.
+    /// - Throws: ``Failure`` if the directory is unusable or in use by another swarmd.
     init(_ path: String) throws(Failure) {
         self.path = path
-        // A file there is no folder, whatever mkdir(2) says of its name.
+        // mkdir(2) also reports EEXIST for a regular file, so check the type.
         let isNew = mkdir(path, 0o700) == 0
         if !isNew && errno != EEXIST { throw StateFolder.problem("make the folder", path) }
         var status = stat()
@@ -23,12 +23,12 @@ final class StateFolder: Sendable {
         for folder in ["\(path)/identity", "\(path)/tasks", "\(path)/volumes"] {
             if mkdir(folder, 0o700) != 0 && errno != EEXIST { throw StateFolder.problem("make the folder", folder) }
         }
-        // What is durable in a folder is lost with its name.
+        // Sync the directory entries too: synced files are lost if the entry of their directory is.
         try StateFolder.sync(path)
         do throws(Failure) {
             try StateFolder.sync("\(path)/..")
         } catch {
-            // Whoever made the folder for us may keep its parent to himself.
+            // If the directory already existed, its parent may be inaccessible to us.
             if isNew { throw error }
         }
         let file = "\(path)/lock"
@@ -53,7 +53,7 @@ final class StateFolder: Sendable {
         }
     }
 
-    /// Durable when it returns.
+    /// The file is durable on return.
     func write(_ text: String, to name: String) throws(Failure) {
         let file = "\(path)/\(name)"
         do throws(Errno) {
@@ -74,8 +74,8 @@ final class StateFolder: Sendable {
     private var logAside: String { log + ".aside" }
     private var logGone: String { log + ".gone" }
 
-    /// Removes the log, all of it or nothing: half of one would pass for a whole one at the next start. Also one that was set
-    /// aside, if `all`: the same key opens both.
+    /// Removes the log atomically, because a partial log would pass for a complete one at the next start. If `all`,
+    /// also removes a log that was set aside, which the same key decrypts.
     func removeLogs(all: Bool) throws(Failure) {
         try removeTree(logGone)
         try move(log, to: logGone)
@@ -84,10 +84,11 @@ final class StateFolder: Sendable {
         try StateFolder.sync(path)
     }
 
-    /// Before this node is a member. Logs whose key somebody has moved away, with the rest of the node's identity, are kept: they may
-    /// be the last copy of a cluster's state. One with its key beside it is of a membership that was cut off as it began or ended.
+    /// Clears away old logs before the node joins. Logs whose key an operator has moved away with the rest of the
+    /// identity are kept, because they may be the last copy of a cluster's state. A log that still has its key is left
+    /// from an interrupted join or leave, and is removed.
     ///
-    /// - Returns: where they are kept.
+    /// - Returns: the new paths of the kept logs.
     func makeRoomForLog() throws(Failure) -> [String] {
         if try read(StateFolder.keyFile) != nil {
             try removeLogs(all: false)
@@ -105,13 +106,13 @@ final class StateFolder: Sendable {
 
     private func former(_ number: Int) -> String { "\(log).former.\(number)" }
 
-    /// Takes the log out of use for good, durably, and keeps it.
+    /// Permanently and durably takes the log out of use, without deleting it.
     func setLogAside() throws(Failure) {
         try removeTree(logAside)
         try move(log, to: logAside)
     }
 
-    /// Durably; where there is nothing, nothing is done.
+    /// Renames durably. Does nothing if the source does not exist.
     private func move(_ log: String, to other: String) throws(Failure) {
         if rename(log, other) != 0 && errno != ENOENT { throw StateFolder.problem("move", log) }
         try StateFolder.sync(path)

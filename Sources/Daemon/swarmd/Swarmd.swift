@@ -79,14 +79,16 @@ struct Swarmd: AsyncParsableCommand {
         help: "Label of this node that constraints find as engine.labels.KEY: KEY=VALUE; repeatable")
     var labels: [String] = []
 
-    /// Each keeps some MB that its threads once needed. With two, a loaded manager spends a tenth of its time on their locks.
+    /// The number of malloc arenas. Each retains a few MB that its threads once needed. With two, a loaded manager
+    /// spends a tenth of its time on arena locks.
     private static let heaps: Int32 = 4
-    /// A batch of Raft's, a page of an answer and their like stay in a heap: as mappings they cost a quarter of a write.
+    /// The mmap threshold. Raft batches, response pages and the like stay in the heap: mapping them costs a quarter of
+    /// the time of a write.
     private static let mappedBytes: Int32 = 4 << 20
     private static let trimBytes: Int32 = 8 << 20
 
-    /// Free blocks of one size that a thread keeps for itself, without a lock. Of the seven that are usual a batch of writes takes all at
-    /// once, and a manager spends a tenth of its time in the heaps.
+    /// Free blocks per size in each thread's lock-free malloc cache. A batch of writes exhausts the default of seven at
+    /// once, and a manager then spends a tenth of its time in the arenas.
     private static let blocksKept = 200
 
     static func main() async {
@@ -105,7 +107,7 @@ struct Swarmd: AsyncParsableCommand {
         }
         log.logLevel = level
         do {
-            // A container takes four, and each name that it looks up outside takes one for a moment.
+            // Each container needs four file descriptors, and each external DNS lookup briefly needs one.
             do throws(Errno) {
                 try CurrentProcess.raiseOpenFiles()
             } catch { log.warning("this process may open few files, and so run few containers: \(error)") }
@@ -133,14 +135,14 @@ struct Swarmd: AsyncParsableCommand {
             try await Daemon(settings: settings, log: log).run()
         } catch {
             EmptyCgroups.remove()
-            // One line, whatever went wrong, then a failure that a supervisor sees.
+            // Print a single line for any error, then exit with a status that a supervisor sees as a failure.
             var text = "swarmd: \(error)\n"
             text.withUTF8 { _ = write(2, $0.baseAddress, $0.count) }
             throw ExitCode.failure
         }
     }
 
-    /// For drills with certificates: no namespace gives a daemon a wall clock of its own.
+    /// Offsets the wall clock for certificate drills, because no namespace gives a process its own wall clock.
     private func moveClock(_ log: Logger) throws(Failure) {
         let name = "SWARM_CLOCK_OFFSET_S"
         guard let text = getenv(name).map({ String(cString: $0) }) else { return }
@@ -154,7 +156,7 @@ struct Swarmd: AsyncParsableCommand {
 
     private static let clockOffsetSeconds: Int64 = 10 * 365 * 86_400
 
-    /// The API may do anything with the machine: over TCP it is never served without knowing who asks.
+    /// The API has full control of the machine, so it is never served over TCP without client authentication.
     private func secureListener() throws(Failure) -> SecureListener? {
         guard let tcp else { return nil }
         guard let tlscacert, let tlscert, let tlskey else {
@@ -176,7 +178,7 @@ struct ByteCount: ExpressibleByArgument {
     }
 }
 
-/// One line an event on stderr: time, level, message, metadata.
+/// Logs one line per event to stderr: time, level, message, metadata.
 struct LineLogHandler: LogHandler {
     let label: String
     var logLevel = Logger.Level.info

@@ -8,8 +8,8 @@ import Primitives
 import Synchronization
 import WorkerNode
 
-/// The tasks of the cluster that the node is in; those of its last one, when it is in none. And its plain containers, for who has to
-/// know what is in use.
+/// Gives access to the node's tasks and plain containers, for example to find out which images are in use. After the
+/// node has left a cluster, it still holds the tasks of that cluster.
 final class RunningTasks: Sendable {
     private let tasks = Mutex<ContainerTasks?>(nil)
     private let plainContainers = Mutex<PlainContainers?>(nil)
@@ -19,7 +19,7 @@ final class RunningTasks: Sendable {
     var current: ContainerTasks? { tasks.withLock { $0 } }
     func set(_ new: ContainerTasks) { tasks.withLock { $0 = new } }
 
-    /// Of tasks, running or ended.
+    /// The containers of tasks, running or exited.
     var containers: [TaskContainer] {
         guard let tasks = current else { return [] }
         return tasks.recordsOfContainers.map { TaskContainer(id: $0.id, record: $0.record, tasks: tasks) }
@@ -103,16 +103,16 @@ final class ImageAdapter: ImagePort {
         try await store().save(image, as: names.map { try ImageReference(parsing: $0) })
     }
 
-    /// Of all containers of this node, and of those that it keeps for the cluster.
+    /// Images in use: by any container of this node, or as a copy kept for the cluster.
     var users: LocalImages.Users {
         { [containers, cluster] in
-            // Enums are ordered by their cases: whoever asks is told of a container first.
+            // Enums compare by case order, so `min` reports a container in preference to the cluster.
             let ofCluster = Dictionary(uniqueKeysWithValues: cluster.kept.map { ($0, ImageUser.cluster) })
             return await containers().merging(ofCluster, uniquingKeysWith: min)
         }
     }
 
-    /// Of containers alone.
+    /// Images in use by containers, without the copies kept for the cluster.
     var containers: LocalImages.Users {
         { [tasks] in
             let ofTasks = tasks.current?.imagesInUse ?? [:]
@@ -144,7 +144,8 @@ final class ImageAdapter: ImagePort {
         await publish("tag", of: try await store().inspect(name).id.description, as: new.familiar)
     }
 
-    /// As Docker tells it: a registry's image is known by its name there, one that is here by its id.
+    /// Publishes an image event. As in Docker, `image` is the reference for a pull or push, and the id for local
+    /// actions.
     func publish(_ action: String, of image: String, as name: String) async {
         publish(action, of: image, as: name, labels: (try? await store().inspect(image).config.labels) ?? [:])
     }

@@ -56,8 +56,8 @@ struct ClusterAdapter: ClusterPort {
 
     func propose(_ transaction: Transaction) async throws -> UInt64 {
         let index = try await manager().propose(transaction)
-        // Whoever is told of a new lock finds it on this manager's disk. Where that fails, the change is made all the same, and the disk
-        // is tried again every second.
+        // Persist a changed autolock setting on this manager before the client gets its response. If that fails, the
+        // change still stands, and the write is retried every second.
         if transaction.changes.contains(where: { if case .update(.cluster, _) = $0 { true } else { false } }) {
             do {
                 try daemon.runtime?.followLock()
@@ -119,7 +119,8 @@ struct ClusterAdapter: ClusterPort {
     func joinTokens() async throws -> TokenPair {
         let tables = try await tables()
         guard let cluster = tables.cluster else { throw Failure(.unavailable, "the cluster has no settings yet") }
-        // A manager that has not renewed yet shows the earlier root alone; from there a joiner is led to the newest.
+        // A manager that has not renewed its certificate yet presents only the earlier root. A joiner gets from that
+        // root to the newest.
         let digest = try cluster.authority.tokenDigest()
         let addresses = tables.nodes.sorted.compactMap(\.manager).sorted { $0.raftID < $1.raftID }.map(\.address)
         func token(_ secret: String) -> String {
@@ -147,7 +148,7 @@ struct ClusterAdapter: ClusterPort {
         for node in manager.roster.nodes.sorted {
             guard let status = node.manager else { continue }
             let isHeard = active.map { $0.contains(status.raftID) } ?? (node.status.state == .ready)
-            // Nobody is to count on one that does not vote yet.
+            // A manager that does not vote yet is not reported as reachable: it does not count for the quorum.
             let isReachable = isHeard && !manager.votes(status.raftID) ? nil : isHeard
             result[node.id] = ManagerHealth(
                 isLeader: status.raftID == manager.leaderID,

@@ -5,7 +5,7 @@ import ImageStore
 import Primitives
 
 extension ImageConfig {
-    /// What the image of a container says: as the container, with what the request has in its place.
+    /// The configuration of an image committed from a container: the container's, overridden by the request.
     init(committing container: Docker.ContainerConfig, _ request: CommitRequest) throws(Failure) {
         let running = ImageConfig(container)
         self = request.definition.map { ImageConfig($0) } ?? running
@@ -14,7 +14,7 @@ extension ImageConfig {
         author = request.author
     }
 
-    /// The part of a container that images have, too.
+    /// Copies the container settings that also exist in an image configuration.
     init(_ config: Docker.ContainerConfig) {
         self.init()
         user = config.User ?? ""

@@ -10,7 +10,7 @@ import Primitives
 import Synchronization
 import WorkerNode
 
-/// The API's view of containers' files: plain ones' and tasks'.
+/// The API's access to the files of plain containers and task containers.
 struct ContainerFileAdapter: ContainerFilePort {
     let files: ContainerFiles
     let containers: any ContainerPort
@@ -28,7 +28,7 @@ struct ContainerFileAdapter: ContainerFilePort {
     func read(_ path: String, in container: String) async throws -> (status: ContainerFileStatus, archive: ArchiveBody)
     {
         let details = try await containers.container(container)
-        // The archive keeps what is mounted.
+        // The archive holds on to the mounts, so it can be read after `withTree` returns.
         let (status, archive) = try await withTree(of: details, container) { try await files.read(path, in: $0) }
         await publish("archive-path", details)
         return (ContainerFileStatus(status), archive)
@@ -45,7 +45,7 @@ struct ContainerFileAdapter: ContainerFilePort {
             return try await withTree(of: details, container, write)
         }
         try await plain.copyFiles(into: id) { process in
-            // It may have ended, or started, since the look: its volumes are mounted while it runs.
+            // The container may have exited or started since `details` was read. Its volumes are mounted while it runs.
             var details = details
             details.state.pid = process?.pid ?? 0
             try await withTree(of: details, container) { tree in
@@ -114,7 +114,7 @@ struct ContainerFileAdapter: ContainerFilePort {
         }
     }
 
-    // MARK: Where the files are
+    // MARK: Locating files
 
     private func tree(of name: String) async throws -> ContainerTree {
         try await tree(try await containers.container(name), name)
@@ -127,7 +127,8 @@ struct ContainerFileAdapter: ContainerFilePort {
         return image
     }
 
-    /// With the shares and plugins' volumes of a container that does not run, which are mounted for `body`.
+    /// Calls `body` with the container's tree. If the container is not running, its network shares and plugin volumes
+    /// are mounted for the duration of the call.
     private func withTree<Result: Sendable>(
         of container: ContainerDetails, _ name: String, _ body: @Sendable (ContainerTree) async throws -> Result
     ) async throws -> Result {
@@ -148,9 +149,9 @@ struct ContainerFileAdapter: ContainerFilePort {
         let layers = try await images.store().layersForMount(imageID: try Self.image(of: container))
         var tree = ContainerTree(name: name, layers: layers, upper: own + "/upper", work: own + "/work")
         tree.rootIsReadOnly = container.definition.HostConfig?.ReadonlyRootfs ?? false
-        // The first start makes it where the image does not have it.
+        // The first start creates the working directory if the image lacks it.
         if container.state.phase == .created { tree.workingDirectory = container.definition.config.WorkingDir ?? "" }
-        // One that ends at this moment is looked at as one that has ended.
+        // A container that is exiting right now is treated as exited.
         if container.state.pid > 0 { tree.process = try? ProcessIdentity(ofProcess: container.state.pid) }
         for mount in container.mounts {
             guard let source = await source(of: mount) else { continue }
@@ -161,13 +162,13 @@ struct ContainerFileAdapter: ContainerFilePort {
             guard !taken.contains("/etc/\(name)") else { continue }
             tree.mounts.append(.init(target: "/etc/\(name)", source: .path("\(own)/etc/\(name)")))
         }
-        // What is in a folder is mounted after it.
+        // Mount parent directories before their children.
         func depth(_ path: String) -> Int { path.split(separator: "/").count }
         tree.mounts.sort { (depth($0.target), $0.target) < (depth($1.target), $1.target) }
         return tree
     }
 
-    /// Nil for what is in memory, and for an image that is gone: an ended task's is nobody's any more.
+    /// Returns nil for an in-memory mount and for a removed image: an exited task does not keep its images in use.
     private func source(of mount: ContainerMount) async -> ContainerTree.Mount.Source? {
         if mount.source.isEmpty { return nil }
         guard mount.kind == "image" else {
@@ -183,7 +184,7 @@ struct ContainerFileAdapter: ContainerFilePort {
     }
 }
 
-/// Holds a container's processes up, and lets them go on once.
+/// Pauses a container, and unpauses it at most once.
 private final class ContainerPause: Sendable {
     private let containers: any ContainerPort
     private let id: String
@@ -208,7 +209,7 @@ private final class ContainerPause: Sendable {
         do {
             try await containers.unpause(id)
         } catch let failure as Failure where [.conflict, .notFound].contains(failure.code) {
-            // Somebody has ended it meanwhile, or let it go on.
+            // The container was stopped or unpaused in the meantime.
         }
     }
 }

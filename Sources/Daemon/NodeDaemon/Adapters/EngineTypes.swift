@@ -1,6 +1,6 @@
 import EngineAPI
 
-// The API and the image store use the same words for their own types.
+// The API module and the image store declare types with the same names.
 typealias APICredentials = RegistryCredentials
 typealias APIImageProgress = ImageProgress
 typealias APIImageRemoval = ImageRemoval

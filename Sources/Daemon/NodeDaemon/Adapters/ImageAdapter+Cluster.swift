@@ -2,7 +2,7 @@ import EngineAPI
 import ImageStore
 import Primitives
 
-/// Images that the cluster has for itself.
+/// Images stored in the cluster itself.
 extension ImageAdapter {
     func share(_ name: String, digest: String) async throws {
         let reference = try ImageReference(parsing: name)
@@ -25,7 +25,8 @@ extension ImageAdapter {
         return manifest
     }
 
-    /// Whether a name may go though the image is in use: it is the cluster's, and stays without it.
+    /// Whether the tag may be removed although the image is in use: the image is kept for the cluster, and remains
+    /// without the tag.
     func staysWithout(_ name: String, _ image: ImageSummary) -> Bool {
         guard cluster.kept.contains(image.manifest), let reference = try? ImageReference(parsing: name) else {
             return false

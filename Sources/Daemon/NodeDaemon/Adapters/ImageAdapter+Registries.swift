@@ -5,7 +5,7 @@ import Logging
 import Primitives
 import Synchronization
 
-/// Images on their way, with the lines that Docker's clients print and scripts look for.
+/// Pull and push, with the progress lines that Docker clients print and scripts match.
 extension ImageAdapter {
     func pull(
         _ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void
@@ -20,7 +20,7 @@ extension ImageAdapter {
                 try await pull(name, transfer, progress)
                 pulled += 1
             } catch let failure as Failure where failure.code == .failedPrecondition {
-                // One tag may be for other machines alone.
+                // A tag may exist only for other platforms.
                 progress(APIImageProgress(id: name.tag ?? "", status: failure.message))
                 lack = failure
             }
@@ -32,7 +32,7 @@ extension ImageAdapter {
         _ name: ImageReference, _ transfer: ImageTransfer, _ progress: @escaping @Sendable (APIImageProgress) -> Void
     ) async throws {
         let images = try store()
-        // Told once the registry has it: until then a failure has a status of its own.
+        // Reported only once the registry has found the image, so that an earlier failure gets its own HTTP status.
         let beginning = Beginning {
             progress(
                 APIImageProgress(
@@ -100,7 +100,8 @@ extension ImageAdapter {
 }
 
 extension ResolvedImage {
-    /// What a manifest says of itself. Which platform one is for that is no list of others says its image alone.
+    /// Describes a raw manifest. Only an index lists platforms; the platform of a single manifest is in its image
+    /// configuration.
     init(manifest: [UInt8], type: String) {
         struct Index: Decodable { var manifests: [ContentDescriptor]? }
         let index = try? DockerJSON.decode(Index.self, from: manifest)
@@ -116,7 +117,7 @@ extension APIImagePlatform {
     }
 }
 
-/// What is told before anything else, once.
+/// Sends the first progress message at most once.
 private final class Beginning: Sendable {
     private let isTold = Atomic<Bool>(false)
     private let body: @Sendable () -> Void

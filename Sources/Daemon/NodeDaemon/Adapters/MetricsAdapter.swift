@@ -11,11 +11,11 @@ import NodeNetwork
 import Primitives
 import Telemetry
 
-/// What metrics tell of the node and, on a manager, of its cluster.
+/// Collects the metrics of the node and, on a manager, of the cluster.
 struct MetricsAdapter: MetricsPort {
     let daemon: Daemon
     let node: Machine
-    /// The folder of the node's state.
+    /// The node's state directory.
     let state: String
     private let begun = Clock.wallTime
 
@@ -47,7 +47,7 @@ struct MetricsAdapter: MetricsPort {
             }
         }
         await runtime?.manager?.write(to: &exposition)
-        // Without the network process there is nothing to tell; its absence is in the log.
+        // No counters are available without the network process. Its absence is logged elsewhere.
         if let counters = try? await node.networkCounters() { counters.write(to: &exposition) }
         node.containerCounts.write(to: &exposition)
         if let images = try? node.images.store() { images.write(to: &exposition) }
@@ -61,7 +61,7 @@ struct MetricsAdapter: MetricsPort {
             let nanoseconds = times.reduce(0) { $0 + UInt64($1.tv_sec) * 1_000_000_000 + UInt64($1.tv_usec) * 1_000 }
             exposition.add(EngineMetric.processTime) { $0.add(nanoseconds: nanoseconds) }
         }
-        // Pages: of its address space, then those that are in memory (proc_pid_statm(5)).
+        // Virtual size, then resident size, in pages (proc_pid_statm(5)).
         let pages = ((try? File.readText("/proc/self/statm")) ?? "").split(separator: " ").prefix(2).compactMap {
             UInt64($0)
         }
@@ -70,7 +70,7 @@ struct MetricsAdapter: MetricsPort {
             exposition.add(EngineMetric.processAddresses, pages[0] * bytes)
             exposition.add(EngineMetric.processMemory, pages[1] * bytes)
         }
-        // Without the one that reads them.
+        // Subtract the descriptor that reads the directory.
         if let files = try? File.names(in: "/proc/self/fd") {
             exposition.add(EngineMetric.processFiles, UInt64(max(0, files.count - 1)))
         }

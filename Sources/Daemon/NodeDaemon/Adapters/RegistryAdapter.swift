@@ -4,7 +4,7 @@ import NIOCore
 import Primitives
 import WorkerNode
 
-/// The image store as the cluster's registry needs it.
+/// Backs the cluster's registry with the image store.
 struct RegistryAdapter: RegistryPort {
     let images: ImageAdapter
 
@@ -38,7 +38,7 @@ struct RegistryAdapter: RegistryPort {
         }
         if let found = try await look() { return found }
         guard isListed else { return nil }
-        // Pushed through another manager a moment ago, or so long ago that only some have it.
+        // The manifest was just pushed through another manager, or so long ago that only some managers have it.
         do { try await store.fetchContent(of: name.pinned(to: digest)) } catch let failure as Failure
             where failure.code == .notFound
         { return nil }
@@ -91,7 +91,7 @@ private struct Receiver: BlobReceiver {
     }
 }
 
-/// A blob as it is read from the disk, no faster than somebody takes it.
+/// Streams a blob from disk, reading on demand.
 private struct BlobPieces: AsyncSequence, Sendable {
     typealias Element = ByteBuffer
 

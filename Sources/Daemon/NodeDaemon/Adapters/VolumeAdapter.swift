@@ -23,7 +23,7 @@ struct VolumeAdapter: VolumePort {
     func remove(_ name: String, force: Bool) async throws { try await volumes.remove(name, force: force) }
 
     func size(of volume: VolumeRecord) async throws -> Int64 {
-        // Large folders take minutes, which no thread of others is to be held up for.
+        // A large directory takes minutes, so do not block a shared thread.
         try await OwnThread.run("volume-size") { try TreeSize.bytes(below: volume.mountpoint) }
     }
 

@@ -74,7 +74,7 @@ final class BuildAdapter: BuildPort {
         func run(_ report: @escaping @Sendable (BuildEvent) -> Void) async throws -> (id: String, names: [String]) {
             do {
                 let image = try await build.run(runner, report: report)
-                // As Docker tells it: an image that is made is known by its id.
+                // As in Docker, the events of a built image carry its id.
                 publish("create", of: image.id, as: image.id)
                 for name in image.names { publish("tag", of: image.id, as: name) }
                 return (image.id, image.names)
@@ -89,7 +89,7 @@ final class BuildAdapter: BuildPort {
         }
     }
 
-    /// Clients name registries by hosts and by URLs, Docker's own by the one of its index.
+    /// Keys the accounts by registry host. Clients send host names or URLs, and the index URL for Docker Hub.
     private static func accounts(_ known: [String: APICredentials]) -> [String: ImageStore.RegistryCredentials] {
         var accounts: [String: ImageStore.RegistryCredentials] = [:]
         for (name, entry) in known.sorted(by: { $0.key < $1.key }) {
@@ -97,7 +97,8 @@ final class BuildAdapter: BuildPort {
             let address = name.firstRange(of: "://").map { name[$0.upperBound...] } ?? name[...]
             let host = String(address.prefix { $0 != "/" })
             let registry = ["index.docker.io", "registry-1.docker.io"].contains(host) ? "docker.io" : host
-            // Docker Desktop has tokens of its own behind the registry's address, as …/v1/access-token.
+            // The first entry wins: Docker Desktop stores extra tokens under the registry's URL, such as
+            // …/v1/access-token.
             if accounts[registry] == nil { accounts[registry] = account }
         }
         return accounts
@@ -117,7 +118,7 @@ final class BuildAdapter: BuildPort {
         try await builder().prune { isWanted(BuildCacheRecord($0)) }
     }
 
-    /// The cache's layers and the containers are in one folder.
+    /// The cache's layers and the containers share one directory.
     func diskFreeBytes() throws -> Int64 {
         var disk = statvfs()
         let folder = maker.runtime.folder
@@ -137,7 +138,7 @@ extension BuildCacheRecord {
     }
 }
 
-/// Those of a client that is asked when a step needs one.
+/// Credentials that are requested from the client when a step needs them.
 private struct ClientCredentials: BuildCredentials {
     let client: any BuildClient
 

@@ -12,11 +12,11 @@ import Logging
 import Primitives
 import WorkerNode
 
-/// Runs the commands of Dockerfiles. Their containers are made as plain ones are, and nobody else is told of them: they go with their
-/// build, and where `swarmd` ends before, with its next start.
+/// Runs Dockerfile commands. The containers are created like plain containers, but are not registered anywhere. They
+/// are removed with their build or, if `swarmd` exits first, at its next start.
 struct BuildContainers: CommandRunner {
     let maker: ContainerMaker
-    /// Limits and names that were asked for.
+    /// Resource limits and name settings from the build request.
     let host: Docker.HostConfig
     let log: Logger
 
@@ -40,7 +40,7 @@ struct BuildContainers: CommandRunner {
         }
     }
 
-    /// With Docker's defaults for all that nobody has asked for.
+    /// The container for a command, with Docker's defaults for all unspecified settings.
     private func container(_ id: ContainerID, _ command: BuildCommand) throws -> KeptContainer {
         var definition = Docker.ContainerCreate(config: Docker.ContainerConfig(), HostConfig: host)
         definition.config.Image = "a build's step"
@@ -49,7 +49,7 @@ struct BuildContainers: CommandRunner {
         definition.config.User = command.user
         definition.config.WorkingDir = command.workingDirectory
         definition.config.Hostname = command.hostname
-        // What it writes is read once it has ended, and never again after a power cut.
+        // Its files are read once after it exits, and need not survive a power failure.
         definition.HostConfig?.AutoRemove = true
         switch command.network {
         case .standard: break
@@ -84,12 +84,12 @@ struct BuildContainers: CommandRunner {
                 record.wasOutOfMemory ? "it was killed because memory ran out" : record.failure.map { "\($0)" } ?? ""
             return (record.exitCode, reason)
         } catch let failure as LaunchFailure {
-            // What is wrong with the command is the Dockerfile's matter.
+            // A command that cannot be launched is an error of the Dockerfile.
             return (failure.exitCode, "\(failure)")
         }
     }
 
-    /// Until the container has ended, and all that it wrote is read.
+    /// Passes on log lines until the container has exited and all its output is read.
     private static func read(_ log: ContainerLog, _ said: @Sendable (String) -> Void) async {
         var pieces: [LogEntry.Stream: [UInt8]] = [:]
         var entries = log.entries(follow: true).makeAsyncIterator()
@@ -103,14 +103,15 @@ struct BuildContainers: CommandRunner {
         for line in pieces.values where !line.isEmpty { said(text(line[...])) }
     }
 
-    /// Of what replaces itself again and again, as progress bars do, the last.
+    /// Returns the text after the last carriage return, which is the final state of a progress bar.
     private static func text(_ line: ArraySlice<UInt8>) -> String {
         let line = line.last == UInt8(ascii: "\r") ? line.dropLast() : line
         let last = line.split(separator: UInt8(ascii: "\r")).last ?? []
         return String(decoding: last, as: UTF8.self)
     }
 
-    /// In a task of its own: that of a build whose client has gone is cancelled, and would not wait for the container's end.
+    /// Uses a new task: the build's task is cancelled when its client disconnects, and would not wait for the container
+    /// to exit.
     private func remove(_ id: ContainerID) async { await Task { await removeAll(id) }.value }
 
     private func removeAll(_ id: ContainerID) async {

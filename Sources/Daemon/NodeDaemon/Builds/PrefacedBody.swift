@@ -4,7 +4,7 @@ import NIOCore
 import Primitives
 import Synchronization
 
-/// The line that stands before an upload's archive. It is never on a disk.
+/// The line that precedes the archive in an upload. It is never written to disk.
 final class Preface: Sendable {
     private let bytes = Mutex<[UInt8]>([])
 
@@ -14,7 +14,7 @@ final class Preface: Sendable {
         try DockerJSON.decode(Docker.BuildPreface.self, from: bytes.withLock { $0 })
     }
 
-    /// - Returns: what follows behind the line; nil where it goes on.
+    /// - Returns: the bytes after the line, or nil if the line is not complete yet.
     fileprivate func take(_ piece: ByteBuffer) throws(Failure) -> ByteBuffer? {
         let view = piece.readableBytesView
         let end = view.firstIndex(of: UInt8(ascii: "\n"))
@@ -46,7 +46,7 @@ struct PrefacedBody: AsyncSequence, Sendable {
 
     struct Iterator: AsyncIteratorProtocol {
         private var body: any AsyncIteratorProtocol<ByteBuffer, any Error>
-        /// Nil once it has been read.
+        /// Nil once the preface has been read.
         private var preface: Preface?
 
         fileprivate init(_ body: any AsyncIteratorProtocol<ByteBuffer, any Error>, _ preface: Preface) {

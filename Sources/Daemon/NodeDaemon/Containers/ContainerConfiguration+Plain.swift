@@ -6,9 +6,9 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// What a plain container can have and no task has.
+/// Settings that only plain containers have.
 extension ContainerConfiguration {
-    /// - Throws: ``Failure`` naming what this node does not have.
+    /// - Throws: ``Failure`` naming a feature that this node lacks.
     mutating func apply(_ definition: Docker.ContainerCreate, _ neighbours: Neighbours) throws(Failure) {
         let config = definition.config
         domainName = config.Domainname ?? ""
@@ -18,7 +18,7 @@ extension ContainerConfiguration {
         }
         try applyTmpfs(definition)
         try namespaces.join(definition, neighbours)
-        // The others are set with the interfaces.
+        // Per-interface sysctls are set when the interfaces are created.
         if LocalNetworks.Mode(definition) == .own { sysctls = InterfaceParameter.others(in: sysctls) }
         if let label = try Docker.SecurityOptions(definition.HostConfig?.SecurityOpt ?? []).label,
             File.exists("/sys/fs/selinux/enforce")
@@ -29,7 +29,7 @@ extension ContainerConfiguration {
         }
     }
 
-    /// Their sizes and modes are there already, as a service's would be.
+    /// Applies the remaining tmpfs options. Size and mode are already set, in the same way as for a service.
     private mutating func applyTmpfs(_ definition: Docker.ContainerCreate) throws(Failure) {
         let texts = try definition.tmpfsTexts()
         for index in mounts.indices {
@@ -56,7 +56,8 @@ extension ContainerConfiguration {
 }
 
 extension ContainerNamespaces {
-    /// Enters those of other containers, and the node's network; what else is the node's is known of every container.
+    /// Joins the namespaces of other containers and the host network. The other host namespaces are set by the code
+    /// shared with tasks.
     fileprivate mutating func join(_ definition: Docker.ContainerCreate, _ neighbours: Neighbours) throws(Failure) {
         let host = definition.HostConfig
         func neighbour(_ mode: String?) throws(Failure) -> Source? {
@@ -73,7 +74,7 @@ extension ContainerNamespaces {
         }
     }
 
-    /// The container that a mode of `container:NAME` names.
+    /// Returns NAME for a mode of the form `container:NAME`.
     static func container(_ mode: String) -> String? {
         mode.hasPrefix("container:") ? String(mode.dropFirst("container:".count)) : nil
     }

@@ -5,9 +5,9 @@ import Primitives
 import WorkerNode
 
 extension Docker.ContainerCreate {
-    /// Fills in what the image says and the user leaves open.
+    /// Fills unset fields with the image's defaults.
     ///
-    /// - Throws: ``Failure`` where neither says what to run.
+    /// - Throws: ``Failure`` if neither the request nor the image specifies a command.
     mutating func complete(with image: ImageConfig) throws(Failure) {
         config.User = config.User.flatMap { $0.isEmpty ? nil : $0 } ?? image.user
         config.WorkingDir = config.WorkingDir.flatMap { $0.isEmpty ? nil : $0 } ?? image.workingDirectory
@@ -15,7 +15,7 @@ extension Docker.ContainerCreate {
             config.StopSignal.flatMap { $0.isEmpty ? nil : $0 } ?? (image.stopSignal.isEmpty ? nil : image.stopSignal)
         config.Labels = image.labels.merging(config.Labels ?? [:]) { $1 }
         for port in image.exposedPorts { config.ExposedPorts = (config.ExposedPorts ?? [:]).adding(port) }
-        // The runtime's own mounts confine the container: an image does not replace them.
+        // The runtime's own mounts confine the container, so an image must not replace them.
         for target in image.volumes where target.hasPrefix("/") && !ContainerPlan.isOfRuntime(target.pathNames) {
             config.Volumes = (config.Volumes ?? [:]).adding(target)
         }
@@ -30,7 +30,8 @@ extension Docker.ContainerCreate {
         }
     }
 
-    /// The log settings that apply are kept with the container: other settings of the node count for later ones.
+    /// Stores the effective log settings with the container, so that changed node defaults only affect later
+    /// containers.
     mutating func complete(with logs: LogDefaults) {
         let own = HostConfig?.LogConfig
         let driver = logs.driver(named: own?.driver.flatMap { $0.isEmpty ? nil : $0 }, options: own?.Config ?? [:])
@@ -39,7 +40,8 @@ extension Docker.ContainerCreate {
         HostConfig = host
     }
 
-    /// An entrypoint of the user's takes the image's command away with it; `[""]` is one that takes away the image's alone.
+    /// An entrypoint in the request also discards the image's command. `[""]` clears the entrypoint without setting a
+    /// new one.
     private mutating func completeCommand(with image: ImageConfig) {
         if config.Entrypoint?.list.isEmpty ?? true {
             if config.Cmd?.list.isEmpty ?? true, !image.command.isEmpty { config.Cmd = Docker.Words(image.command) }

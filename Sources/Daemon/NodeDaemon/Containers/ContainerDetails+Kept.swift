@@ -11,7 +11,7 @@ import Primitives
 import WorkerNode
 
 extension PlainContainers {
-    /// The newest first.
+    /// All plain containers, newest first.
     func details() async -> [ContainerDetails] {
         var result: [ContainerDetails] = []
         for container in engine.all.sorted(by: { ($1.record.created, $0.record.id) < ($0.record.created, $1.record.id) }
@@ -40,7 +40,7 @@ extension PlainContainers {
         details.imageID = kept.image
         details.command = (definition.config.Entrypoint?.list ?? []) + (definition.config.Cmd?.list ?? [])
         details.restartCount = container.record.restarts
-        // Its definition was checked when it was created.
+        // The definition was validated at creation, so errors are ignored.
         details.mounts = (try? maker.task(kept)).map { ContainerMount.all(of: $0, in: maker.volumes) } ?? []
         for (target, image) in kept.mountedImages ?? [:] {
             for index in details.mounts.indices where details.mounts[index].target == target {
@@ -78,7 +78,7 @@ extension PlainContainers {
         return state
     }
 
-    /// Nil where nothing has ever asked for it.
+    /// Returns nil if the container has never had a health check.
     func health(of id: ContainerID) -> Docker.Health? {
         let last = kept[id]?.health
         guard let health = engine[id]?.health else { return last }
@@ -87,7 +87,8 @@ extension PlainContainers {
 }
 
 extension ContainerDetails {
-    /// As Docker shows them, by `80/tcp`: what answers at all addresses has a place of IPv4 and one of IPv6.
+    /// Port bindings in Docker's format, keyed like `80/tcp`. A port bound to all addresses has an IPv4 and an IPv6
+    /// entry.
     static func ports(_ published: [PortConfig], hasIPv6: Bool) -> [String: [Docker.PortBinding]] {
         Dictionary(grouping: published) { "\($0.targetPort)/\($0.protocol.dockerName)" }.mapValues { ports in
             ports.flatMap { port in
@@ -101,7 +102,7 @@ extension ContainerDetails {
 }
 
 extension Docker.ContainerCreate {
-    /// What the container may not see or change unless somebody says otherwise; a privileged one may.
+    /// Fills in the default masked and read-only paths, unless the request sets them or the container is privileged.
     mutating func nameHiddenPaths() {
         var host = HostConfig ?? Docker.HostConfig()
         guard host.Privileged != true else { return }

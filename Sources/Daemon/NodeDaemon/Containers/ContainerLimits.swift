@@ -1,27 +1,27 @@
-/// What the node's engine allows itself.
+/// Limits of the node's container engine.
 enum ContainerLimits {
-    /// A request's JSON has 4 MiB at most.
+    /// Maximum size of a container record. The JSON of a request is at most 4 MiB.
     static let recordBytes = 16 << 20
     /// Events that wait for one reader.
     static let eventsWaiting = 4096
-    /// Programs that have ended and can still be inspected, of all containers.
+    /// Finished execs that can still be inspected, across all containers.
     static let endedExecs = 256
-    /// Programs that may wait to be started; the oldest are forgotten.
+    /// Execs that are created but not started. The oldest are dropped.
     static let preparedExecs = 1_024
-    /// Of ps(1), for all processes of the machine.
+    /// Maximum output of ps(1), which lists all processes of the machine.
     static let processTableBytes = 16 << 20
-    /// Between a client's attachment to a container that does not run, and its start.
+    /// How long a stopped container that a client has attached to waits for its start.
     static let startSeconds = 600
-    /// For files that are being copied into a container which does not run: until then it does not start, and nobody else copies.
+    /// Timeout for waiting on a copy into a stopped container. The copy blocks the container's start and other copies.
     static let copySeconds = 120
     static let copyLook = Duration.milliseconds(50)
     static let stopSeconds = 10
-    /// From the end of a program to its supervisor's word of it.
+    /// How long to wait for the supervisor to report that a program has exited.
     static let endNoticeWait = Duration.seconds(2)
-    /// As good as for ever: 30 years.
+    /// 30 years, which stands for no timeout.
     private static let endlessSeconds = 30 * 365 * 86_400
 
-    /// What a program has to end by itself; below 0 is for ever.
+    /// The grace period before a program is killed. A negative value means no timeout.
     static func grace(seconds: Int) -> Duration {
         .seconds(seconds < 0 ? endlessSeconds : min(seconds, endlessSeconds))
     }

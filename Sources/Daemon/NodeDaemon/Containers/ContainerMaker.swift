@@ -12,17 +12,17 @@ import WorkerNode
 
 /// A container whose namespaces another one shares.
 struct Neighbour: Sendable {
-    /// Of its first process.
+    /// The pid of its init process.
     var pid: Int32
     var hostname: String
-    /// Where its hosts and resolv.conf are.
+    /// The directory with its hosts and resolv.conf.
     var files: String
 }
 
-/// The containers that a definition names, by how it does.
+/// The containers that a definition refers to, keyed by the name it uses.
 typealias Neighbours = [String: Neighbour]
 
-/// Makes containers of what users have asked for.
+/// Creates plain containers from their definitions.
 struct ContainerMaker: Sendable {
     let host: ContainerHost
     let images: ImageAdapter
@@ -32,14 +32,14 @@ struct ContainerMaker: Sendable {
     var runtime: ContainerRuntime { host.runtime }
     var volumes: NodeVolumes { host.volumes }
 
-    // MARK: What it is made of
+    // MARK: Configuration
 
     private func taskID(of kept: KeptContainer) throws(Failure) -> TaskID {
         guard let id = ContainerID(kept.id) else { throw Failure(.dataLoss, "\"\(kept.id)\" is not a container's id") }
         return id.task
     }
 
-    /// A plain container as the task of no service.
+    /// Represents a plain container as a task without a service.
     func task(_ kept: KeptContainer) throws(Failure) -> ClusterTask {
         let id = try taskID(of: kept)
         let mounts = try kept.mounts()
@@ -49,9 +49,9 @@ struct ContainerMaker: Sendable {
             serviceVersion: 0, spec: spec, ports: kept.ports.map(\.config))
     }
 
-    /// Everything that can be found out without a process. Its volumes are mounted then.
+    /// Builds the container's configuration without starting a process. Leaves its volumes mounted.
     ///
-    /// - Parameter steps: the folders of a build's steps, which are no image yet, the uppermost first.
+    /// - Parameter steps: layer directories of build steps that are not an image yet, topmost first.
     func configuration(
         _ kept: KeptContainer, _ task: ClusterTask, _ neighbours: Neighbours, layers steps: [String]? = nil
     ) async throws -> ContainerConfiguration {
@@ -67,7 +67,7 @@ struct ContainerMaker: Sendable {
             }
             task.spec.container = task.spec.container.withHostGateway(address.description)
         }
-        // The definition has the image's part already.
+        // The image's settings are already merged into the definition.
         let plan = ContainerPlan(
             task: task, image: ImageConfig(), containerID: kept.id, layers: layers,
             mountedImages: try await images.store().layersForMount(
@@ -80,7 +80,7 @@ struct ContainerMaker: Sendable {
         }
     }
 
-    /// The ids of the images that it mounts, which must be here, by its paths.
+    /// The ids of the mounted images, keyed by mount target. The images must exist locally.
     func mountedImages(of spec: ContainerSpec) async throws -> [String: String]? {
         var found: [String: String] = [:]
         for mount in spec.mounts {
@@ -90,9 +90,9 @@ struct ContainerMaker: Sendable {
         return found.isEmpty ? nil : found
     }
 
-    // MARK: Its network
+    // MARK: Network
 
-    /// /etc/hosts, /etc/resolv.conf and the hostname follow from whose network it is in.
+    /// Sets /etc/hosts, /etc/resolv.conf and the hostname according to the network mode.
     private func applyNames(
         _ configuration: inout ContainerConfiguration, _ task: ClusterTask, _ definition: Docker.ContainerCreate,
         _ neighbours: Neighbours
@@ -100,7 +100,7 @@ struct ContainerMaker: Sendable {
         let spec = task.spec.container
         let network: PredefinedNetwork?
         switch LocalNetworks.Mode(definition) {
-        // One of `none` may have been connected to other networks since.
+        // A container created with `none` may have been connected to other networks since.
         case .none where task.networks.isEmpty: network = .loopback
         case .own, .none: network = nil
         case .host: network = .host
@@ -117,7 +117,7 @@ struct ContainerMaker: Sendable {
 
     // MARK: Ports
 
-    /// Published ports with numbers of the node: those that were chosen before as long as nobody else has them.
+    /// Assigns host ports to the published ports. Earlier assignments are kept if the port is still free.
     func ports(of kept: KeptContainer) async throws -> [KeptContainer.Port] {
         guard LocalNetworks.Mode(kept.definition).mayPublish else { return [] }
         var ports: [KeptContainer.Port] = []
@@ -162,8 +162,8 @@ struct ContainerMaker: Sendable {
 
     /// - Parameters:
     ///   - layers: as for ``configuration(_:_:_:layers:)``.
-    ///   - change: adds what no plain container has.
-    /// - Throws: ``Failure`` or ``LaunchFailure``; what the container wrote before is there all the same.
+    ///   - change: adds settings that plain containers do not have.
+    /// - Throws: ``Failure`` or ``LaunchFailure``. Files from the container's earlier runs are preserved.
     func make(
         _ kept: KeptContainer, _ neighbours: Neighbours, layers: [String]? = nil,
         _ change: (inout ContainerConfiguration) -> Void = { _ in }
@@ -176,13 +176,13 @@ struct ContainerMaker: Sendable {
             change(&configuration)
             return try await host.make(configuration, for: task, keepsContent: runtime.hasFolder(of: kept.id))
         } catch {
-            // Others may have its addresses.
+            // Release its addresses for other containers.
             await host.leaveNetworks(task.id)
             throw error
         }
     }
 
-    /// - Throws: ``Failure`` or ``LaunchFailure``; nothing of it runs then.
+    /// - Throws: ``Failure`` or ``LaunchFailure``. No process of the container is left running then.
     func start(_ made: ContainerHost.Made) async throws {
         do {
             try await host.connect(made)
@@ -193,7 +193,7 @@ struct ContainerMaker: Sendable {
         }
     }
 
-    /// Removes all that a container has on this machine, except for its record.
+    /// Removes all of the container's resources on this machine, except for its record.
     func remove(_ id: ContainerID, withVolumes: Bool) async throws {
         try await host.remove(id.description)
         try await networks.release(container: id.task)

@@ -3,7 +3,7 @@ import EngineAPI
 import LinuxSystem
 import Primitives
 
-/// What the kernel counts of this node's containers.
+/// Reads the resource usage of this node's containers from the kernel.
 final class ContainerMeter: UsageMeter {
     private let containers: NodeContainers
     private let gauges = ContainerGauges()
@@ -18,7 +18,7 @@ final class ContainerMeter: UsageMeter {
             if run.process != nil, let reading = readings?.next() {
                 return .running(ContainerUsage(reading, of: machine))
             }
-            // What was open is of its last run.
+            // The open gauges belong to the container's previous run.
             gauges.forget(id)
             if case .nowhere = run { return .gone }
             return .resting
@@ -28,7 +28,7 @@ final class ContainerMeter: UsageMeter {
     func forget(_ id: String) { gauges.forget(id) }
 }
 
-/// A container as who looks at its process finds it.
+/// Whether a container is running, stopped or unknown.
 enum ContainerRun: Sendable {
     case running(Container)
     case resting
@@ -40,12 +40,13 @@ enum ContainerRun: Sendable {
     }
 }
 
-/// The machine's part of what containers use, the same for all that are looked at together.
+/// Machine-wide figures, shared by all containers of one reading.
 private struct MachineUsage {
     let time = Clock.wallTime
     let cpus = Machine.cpus
     let memoryBytes = UInt64(max(0, Machine.memoryBytes))
-    /// Of all processors, busy or idle: the first line of /proc/stat without its guests, which count as users already (proc_stat(5)).
+    /// Total time of all CPUs, busy or idle: the first line of /proc/stat without guest time, which user time already
+    /// includes (proc_stat(5)).
     let cpuNanoseconds: UInt64
 
     init() {

@@ -4,7 +4,7 @@ import Logging
 import NIOPosix
 import Primitives
 
-/// The records of plain containers, a file each. Nobody else knows these containers, so a record outlives a power cut.
+/// Stores one record file per plain container. It is the only copy, so it must survive a power failure.
 struct ContainerRecords: Sendable {
     private let folder: String
 
@@ -41,9 +41,9 @@ struct ContainerRecords: Sendable {
         }
     }
 
-    /// By id. One that cannot be read stays where it is, and what it is about is left alone.
+    /// Loads all records, ordered by id. An unreadable record and its container are left untouched.
     ///
-    /// - Returns: also the ids of those.
+    /// - Returns: the containers, and the ids of the unreadable records.
     func load(_ log: Logger) throws -> (containers: [KeptContainer], unreadable: Set<String>) {
         var containers: [KeptContainer] = []
         var unreadable: Set<String> = []

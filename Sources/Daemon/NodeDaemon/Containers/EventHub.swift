@@ -1,7 +1,7 @@
 import EngineAPI
 import Synchronization
 
-/// Hands events of this node's containers to all who listen. One that falls too far behind loses the newest ones.
+/// Broadcasts this node's container events. A listener that falls too far behind loses the newest events.
 final class EventHub: Sendable {
     private struct State {
         var listeners: [Int: AsyncStream<NodeEvent>.Continuation] = [:]
@@ -10,7 +10,7 @@ final class EventHub: Sendable {
 
     private let state = Mutex(State())
 
-    /// From now on.
+    /// Subscribes to future events.
     func events() -> AsyncStream<NodeEvent> {
         let (stream, source) = AsyncStream.makeStream(
             of: NodeEvent.self, bufferingPolicy: .bufferingOldest(ContainerLimits.eventsWaiting))

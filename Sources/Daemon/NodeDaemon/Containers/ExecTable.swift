@@ -4,7 +4,8 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// Programs that users run in containers beside their own. They end with the daemon's interest in them, unless they are detached.
+/// Tracks execs: programs that users run in a container besides its main one. Only detached execs are independent of
+/// the daemon.
 actor ExecTable {
     private struct Entry {
         var containerID: String
@@ -12,16 +13,16 @@ actor ExecTable {
         var program: RunningProgram?
         var exitCode: Int32?
         var isStarted = false
-        /// Held as long as the program runs, so that it can be resized; nil where it has none.
+        /// Held while the program runs, so that it can be resized. Nil without a terminal.
         var terminal: SharedDescriptor?
-        /// Ends when the exit code is known.
+        /// Completes when the exit code is known.
         var ending: Task<Void, Never>?
     }
 
     private var entries: [String: Entry] = [:]
-    /// The oldest first.
+    /// Ids of finished execs, oldest first.
     private var ended: [String] = []
-    /// The latest that were prepared, started or not.
+    /// Ids of the most recently created execs, started or not.
     private var prepared: [String] = []
 
     func create(in container: String, _ request: APIExecRequest) throws -> String {
@@ -30,7 +31,7 @@ actor ExecTable {
         let id = Hexadecimal.text(of: (0..<32).map { _ in UInt8.random(in: .min ... .max, using: &random) })
         entries[id] = Entry(containerID: container, request: request)
         prepared.append(id)
-        // Some clients prepare programs and never start them.
+        // Some clients create execs and never start them.
         if prepared.count > ContainerLimits.preparedExecs, case let oldest = prepared.removeFirst(),
             entries[oldest]?.isStarted == false
         {
@@ -51,13 +52,13 @@ actor ExecTable {
             isRunning: entry.isStarted && entry.exitCode == nil, exitCode: entry.exitCode, pid: entry.program?.pid ?? 0)
     }
 
-    /// Those of a container that have not ended.
+    /// The ids of the container's execs that have not exited.
     func ids(in container: String) -> [String] {
         entries.filter { $0.value.containerID == container && $0.value.exitCode == nil }.keys.sorted()
     }
 
-    /// - Parameter onEnd: gets the exit code, also of a program that could not be run.
-    /// - Returns: its streams; nil where `isDetached`.
+    /// - Parameter onEnd: receives the exit code, even if the program could not be started.
+    /// - Returns: the program's streams, or nil if `isDetached`.
     func start(
         _ id: String, in container: Container, isDetached: Bool, onEnd: @escaping @Sendable (Int32) -> Void
     ) async throws -> ProgramStreams? {
@@ -77,7 +78,7 @@ actor ExecTable {
         }
         entries[id]?.program = program
         entries[id]?.ending = Task {
-            // Its supervisor has gone, and all of the container with it.
+            // The wait fails if the supervisor has died, and the whole container with it.
             let code = (try? await program.wait()) ?? 137
             end(id, code: code)
             onEnd(code)
@@ -107,7 +108,7 @@ actor ExecTable {
 }
 
 extension LaunchFailure {
-    /// Docker's numbers for a program in a running container: 125 is of the container's own alone.
+    /// Docker's exit code for a failed exec. 125 is reserved for the container's main program.
     fileprivate var execExitCode: Int32 {
         guard exitCode == LaunchFailure.runtimeFailed else { return exitCode }
         return stage == "chdir" && errno == Errno.noSuchFile.rawValue

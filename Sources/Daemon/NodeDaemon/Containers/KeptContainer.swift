@@ -3,29 +3,30 @@ import ClusterModel
 import DockerSchema
 import Primitives
 
-/// A plain container as the disk has it: what was asked for, word for word, and what became of it.
+/// The persisted form of a plain container: the requested definition and the current state.
 struct KeptContainer: Codable, Sendable {
-    /// Of this form; a later one is refused.
+    /// Format version. A record with a newer version is rejected.
     private(set) var version = KeptContainer.currentVersion
     var id: String
     var name: String
     var created: Int64
     var image: String
-    /// With what the image says filled in.
+    /// The definition with the image's defaults filled in.
     var definition: Docker.ContainerCreate
-    /// What it mounts of other containers (`--volumes-from`), as it was when it was created.
+    /// Mounts inherited through `--volumes-from`, as they were at creation.
     private var inheritedMounts: [Docker.Mount]
-    /// Nil in older records: there volumes without a name take the place of inherited mounts, and have the container's data.
+    /// Nil in older records, where anonymous volumes take precedence over inherited mounts and hold the container's
+    /// data.
     private var inheritsOverVolumes: Bool?
-    /// The ids of the images that it mounts, by its paths.
+    /// The ids of the mounted images, keyed by mount target.
     var mountedImages: [String: String]?
-    /// Published ports with the numbers that were chosen for them.
+    /// Published ports with their assigned host ports.
     var ports: [Port] = []
-    /// As it was after the last check, or at the end of its last run.
+    /// Health after the last check, or at the end of the last run.
     var health: Docker.Health?
     private var wish = PlainContainer.Wish.created
     private var isUp = false
-    /// As the checks of this run have found it: `healthy`, `unhealthy`.
+    /// Health during the current run: `healthy` or `unhealthy`.
     private var currentHealth: String?
     private var restarts = 0
     private var startedAt: Int64?
@@ -37,13 +38,13 @@ struct KeptContainer: Codable, Sendable {
         /// `tcp`, `udp` or `sctp`.
         var kind: String
         var target: UInt16
-        /// Of the node; empty is all.
+        /// Host address; empty means all addresses.
         var address: String
         var published: UInt16
 
         var binding: HostBinding { HostBinding(address) ?? .everywhere }
 
-        /// Whether one of both would be in the other's way.
+        /// Whether the two bindings conflict.
         func isAtSamePlace(as other: Port) -> Bool {
             published == other.published && kind == other.kind && binding.overlaps(other.binding)
         }
@@ -102,7 +103,7 @@ struct KeptContainer: Codable, Sendable {
         }
     }
 
-    /// - Throws: ``Failure`` where the definition has a restart policy that there is not.
+    /// - Throws: ``Failure`` if the definition has an unknown restart policy.
     func record() throws(Failure) -> PlainContainer.Record {
         guard let id = ContainerID(id) else { throw Failure(.dataLoss, "\"\(id)\" is not a container's id") }
         var record = try PlainContainer.Record(

@@ -3,7 +3,7 @@ import EngineAPI
 import Primitives
 import WorkerNode
 
-/// A container's log for the API, read as it is asked for.
+/// Streams a container's log to the API, reading on demand.
 actor LogLines {
     private var lines: TaskLog.Iterator
 
@@ -22,7 +22,7 @@ actor LogLines {
     }
 
     private func next() async throws -> ContainerLogLine? {
-        // One reader alone: nobody takes another line meanwhile.
+        // There is only one reader, so no other call uses the iterator meanwhile.
         var lines = lines
         defer { self.lines = lines }
         return try await lines.next().map { entry in

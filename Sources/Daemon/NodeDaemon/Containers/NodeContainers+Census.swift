@@ -7,7 +7,7 @@ import Primitives
 import WorkerNode
 
 extension NodeContainers {
-    /// Without a look at images and cgroups. A task's container that is paused counts as running.
+    /// Counts containers without reading images or cgroups. A paused task container counts as running.
     func census() async -> ContainerCensus {
         var census = await plain.census
         for container in tasks.containers {

@@ -9,7 +9,7 @@ import LinuxSystem
 import Primitives
 import WorkerNode
 
-/// All containers of this node as the API sees them: plain ones, and those of tasks.
+/// The API's view of all containers of this node: plain containers and task containers.
 struct NodeContainers: ContainerPort {
     let plain: PlainContainers
     let tasks: RunningTasks
@@ -29,13 +29,13 @@ struct NodeContainers: ContainerPort {
     }
 
     func find(_ name: String) async throws -> Found {
-        // Programs ask by the whole id, people by the whole name: then nobody has to be looked for among all.
+        // Fast path: programs use the full id and users the full name, and neither needs a scan of all containers.
         if let id = await plain.container(exactly: name) { return .plain(id) }
         if let container = tasks.container(name) { return .task(container) }
         return try await plain.findAny(name)
     }
 
-    /// - Parameter action: what is done to it, for the refusal where it is a task's.
+    /// - Parameter action: the operation, for the error message if the container belongs to a task.
     private func findPlain(_ name: String, _ action: String) async throws -> ContainerID {
         switch try await find(name) {
         case .plain(let id): return id
@@ -43,7 +43,7 @@ struct NodeContainers: ContainerPort {
         }
     }
 
-    /// - Throws: ``Failure`` where it does not run.
+    /// - Throws: ``Failure`` if the container is not running.
     private func process(_ name: String) async throws -> Container {
         switch try await find(name) {
         case .plain(let id): try await plain.process(id)
@@ -51,13 +51,13 @@ struct NodeContainers: ContainerPort {
         }
     }
 
-    // MARK: Looking
+    // MARK: Inspection
 
     func containers() async throws -> [ContainerDetails] {
         let others = tasks.containers
         var found = await plain.details()
         if others.isEmpty { return found }
-        // Many tasks are of few images.
+        // Cache the configurations, because many tasks share few images.
         var known: [String: ImageConfig?] = [:]
         for container in others {
             let image = container.tasks.imageID(of: container.record.task.id)
@@ -67,7 +67,7 @@ struct NodeContainers: ContainerPort {
         return found.sorted { ($1.created, $0.id) < ($0.created, $1.id) }
     }
 
-    /// Nil where the image is gone: the container is shown without what that said.
+    /// Returns nil if the image was removed. The container is then shown without the image's settings.
     private func config(of image: String) async -> ImageConfig? {
         image.isEmpty ? nil : try? await images.store().inspect(image).config
     }
@@ -92,7 +92,7 @@ struct NodeContainers: ContainerPort {
         var query = LogQuery(options)
         switch try await find(name) {
         case .plain(let id):
-            // One that was never started writes nothing, and would be waited for.
+            // Do not follow a stopped container: one that was never started writes nothing, and the request would hang.
             if await plain.engine[id]?.phase == .resting { query.follow = false }
             return try await LogLines.stream(TaskLog(try plain.maker.runtime.log(of: id.description), query))
         case .task(let container):
@@ -118,7 +118,7 @@ struct NodeContainers: ContainerPort {
 
     func containerEvents() -> AsyncStream<NodeEvent> { plain.events.events() }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     func create(_ request: ContainerRequest) async throws -> (id: String, warnings: [String]) {
         try await plain.create(request)
@@ -154,7 +154,7 @@ struct NodeContainers: ContainerPort {
     func pause(_ name: String) async throws { try await setPaused(name, true) }
     func unpause(_ name: String) async throws { try await setPaused(name, false) }
 
-    /// A service does not notice: its task is not asked for its health meanwhile.
+    /// Pausing a task does not affect its service, because its health checks are suspended meanwhile.
     private func setPaused(_ name: String, _ isWanted: Bool) async throws {
         let process = try await process(name)
         guard try await process.isPaused() != isWanted else {
@@ -164,7 +164,7 @@ struct NodeContainers: ContainerPort {
         if let id = ContainerID(process.id) { await plain.notePause(of: id, isWanted) }
     }
 
-    /// What somebody has done to a task's container.
+    /// Publishes an event for a user's action on a task container.
     private func publish(_ action: String, of container: TaskContainer, _ attributes: [String: String] = [:]) async {
         if let id = ContainerID(container.id) { await plain.publish(action, of: id, attributes) }
     }
@@ -195,7 +195,7 @@ struct NodeContainers: ContainerPort {
         }
     }
 
-    // MARK: Programs
+    // MARK: Attach and exec
 
     func attach(_ name: String, _ request: AttachRequest) async throws -> ProgramStreams {
         switch try await find(name) {
@@ -217,7 +217,7 @@ struct NodeContainers: ContainerPort {
 
     func resize(_ name: String, columns: UInt16, rows: UInt16) async throws {
         let process = try await process(name)
-        // Clients ask for it whatever the container has.
+        // Clients send a resize even if the container has no terminal.
         if try await hasTerminal(name) { try await process.resize(columns: columns, rows: rows) }
         guard let id = ContainerID(process.id) else { return }
         await plain.publish("resize", of: id, ["height": "\(rows)", "width": "\(columns)"])

@@ -10,11 +10,11 @@ import Primitives
 import WorkerNode
 
 extension PlainContainers {
-    /// Also before its start: clients attach first, so that they miss nothing.
+    /// Also works before the container starts: clients attach first, so that they miss no output.
     func attach(_ id: ContainerID, _ request: AttachRequest) async throws -> ProgramStreams {
         let isTerminal = kept[id]?.definition.config.Tty ?? false
         guard let container = await attachable(id) else {
-            // The start that follows says what is wrong.
+            // The start request that follows reports the error.
             return .socket(try PlainContainers.closedStream(), isTerminal: isTerminal)
         }
         publish("attach", of: id)
@@ -23,7 +23,7 @@ extension PlainContainers {
             isTerminal: isTerminal)
     }
 
-    /// The one that runs, or one that is made for the client and waits for its start; nil where it cannot be made.
+    /// Returns the running container, or creates one that waits to be started. Returns nil if creation fails.
     private func attachable(_ id: ContainerID) async -> Container? {
         await noteEnd(of: id)
         if let process = running[id] { return process }
@@ -37,7 +37,7 @@ extension PlainContainers {
         }
     }
 
-    /// One that was made for a client which never started it does not wait for ever.
+    /// Kills a container that was created for an attach if the client does not start it in time.
     private func expectStart(_ id: ContainerID) {
         guard let task = making[id] else { return }
         Task { await self.giveUp(task, of: id) }
@@ -62,7 +62,7 @@ extension PlainContainers {
         return SharedDescriptor(OwnedDescriptor(adopting: ends[0]))
     }
 
-    /// - Parameter request: nil where the program has ended.
+    /// - Parameter request: nil if the exec has exited.
     func publishExec(
         _ action: String, in container: String, _ exec: String, _ request: APIExecRequest?, exitCode: Int32? = nil
     ) {

@@ -13,7 +13,7 @@ import Primitives
 import WorkerNode
 
 extension PlainContainers {
-    /// Checks all that can be checked without a process, and notes the container.
+    /// Validates as much as is possible without a process, and records the container.
     func create(_ request: ContainerRequest) async throws -> (id: String, warnings: [String]) {
         var random = SystemRandomNumberGenerator()
         let id = ContainerID(
@@ -27,7 +27,7 @@ extension PlainContainers {
             try pinNeighbours(of: &definition)
             return try await create(id, request.name, definition, of: image.id, seed: random.next())
         } catch let failure as Failure where failure.code == .notFound {
-            // Clients would take it for the image, and pull that.
+            // Clients would read "not found" as a missing image, and pull it.
             throw Failure(.invalidArgument, failure.message)
         }
     }
@@ -42,15 +42,15 @@ extension PlainContainers {
             inheritedMounts: try await inheritedMounts(of: definition))
         do {
             let warnings = try await check(&container)
-            // Nobody else may take the name from here on. What follows from it is to keep the record, which is done below: a container
-            // that cannot be kept is not made.
+            // Reserves the name. The resulting directive only saves the record, which is done below so that a failed
+            // save fails the creation.
             _ = try engine.create(record, seed: seed)
             container.name = engine[id]?.record.name ?? name
             let made = container
             kept[id] = made
-            // Whoever removes the image sees from here on that it is used; it may have gone just before.
+            // From here on, an image removal sees the image as in use. Check that it was not removed just before.
             _ = try await maker.images.store().layersForMount(imageID: image)
-            // All wait for the disk: together it takes as long as one of them.
+            // These all wait for the disk, so concurrently they take about as long as one.
             async let images: Void = keepImages(of: made)
             async let places = maker.networks.reserve(
                 container: id.task, id: made.id, name: made.name, definition: definition)
@@ -65,7 +65,7 @@ extension PlainContainers {
         }
     }
 
-    /// What outlives a power cut does so with its images.
+    /// Flushes the images to disk, so that they survive a power failure together with the container's record.
     private func keepImages(of container: KeptContainer) async throws {
         if container.definition.HostConfig?.AutoRemove == true { return }
         for image in [container.image] + (container.mountedImages ?? [:]).values.sorted() {
@@ -73,7 +73,7 @@ extension PlainContainers {
         }
     }
 
-    /// A container that could not be created leaves nothing behind.
+    /// Cleans up after a failed creation.
     private func forget(_ id: ContainerID) async {
         do {
             try await maker.networks.release(container: id.task)
@@ -89,13 +89,13 @@ extension PlainContainers {
         do {
             return try await maker.images.store().inspect(name)
         } catch let failure as Failure where failure.code == .notFound {
-            // Clients take this for: pull it, and ask again.
+            // Clients react to this error by pulling the image and retrying.
             let reference = (try? ImageReference(parsing: name))?.familiar
             throw Failure(.notFound, "No such image: \(reference ?? name)")
         }
     }
 
-    /// - Returns: what will not be as it was asked for, a sentence each.
+    /// - Returns: warnings about settings that will not take effect as requested, one sentence each.
     private func check(_ container: inout KeptContainer) async throws -> [String] {
         let definition = container.definition
         _ = try Signal.named(definition.config.StopSignal ?? "")
@@ -114,7 +114,7 @@ extension PlainContainers {
         container.mountedImages = try await maker.mountedImages(of: task.spec.container)
         let neighbours = try neighbours(of: definition, mustRun: false)
         let configuration = try await maker.configuration(container, task, neighbours)
-        // They have what the image has now; they are mounted again when it starts.
+        // The volumes are now populated from the image. They are mounted again at start.
         await maker.volumes.unmount(for: container.id)
         try maker.runtime.check(configuration)
         var warnings = try await maker.runtime.missing(configuration.limits).map {
@@ -155,7 +155,7 @@ extension PlainContainers {
             for var mount in try await sharedMounts(of: name) {
                 if options.contains("ro") { mount.ReadOnly = true }
                 if mount.mountType == "volume" {
-                    // An empty volume of another container does not get this image's files.
+                    // Do not copy this image's files into another container's empty volume.
                     mount.VolumeOptions = mount.VolumeOptions ?? Docker.VolumeOptions()
                     mount.VolumeOptions?.NoCopy = true
                 }
@@ -166,7 +166,7 @@ extension PlainContainers {
         return mounts
     }
 
-    /// Mounts that other containers can have, too; volumes without a name with the name that they have on this node.
+    /// The mounts that other containers can inherit. Anonymous volumes get their actual name on this node.
     private func sharedMounts(of name: String) async throws -> [Docker.Mount] {
         switch try findAny(name) {
         case .plain(let id):
@@ -186,7 +186,7 @@ extension PlainContainers {
         }
     }
 
-    /// By id, name or the beginning of an id.
+    /// Finds a plain container by id, name or id prefix.
     func find(_ name: String) throws(Failure) -> ContainerID {
         let all = engine.all
         let entries = all.map { ContainerNames.Entry(id: $0.record.id.description, names: [$0.record.name]) }

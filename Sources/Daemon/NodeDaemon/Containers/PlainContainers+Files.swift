@@ -4,12 +4,12 @@ import LinuxSystem
 import Primitives
 import WorkerNode
 
-/// The folder that a container writes to can be mounted once at a time (overlayfs): by its own process, or by whoever copies into it
-/// while there is none.
+/// A container's writable overlayfs directory can be mounted only once at a time: by the container's process or, if
+/// there is none, by a copy operation.
 extension PlainContainers {
-    /// Copies files into a container, which gets no other process meanwhile.
+    /// Copies files into a container. No new process is started for the container meanwhile.
     ///
-    /// - Parameter body: gets its process; nil where it has none.
+    /// - Parameter body: receives the container's process, or nil if it has none.
     func copyFiles(into id: ContainerID, _ body: @Sendable (ProcessIdentity?) async throws -> Void) async throws {
         var process = await process(withFilesOf: id)
         while process == nil, copies[id] != nil {
@@ -21,11 +21,11 @@ extension PlainContainers {
         try await body(process)
     }
 
-    /// Also of one that waits for its start.
+    /// The container's process, including one that is created but not started yet.
     private func process(withFilesOf id: ContainerID) async -> ProcessIdentity? {
         while running[id] == nil, let task = making[id] {
             if let made = try? await task.value { return made.container.process }
-            // It could not be made, which whoever asked for it has been told.
+            // Creation failed. The caller that requested it has received the error.
             if making[id] == task { making[id] = nil }
         }
         return running[id]?.process

@@ -6,9 +6,9 @@ import LaunchProtocol
 import Primitives
 import WorkerNode
 
-/// Containers whose namespaces others share: plain ones, and those of tasks.
+/// Sharing namespaces with other containers, plain or of tasks.
 extension PlainContainers {
-    /// By id, name or the beginning of an id.
+    /// Finds a plain or task container by id, name or id prefix.
     func findAny(_ name: String) throws(Failure) -> NodeContainers.Found {
         let own = engine.all.map(\.record)
         let others = tasks.containers
@@ -34,7 +34,7 @@ extension PlainContainers {
         return neighbours
     }
 
-    /// The variables and lines of /etc/hosts that tell a container of those that it is linked to.
+    /// The environment variables and /etc/hosts lines for the container's links.
     func links(of container: KeptContainer) async throws -> (variables: [String], hosts: [String]) {
         let host = container.definition.HostConfig
         guard let texts = host?.Links, !texts.isEmpty, let id = ContainerID(container.id),
@@ -64,7 +64,7 @@ extension PlainContainers {
         }
     }
 
-    /// Names the neighbours by their ids, which stay when these are renamed.
+    /// Replaces the names in `container:NAME` modes with ids, which survive a rename.
     func pinNeighbours(of definition: inout Docker.ContainerCreate) throws(Failure) {
         for mode in [\Docker.HostConfig.NetworkMode, \.PidMode, \.IpcMode] {
             guard let name = definition.HostConfig?[keyPath: mode].flatMap(ContainerNamespaces.container) else {

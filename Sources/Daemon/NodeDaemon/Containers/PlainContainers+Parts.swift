@@ -9,7 +9,7 @@ import LinuxSystem
 import Primitives
 import WorkerNode
 
-/// What containers need of each other, and what others are told of them.
+/// Events, log forwarding and image usage of plain containers.
 extension PlainContainers {
     // MARK: Events
 
@@ -28,8 +28,8 @@ extension PlainContainers {
     }
 
     /// - Parameters:
-    ///   - id: also of a task's container.
-    ///   - time: nil is now.
+    ///   - id: a plain container or a task container.
+    ///   - time: nil means now.
     func publish(_ action: String, of id: ContainerID, _ attributes: [String: String] = [:], at time: Timestamp? = nil)
     {
         guard let container = kept[id] else {
@@ -62,11 +62,11 @@ extension PlainContainers {
 
     // MARK: Images
 
-    /// The images of all containers: one that has ended may be started again.
+    /// The images of all containers, including exited ones, which may be started again.
     var imagesInUse: [ContentDigest: ImageUser] {
         let users = kept.flatMap { id, container in
             let phase = engine[id]?.phase ?? .resting
-            // One that waits for its next start counts as running, as in Docker.
+            // A container that waits for a restart counts as running, as in Docker.
             let user: ImageUser =
                 phase == .resting || phase == .removing
                 ? .container(name: container.name, id: container.id)
@@ -79,7 +79,7 @@ extension PlainContainers {
 }
 
 extension Engine.Directive {
-    /// Whose it is.
+    /// The container that the directive applies to.
     var container: ContainerID {
         switch self {
         case .save(let record): record.id
@@ -89,7 +89,7 @@ extension Engine.Directive {
 }
 
 extension ContainerExit {
-    /// Of a container that could not be started: Docker's 126 and 127 say that its program is at fault.
+    /// The exit of a container that failed to start. As in Docker, 126 and 127 mean that its program is at fault.
     init(_ error: any Error) {
         let code = (error as? LaunchFailure)?.exitCode ?? 128
         self.init(code: code, error: "\(error)", finishedAt: Clock.wallTime)
@@ -97,7 +97,7 @@ extension ContainerExit {
 }
 
 extension Signal {
-    /// - Parameter text: empty is TERM.
+    /// - Parameter text: empty means TERM.
     static func named(_ text: String) throws(Failure) -> Int32 {
         if text.isEmpty { return Signal.terminate }
         guard let number = number(text) else { throw Failure(.invalidArgument, "Invalid signal: \(text)") }

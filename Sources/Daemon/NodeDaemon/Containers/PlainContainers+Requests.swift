@@ -7,9 +7,9 @@ import LinuxSystem
 import Primitives
 import WorkerNode
 
-/// What users ask of containers that there are.
+/// API operations on existing containers.
 extension PlainContainers {
-    /// - Returns: false where it runs already.
+    /// - Returns: false if the container is already running.
     func start(_ id: ContainerID) async throws -> Bool {
         await noteEnd(of: id)
         let isRunning = engine[id]?.phase == .running
@@ -23,11 +23,11 @@ extension PlainContainers {
         switch sighting.notice {
         case .started: return ()
         case .startFailed(let end):
-            // What is wrong with its program is the user's matter.
+            // A program that cannot be launched is the user's error.
             throw Failure([126, 127].contains(end.code) ? .invalidArgument : .internal, end.error)
         case .removed: throw ContainerNames.unknown("\(id)")
         case .ended, .staysEnded:
-            // What is to run again does at once.
+            // A container that is to be restarted has already entered its next phase.
             switch sighting.container?.phase {
             case .resting, .removing, nil:
                 throw Failure(.conflict, "container \(id) was stopped by somebody else before it ran again")
@@ -37,7 +37,7 @@ extension PlainContainers {
         }
     }
 
-    /// - Returns: false where it does not run.
+    /// - Returns: false if the container is not running.
     func stop(_ id: ContainerID, _ order: StopOrder) async throws -> Bool {
         _ = try Signal.named(order.signal ?? "")
         let directives = try engine.stop(id, order, now: Clock.now)
@@ -55,13 +55,14 @@ extension PlainContainers {
         }
     }
 
-    /// The machine goes down: all are told to end, each as it says, and none starts any more. Returns when nothing runs.
+    /// Stops all containers for a machine shutdown, each with its own stop settings, and prevents new starts. Returns
+    /// when none is running.
     func endAll() async {
         perform(engine.onMachineEnd(now: Clock.now))
         await withDiscardingTaskGroup { group in
             for container in engine.all where container.isUp {
                 group.addTask {
-                    // An error is the daemon's end.
+                    // An error only means that the daemon is exiting.
                     try? await self.finish(container.record.id, [], PlainContainers.isDown)
                 }
             }
@@ -96,7 +97,7 @@ extension PlainContainers {
         }
         try await process.signal(signal)
         publish("kill", of: id, ["signal": "\(signal)"])
-        // What stands still would never hear of it.
+        // A paused container would never handle the signal.
         guard isMeantToEnd, engine[id]?.isPaused == true else { return }
         try await process.unpause()
         notePause(of: id, false)
@@ -106,19 +107,19 @@ extension PlainContainers {
         Failure(.conflict, "container \(id) is not running")
     }
 
-    /// - Throws: ``Failure`` where it does not run.
+    /// - Throws: ``Failure`` if the container is not running.
     func process(_ id: ContainerID) throws(Failure) -> Container {
         guard let process = running[id] else { throw PlainContainers.isNotRunning(id) }
         return process
     }
 
-    /// - Parameter text: the whole id, or the whole name.
+    /// - Parameter text: the full id or the full name.
     func container(exactly text: String) -> ContainerID? {
         if let id = ContainerID(text) { return engine[id] == nil ? nil : id }
         return engine.owner(of: text)
     }
 
-    /// - Parameter ids: of tasks' containers, too, which are nowhere here.
+    /// - Parameter ids: may include task containers, which are reported as `.nowhere`.
     func runs(of ids: [String]) -> [ContainerRun] {
         ids.map { text in
             guard let id = ContainerID(text) else { return .nowhere }
@@ -127,10 +128,10 @@ extension PlainContainers {
         }
     }
 
-    /// - Parameter id: also of a task's container.
+    /// - Parameter id: a plain container or a task container.
     func notePause(of id: ContainerID, _ isPaused: Bool) {
         engine.onPaused(id, isPaused)
-        // Its health is asked for again.
+        // Health checks resume after an unpause.
         setAlarm()
         publish(isPaused ? "pause" : "unpause", of: id)
     }
@@ -154,18 +155,18 @@ extension PlainContainers {
         }
     }
 
-    /// Limits and the restart policy; what is nil, zero or empty stays as it is.
+    /// Updates limits and the restart policy. Fields that are nil, zero or empty stay unchanged.
     func update(_ id: ContainerID, _ changes: Docker.HostConfig) async throws -> [String] {
         guard var changed = kept[id] else { throw ContainerNames.unknown("\(id)") }
         let rule = try RestartRule(changes.RestartPolicy)
-        // All of it is had, or nothing.
+        // Validate first, so that the update applies completely or not at all.
         if let rule { try engine.check(rule, for: id) }
         try ProcessorList.check(nanoCPUs: changes.NanoCpus, available: Machine.cpus)
         var host = changed.definition.HostConfig ?? Docker.HostConfig()
         host.takeLimits(changes)
         changed.definition.HostConfig = host
         var limits = try CgroupLimits(try maker.task(changed).spec)
-        // To the kernel's side nil means: as it was.
+        // In `CgroupLimits` nil means unchanged, so -1 lifts the limit.
         if let pids = changes.PidsLimit, pids <= 0 { limits.pids = -1 }
         let missing = try await maker.runtime.missing(limits)
         if let process = running[id] { _ = try await process.update(limits) }
@@ -184,12 +185,12 @@ extension PlainContainers {
             switch sighting.notice {
             case nil:
                 isWatched()
-                // What starts again and again does run.
+                // A container in a restart loop counts as running.
                 let isUp = sighting.container.map { ![.resting, .removing].contains($0.phase) } ?? false
                 return condition == .notRunning && !isUp || sighting.container == nil ? end : nil
             case .ended(let last), .startFailed(let last):
                 end = ContainerEnd(last)
-                // Whoever started it knows already why that failed.
+                // The client that started the container has already received the reason for a failure.
                 switch condition {
                 case .notRunning: return end
                 case .nextExit: return ContainerEnd(exitCode: end.exitCode)
@@ -206,7 +207,7 @@ extension PlainContainers {
 }
 
 extension RestartRule {
-    /// Nil where the policy is to stay as it is.
+    /// Returns nil if the policy stays unchanged.
     fileprivate init?(_ policy: Docker.ContainerRestartPolicy?) throws(Failure) {
         guard let policy, let name = policy.Name, !name.isEmpty else { return nil }
         try self.init(name: name, maximum: policy.MaximumRetryCount ?? 0)
@@ -220,7 +221,7 @@ extension ContainerEnd {
 }
 
 extension Docker.HostConfig {
-    /// Takes over the limits that `changes` sets. Clients send zeros for what is to stay.
+    /// Applies the limits that `changes` sets. Clients send zero for an unchanged limit.
     mutating func takeLimits(_ changes: Docker.HostConfig) {
         func set<Value: Equatable>(
             _ field: WritableKeyPath<Docker.HostConfig, Value?>, _ nothing: Value
@@ -231,7 +232,7 @@ extension Docker.HostConfig {
             \Docker.HostConfig.CpuShares, \.Memory, \.NanoCpus, \.CpuPeriod, \.CpuQuota, \.CpuRealtimePeriod,
             \.CpuRealtimeRuntime, \.MemoryReservation, \.MemorySwap,
         ] { set(field, 0) }
-        // The one limit that is left out where it stays, and lifted by 0.
+        // The exception: this limit is omitted if unchanged, and 0 lifts it.
         if let pids = changes.PidsLimit { PidsLimit = pids > 0 ? pids : nil }
         set(\.BlkioWeight, 0)
         set(\.CpusetCpus, "")

@@ -11,26 +11,25 @@ import NodeVolumes
 import Primitives
 import WorkerNode
 
-/// The plain containers of this node: owns their ``Engine``, and does what that says.
+/// Manages this node's plain containers: owns their ``Engine`` and carries out its directives.
 actor PlainContainers {
     let maker: ContainerMaker
     let tasks: RunningTasks
     let records: ContainerRecords
-    /// The log settings of containers that are made from now on.
+    /// Default log settings for new containers.
     let logs: LogDefaults
     nonisolated let events: EventHub
     let log: Logger
     var engine = Engine()
     var kept: [ContainerID: KeptContainer] = [:]
-    /// Those that run.
     var running: [ContainerID: Container] = [:]
     private var observers: [ContainerID: [Int: AsyncStream<Sighting>.Continuation]] = [:]
     private var observerNumber = 0
-    /// What is done for a container, one after the other: what is kept is on the disk before anybody hears of it.
+    /// Per-container queue of steps. They run in order, so a state change is on disk before it is reported.
     private var waiting: [ContainerID: [Step]] = [:]
     private var busy: Set<ContainerID> = []
     var making: [ContainerID: Task<ContainerHost.Made, any Error>] = [:]
-    /// How many copy files into it at this moment.
+    /// The number of copies into each container that are in progress.
     var copies: [ContainerID: Int] = [:]
     private var watches: [ContainerID: Task<Void, Never>] = [:]
     private var alarm = Alarm()
@@ -38,17 +37,17 @@ actor PlainContainers {
 
     private enum Step: Sendable {
         case directive(Engine.Directive)
-        /// Somebody looks on from here.
+        /// Registers an observer at this point of the queue.
         case observe(number: Int, AsyncStream<Sighting>.Continuation)
     }
 
-    /// A container as somebody who waits sees it; the first look has no notice.
+    /// The state of a container as reported to an observer. The first report has no notice.
     struct Sighting: Sendable {
         var container: PlainContainer?
         var notice: Engine.Notice?
     }
 
-    /// With a runtime and records of their own below the daemon's folders.
+    /// Plain containers have their own runtime and records under the daemon's directories.
     init(
         settings: DaemonSettings, images: ImageAdapter, volumes: NodeVolumes, networks: LocalNetworks,
         tasks: RunningTasks, events: EventHub, log: Logger
@@ -65,9 +64,10 @@ actor PlainContainers {
         self.log = log
     }
 
-    // MARK: Start and end of the daemon
+    // MARK: Daemon startup and shutdown
 
-    /// Picks up what an earlier run of the daemon, or of the machine, has left. To be called once, before anything else.
+    /// Restores the containers left by an earlier run of the daemon or an earlier boot. Call once, before any other
+    /// method.
     func restore() async throws {
         let (containers, unreadable) = try records.load(log)
         var directives: [Engine.Directive] = []
@@ -78,14 +78,14 @@ actor PlainContainers {
             kept[record.id] = container
             if case .running(let process) = found {
                 running[record.id] = process
-                // One whose definition cannot be read any more goes on, and so do the others.
+                // An unreadable definition stops neither this container nor the restore of the others.
                 do { attached.append(await maker.host.resume(process, as: try maker.task(container))) } catch {
                     log.error("container \(container.name) has lost its networks: \(error)")
                 }
             }
             directives += engine.onRestored(
                 record, RestoredContainer(found), now: Clock.now, wallClock: Clock.wallTime)
-            // One that does not answer is found to have ended, by who waits for it.
+            // If the container does not respond, its watch task detects the exit.
             if let process = running[record.id], (try? await process.isPaused()) == true {
                 engine.onPaused(record.id, true)
             }
@@ -97,7 +97,7 @@ actor PlainContainers {
             try await maker.networks.restore(attached)
         } catch { log.error("networks of running containers: \(error)") }
         for (id, container) in running { watch(id, container) }
-        // Those that have ended may have lines that their collector does not have yet.
+        // Exited containers may have log lines that their collector has not received yet.
         for id in kept.keys.sorted() where maker.runtime.hasFolder(of: id.description) { forwardLog(of: id) }
         perform(directives)
         for id in try await maker.host.removeAll(except: unreadable.union(containers.map(\.id))) {
@@ -109,7 +109,7 @@ actor PlainContainers {
         }
     }
 
-    /// Lets go of all work; containers stay as they are.
+    /// Cancels all work. The containers keep running.
     func stop() async {
         isStopped = true
         alarm.cancel()
@@ -120,8 +120,8 @@ actor PlainContainers {
 
     // MARK: Requests
 
-    /// Does what a request led to, and waits for what comes of it: `look` returns a value once it has seen enough. It has its first
-    /// look when what was asked for is durable.
+    /// Performs a request's directives and waits for the outcome: `look` is called for each update until it returns a
+    /// value. Its first call comes after the request has been persisted.
     func finish<Result: Sendable>(
         _ id: ContainerID, _ directives: [Engine.Directive], _ look: (Sighting) throws -> Result?
     ) async throws -> Result {
@@ -168,7 +168,7 @@ actor PlainContainers {
         busy.remove(id)
     }
 
-    /// What takes long goes on by itself, and comes back as an event.
+    /// Long operations run in their own task and report back as an event.
     private func perform(_ directive: Engine.Directive) async {
         if isStopped { return }
         switch directive {
@@ -180,7 +180,8 @@ actor PlainContainers {
             } catch { log.error("what was asked of container \(record.name) will be forgotten: \(error)") }
         case .start(let id): Task { await launch(id) }
         case .stop(let id, let order): Task { await end(id, order) }
-        // Not one closure that captures the flag, too: Swift 6.3.1 leaves a wrong stack behind it on x86-64.
+        // Do not merge these cases into one closure that captures the flag: Swift 6.3.1 leaves the stack corrupted
+        // after it on x86-64.
         case .remove(let id, true): Task { await remove(id, withVolumes: true) }
         case .remove(let id, false): Task { await remove(id, withVolumes: false) }
         case .probe(let id, let timeout): Task { await probe(id, timeout: timeout) }
@@ -214,10 +215,10 @@ actor PlainContainers {
         }
     }
 
-    /// The container with its program waiting: whoever attaches to it before its start sees all that it writes.
+    /// Creates the container without starting its program, so that a client that attaches first sees all output.
     func made(_ id: ContainerID) throws -> Task<ContainerHost.Made, any Error> {
         if let task = making[id] { return task }
-        // What is made of one that is being removed would be left.
+        // Anything created for a container that is being removed would leak.
         guard let known = kept[id], engine[id]?.phase != .removing else { throw ContainerNames.unknown("\(id)") }
         let neighbours = try neighbours(of: known.definition)
         let task = Task {
@@ -250,7 +251,7 @@ actor PlainContainers {
             watches[id] = nil
             running[id] = nil
             if var health = health(of: id) {
-                // As Docker has it: whoever waits for its health need not wait any more.
+                // As in Docker, mark it unhealthy, so that clients stop waiting for it to become healthy.
                 health.Status = HealthState.unhealthy.dockerName
                 kept[id]?.health = health
             }
@@ -258,10 +259,11 @@ actor PlainContainers {
         }
     }
 
-    /// Whoever has read a program's output to its end may ask at once for what needs the container's end: that is known then.
+    /// Waits until the exit of a dead process is recorded. A client that has read the output to its end may immediately
+    /// send a request that needs the container to be stopped.
     func noteEnd(of id: ContainerID) async {
         guard let process = running[id], !process.process.isAlive else { return }
-        // A supervisor that hangs says nothing.
+        // A hung supervisor never reports the exit, hence the timeout.
         if (try? await process.wait(upTo: ContainerLimits.endNoticeWait)) != nil {
             await watches[id]?.value
         }
@@ -305,7 +307,7 @@ actor PlainContainers {
         try await records.remove(id.description)
     }
 
-    /// What is made meanwhile would be left.
+    /// Waits for a creation in progress, whose resources would leak otherwise.
     private func endMaking(_ id: ContainerID) async {
         guard let task = making.removeValue(forKey: id) else { return }
         do {

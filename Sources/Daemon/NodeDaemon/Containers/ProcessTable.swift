@@ -3,10 +3,10 @@ import LinuxSystem
 import NIOPosix
 import Primitives
 
-/// What ps(1) of this machine says of a container's processes.
+/// Lists a container's processes with the host's ps(1).
 enum ProcessTable {
-    /// - Parameter arguments: of ps; empty is `-ef`.
-    /// - Returns: rows of texts, titles first.
+    /// - Parameter arguments: arguments for ps; empty means `-ef`.
+    /// - Returns: the header row, then one row per process.
     static func rows(arguments: String, of processes: Set<Int32>) async throws -> [[String]] {
         let words = arguments.split(separator: " ").map(String.init)
         let text = try await NIOThreadPool.singleton.runIfActive {
@@ -15,7 +15,8 @@ enum ProcessTable {
         return try select(text, processes)
     }
 
-    /// Unless it is told whose, ps may list no more than processes of this daemon's own user. Some options cannot be joined with that.
+    /// Without a pid list, ps may show only the processes of the daemon's user. Some options conflict with `-q`, so it
+    /// falls back to running without.
     private static func output(_ arguments: [String], of processes: Set<Int32>) throws(Failure) -> String {
         let numbers = processes.sorted().map(String.init).joined(separator: ",")
         if !numbers.isEmpty, let text = try? output(arguments + ["-q" + numbers]) { return text }
@@ -29,7 +30,7 @@ enum ProcessTable {
             throw Failure(
                 .invalidArgument, "Couldn't find PID field in ps output: ask for it, with -o pid,… for example")
         }
-        // The last one, the command, has blanks of its own. Those before it fill up the column of names, and are no part of it.
+        // The last column, the command, contains spaces. Leading spaces are padding from the previous column.
         let rows = lines.dropFirst().map { line in
             line.split(separator: " ", maxSplits: titles.count - 1, omittingEmptySubsequences: true)
                 .map { String($0.stripped) }
@@ -40,7 +41,7 @@ enum ProcessTable {
 
     private static let places = ["/usr/bin/ps", "/bin/ps"]
 
-    /// Blocks.
+    /// Blocks until ps exits.
     private static func output(_ arguments: [String]) throws(Failure) -> String {
         guard let path = places.first(where: File.exists) else {
             throw Failure(.unavailable, "this node has no ps(1): install the package procps")
@@ -60,7 +61,7 @@ enum ProcessTable {
         return text
     }
 
-    /// The output's end is closed here, so that it has one.
+    /// Consumes and closes the pipe's write end, so that the reader sees EOF.
     private static func start(
         _ path: String, _ arguments: [String], output: consuming OwnedDescriptor
     ) throws(Errno) -> Int32 {

@@ -2,7 +2,8 @@ import ClusterModel
 import Primitives
 
 extension ProcessorList {
-    /// What `--cpus` may ask for on a machine with so many. Not asked of one that is there: its machine may have lost some since.
+    /// Validates `--cpus` against the number of CPUs. Existing containers are not checked again: the machine may have
+    /// fewer CPUs by now.
     static func check(nanoCPUs: Int64?, available: Int) throws(Failure) {
         guard let nanoCPUs, nanoCPUs != 0 else { return }
         guard (10_000_000...Int64(available) * 1_000_000_000).contains(nanoCPUs) else {

@@ -6,10 +6,10 @@ import ManagerNode
 import NIOCore
 import Primitives
 
-/// Other nodes' tasks, for commands that are given on a manager: `docker exec web.2 sh`.
+/// Locates task containers on other nodes, for commands sent to a manager such as `docker exec web.2 sh`.
 struct RemoteContainers: RemoteContainerPort {
     let daemon: Daemon
-    /// This node's own come first.
+    /// This node's containers, which take precedence.
     let own: any ContainerPort
 
     func place(of name: String) async -> ContainerPlace? {
@@ -41,7 +41,8 @@ struct RemoteContainers: RemoteContainerPort {
 extension Node {
     private static let tunnelsSince = EngineVersion(0, 2, 0)
 
-    /// Why managers do not come to its containers: it would answer in a way that no client reads. Nil where they do, as far as is known.
+    /// The error for a node too old for tunnels, whose responses no client could parse. Nil if it supports them or its
+    /// version is unknown.
     var refusalOfTunnels: Failure? {
         guard let version = description.flatMap({ EngineVersion($0.engineVersion) }), version < Node.tunnelsSince else {
             return nil
@@ -53,8 +54,8 @@ extension Node {
 }
 
 extension ClusterTables {
-    /// The task that a command means: by its name, `SERVICE.SLOT`, the beginning of its id or of its container's. Of a slot it is the one
-    /// that runs, or else the newest.
+    /// Finds a task by name, `SERVICE.SLOT`, or a prefix of its id or its container's id. For a slot, returns the
+    /// running task, or else the newest.
     func task(calledFor text: String) -> ClusterTask? {
         func newest(_ tasks: [ClusterTask]) -> ClusterTask? {
             let running = tasks.filter { $0.status.state == .running }
@@ -73,6 +74,6 @@ extension ClusterTables {
         return found.count == 1 ? found[0] : nil
     }
 
-    /// What is shorter is more likely the name of something else.
+    /// Minimum length of an id prefix. A shorter string is more likely the name of something else.
     private static let shortestID = 4
 }

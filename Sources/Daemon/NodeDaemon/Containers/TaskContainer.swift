@@ -11,7 +11,8 @@ import NodeVolumes
 import Primitives
 import WorkerNode
 
-/// A task's container on this node. It belongs to the cluster: what would be undone at once is refused.
+/// A task's container on this node. The cluster manages it, so operations that the cluster would undo at once are
+/// rejected.
 struct TaskContainer: Sendable {
     /// 64 hexadecimal digits.
     let id: String
@@ -19,13 +20,13 @@ struct TaskContainer: Sendable {
     let tasks: ContainerTasks
 
     private var task: ClusterTask { record.task }
-    /// One that runs is also found by its service and slot, as on managers: `web.2`.
+    /// The container's names. As on managers, a running one can also be found by service and slot: `web.2`.
     var entry: ContainerNames.Entry {
         let slot = task.name.dropLast(task.id.description.count + 1)
         return .init(id: id, names: [task.name, task.id.description] + (isRunning ? [String(slot)] : []))
     }
 
-    /// - Throws: ``Failure`` where it does not run.
+    /// - Throws: ``Failure`` if the container is not running.
     func process() throws(Failure) -> Container {
         guard isRunning, let container = tasks.container(of: task.id) else {
             throw Failure(.conflict, "container \(task.name) is not running")
@@ -37,7 +38,7 @@ struct TaskContainer: Sendable {
 
     var isRunning: Bool { record.isRunning }
 
-    /// - Parameter action: `renamed`, `started`.
+    /// - Parameter action: a past participle, such as `renamed` or `started`.
     func refusal(_ action: String) -> Failure {
         Failure(
             .conflict,
@@ -45,17 +46,17 @@ struct TaskContainer: Sendable {
                 + "update`, with --force for new containers")
     }
 
-    /// - Parameter image: what it was made of, for what the service leaves open.
+    /// - Parameter image: the container's image, which supplies the settings that the service leaves unset.
     func details(_ image: ImageConfig?) async -> ContainerDetails {
         let labels = task.spec.container.labels.merging(task.containerLabels) { $1 }
         var shown = task
         shown.spec.logDriver = record.logDriver
         var definition = Docker.ContainerCreate(shown, labels: labels)
-        // It runs: what is not right in it was refused before.
+        // Errors are ignored: an invalid definition was rejected before the container ran.
         if let image { try? definition.complete(with: image) }
         definition.nameHiddenPaths()
         let times = tasks.times(of: task.id)
-        // The managers' own times do not come with a task.
+        // An assigned task does not carry the managers' timestamps.
         let created = times.createdAt ?? times.exit?.startedAt ?? record.status.timestamp
         var details = ContainerDetails(
             id: id, name: task.name, created: created, definition: definition,
@@ -91,14 +92,14 @@ struct TaskContainer: Sendable {
         return state
     }
 
-    /// Also with the volumes that only the image declares.
+    /// The task with the volumes that only the image declares added to its mounts.
     private func withVolumes(_ targets: [String]) -> ClusterTask {
         var task = tasks.asOnThisNode(task)
         task.spec.container.mounts += task.spec.container.imageVolumes(targets)
         return task
     }
 
-    /// Its mounts for another container (`--volumes-from`).
+    /// The mounts that another container inherits with `--volumes-from`.
     func sharedMounts(_ image: ImageConfig) -> [Docker.Mount] {
         withVolumes(image.volumes).spec.container.mounts.map { mount in
             var shared = Docker.Mount(mount)
@@ -147,14 +148,14 @@ struct TaskContainer: Sendable {
     func kill(_ name: String?) async throws -> Int32 {
         let signal = try Signal.named(name ?? "KILL")
         let process = try process()
-        // What stands still would never hear of it.
+        // `kill()` also unpauses: a paused container would never act on the signal.
         if signal == Signal.kill { try await process.kill() } else { try await process.signal(signal) }
         return signal
     }
 
-    /// As an operator's act: the cluster replaces it where the service wants it.
+    /// Stops the container on an operator's request. The cluster replaces the task if the service calls for it.
     ///
-    /// - Returns: false where it does not run.
+    /// - Returns: false if the container is not running.
     func stop(_ order: StopOrder) async throws -> Bool {
         guard isRunning, let process = tasks.container(of: task.id) else { return false }
         let signal = try Signal.named(order.signal ?? task.spec.container.stopSignal)
@@ -165,7 +166,7 @@ struct TaskContainer: Sendable {
 }
 
 extension NodeEvent {
-    /// What Docker tells of a container, for a task's.
+    /// Docker's container events for a task's notice.
     static func all(_ notice: ContainerTasks.Notice, of task: ClusterTask) -> [NodeEvent] {
         switch notice {
         case .created: return [NodeEvent("create", of: task)]
@@ -178,7 +179,7 @@ extension NodeEvent {
         }
     }
 
-    /// - Parameter time: nil is now.
+    /// - Parameter time: nil means now.
     init(_ action: String, of task: ClusterTask, _ more: [String: String] = [:], at time: Timestamp? = nil) {
         var attributes = task.spec.container.labels.merging(task.containerLabels) { $1 }
         attributes["image"] = task.spec.container.image
@@ -188,7 +189,7 @@ extension NodeEvent {
             attributes: attributes.merging(more) { $1 }, time: time ?? Clock.wallTime)
     }
 
-    /// What is told of a container's end. Docker has whole seconds, and the name is its own.
+    /// The attributes of a `die` event. `execDuration` is Docker's name, and is in whole seconds.
     static func end(_ exitCode: Int32, _ start: Timestamp?, _ end: Timestamp) -> [String: String] {
         let seconds = start.map { max(.zero, end - $0).components.seconds } ?? 0
         return ["exitCode": "\(exitCode)", "execDuration": "\(seconds)"]

@@ -3,10 +3,10 @@ import ClusterMessages
 import Primitives
 
 extension Credentials {
-    /// These with the certificate that a manager has answered with, for the same key.
+    /// Returns these credentials with the certificate from a manager's response and the same key.
     ///
-    /// - Throws: ``Failure`` `failedPrecondition` for a certificate that does not count by this machine's clock: it would
-    ///   be worse than the one that the node has.
+    /// - Throws: ``Failure`` `failedPrecondition` if the certificate is not valid by this machine's clock, because it
+    ///   would be worse than the current one.
     func renewed(by admission: Admission, at now: Timestamp) throws -> Credentials {
         let renewed = try Credentials(
             certificatePEM: admission.certificate, keyPEM: keyPEM(), rootsPEM: admission.rootCertificates)

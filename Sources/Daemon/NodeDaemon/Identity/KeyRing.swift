@@ -4,10 +4,10 @@ import DurableLog
 import Primitives
 import Synchronization
 
-/// The node's keys in memory, and their file, which is locked as the cluster says.
+/// The node's keys in memory, and their file, which is encrypted according to the cluster's autolock setting.
 final class KeyRing: Sendable {
     private struct State {
-        /// The unlock key under which the file is; nil where it is open.
+        /// The unlock key that encrypts the file; nil if the file is not encrypted.
         var lock: UnlockKey?
         var version: UInt64
     }
@@ -17,7 +17,7 @@ final class KeyRing: Sendable {
     private let folder: StateFolder
     private let state: Mutex<State>
 
-    /// - Parameter version: of the cluster's settings that the file was written for.
+    /// - Parameter version: the version of the cluster settings that the file was written for.
     init(_ keys: NodeKeys, lock: UnlockKey? = nil, version: UInt64 = 0, node: NodeID, folder: StateFolder) {
         self.keys = keys
         self.node = node
@@ -25,7 +25,7 @@ final class KeyRing: Sendable {
         state = Mutex(State(lock: lock, version: version))
     }
 
-    /// Under which the log is sealed, with a nonce prefix that no other opening has.
+    /// The encryption for the log, with a nonce prefix unique to this opening.
     func logSealing() throws(Failure) -> LogSealing {
         guard let key = LogKey(keys.logKey) else {
             throw Failure(.dataLoss, "the log's key has \(keys.logKey.count) bytes")
@@ -35,7 +35,8 @@ final class KeyRing: Sendable {
 
     /// Writes the file for the first time.
     ///
-    /// - Parameter lock: as the cluster's settings will say, so that the keys never lie open.
+    /// - Parameter lock: the unlock key that the cluster settings will have, so that the keys are never stored
+    ///   unencrypted.
     func save(lock: UnlockKey?) throws {
         try state.withLock { state in
             try write(lock: lock, version: state.version)
@@ -43,10 +44,10 @@ final class KeyRing: Sendable {
         }
     }
 
-    /// Locks the file as the cluster's settings say, or opens it; settings older than those that it follows change nothing:
-    /// while a manager starts, it sees its past once more.
+    /// Encrypts or decrypts the file to match the cluster settings. Settings older than the file's are ignored, because
+    /// a starting manager replays its history.
     ///
-    /// - Returns: whether it changed.
+    /// - Returns: whether the file changed.
     @discardableResult
     func follow(_ cluster: Cluster) throws -> Bool {
         try state.withLock { state in
@@ -57,7 +58,7 @@ final class KeyRing: Sendable {
         }
     }
 
-    /// A worker keeps nothing of the cluster: it starts by itself.
+    /// Removes the file's encryption. A worker stores no cluster state, and must start unattended.
     func release() throws {
         try state.withLock { state in
             guard state.lock != nil else { return }
@@ -75,7 +76,7 @@ final class KeyRing: Sendable {
     }
 }
 
-/// A node whose keys are locked: its containers go on, but it takes no part in the cluster.
+/// A node whose keys are locked. Its containers keep running, but it does not participate in the cluster.
 struct LockedNode: Sendable {
     let membership: NodeMembership
     let identity: PeerIdentity
@@ -85,7 +86,7 @@ struct LockedNode: Sendable {
     let version: UInt64
     let folder: StateFolder
 
-    /// - Throws: ``Failure`` `unauthenticated` for another key.
+    /// - Throws: ``Failure`` `unauthenticated` for a wrong key.
     func unlock(with key: UnlockKey) throws -> (Credentials, KeyRing) {
         guard let keys = KeyFile.unlock(sealedKeys, with: key, of: identity.node) else {
             throw Failure(

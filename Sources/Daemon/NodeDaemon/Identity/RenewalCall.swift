@@ -7,22 +7,22 @@ import Primitives
 /// Asks the managers for a new certificate.
 struct RenewalCall {
     let connections: NodeConnections
-    /// `HOST:PORT`: where the managers are to find this node.
+    /// `HOST:PORT` at which the managers should reach this node.
     let advertisedAddress: String
-    /// The one that leads, as far as this node knows.
+    /// The leader's address, if known.
     let leader: String?
     let managers: [String]
-    /// Of the state that this node's own manager has.
+    /// The lineage of the state held by this node's own manager.
     let lineage: UInt64?
 
-    /// For the leader to answer: it may have to wait for its turn in Raft.
+    /// Timeout for one request. The leader may have to wait for Raft.
     private static let answerTimeout = Duration.seconds(20)
-    /// For one attempt: the node does nothing else meanwhile.
+    /// Timeout for a whole attempt, during which the node does nothing else.
     private static let attemptTimeout = Duration.seconds(40)
     /// Managers asked in one attempt, redirections included.
     private static let askedManagers = 8
 
-    /// - Throws: ``Failure`` `unavailable` naming what each of those that were asked has said; what keeps this node from asking.
+    /// - Throws: ``Failure`` `unavailable` listing each manager's error, or a local error that prevents the request.
     func run() async throws -> Admission {
         var candidates = [leader].compactMap { $0 } + managers.shuffled()
         var problems: [String] = []
@@ -39,7 +39,7 @@ struct RenewalCall {
             } catch let error as RPCError {
                 problems.append("\(address): \(connections.problem(at: address) ?? error.message)")
             } catch let failure as Failure {
-                // An address that is none: the others may answer.
+                // The address is invalid. Try the other managers.
                 problems.append(failure.message)
             }
         }

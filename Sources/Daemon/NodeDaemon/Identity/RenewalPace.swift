@@ -1,14 +1,15 @@
 import Primitives
 
-/// When a certificate is asked for again: at once the first time, then more and more seldom, so that a wrong clock makes
-/// no storm.
+/// Backoff for certificate renewal. The first attempt is immediate and later ones are increasingly delayed, so that a
+/// wrong clock does not cause a request storm.
 struct RenewalPace {
     private var failures = 0
     private var restsUntil = Instant(nanoseconds: 0)
 
-    /// The longest rest, and the one where a new certificate is due for renewal at once: only a clock can be wrong then.
+    /// The maximum backoff. Also used if a new certificate is already due for renewal, which can only mean a wrong
+    /// clock.
     private static let longestRest = Duration.seconds(60)
-    /// Rests differ by this share, so that nodes that failed together do not ask together.
+    /// Relative jitter of the backoff, so that nodes that failed together do not retry together.
     private static let jitter = 0.25
 
     func allows(_ now: Instant) -> Bool { now >= restsUntil }

@@ -6,23 +6,24 @@ import Logging
 import ManagerNode
 import Primitives
 
-/// A manager whose certificate is not valid: the cluster's signing key is in its own copy of the state, so it signs a new one.
+/// Lets a manager with an invalid certificate sign a new one, using the cluster's signing key from its own copy of the
+/// state.
 ///
-/// One that is not valid yet was made while a clock was ahead, or the clock here is behind now. A manager cannot tell, and signs in both
-/// cases: once its clock is right, its next certificate is.
+/// A certificate that is not valid yet was issued while a clock was ahead, or the local clock is behind now. The
+/// manager cannot tell which, and signs in both cases: once its clock is correct, its next certificate will be too.
 struct SelfRenewal {
     let manager: Manager
     let record: MembershipRecord
     let credentials: CredentialStore
     let log: Logger
 
-    /// For what was committed here to be applied again: it is read from the disk.
+    /// Timeout for replaying the committed entries from disk.
     private static let patience = Duration.seconds(10)
     private static let pause = Duration.milliseconds(20)
 
     private var isDue: Bool { credentials.current.certificate.validityProblem(at: Clock.wallTime) != nil }
 
-    /// - Returns: whether there is a new certificate; connections of before were made with the old one.
+    /// - Returns: whether a new certificate was issued. Existing connections still use the old one.
     func attempt() throws -> Bool {
         let now = Clock.wallTime
         let current = credentials.current
@@ -40,7 +41,7 @@ struct SelfRenewal {
         return true
     }
 
-    /// At the start, before the manager talks to anybody. Returns at once where the certificate is valid.
+    /// Runs at startup, before the manager contacts other nodes. Returns at once if the certificate is valid.
     func run() async throws {
         let deadline = Clock.now + SelfRenewal.patience
         while isDue, Clock.now < deadline {
@@ -51,9 +52,9 @@ struct SelfRenewal {
     }
 }
 
-/// Whether a manager's log is the one that it had: `identity/raft-begun` names the raft id whose log was begun here.
+/// Detects a lost Raft log: `identity/raft-begun` holds the Raft id for which a log was created here.
 ///
-/// A member that begins anew with an empty log could vote twice.
+/// A member that restarts with an empty log could vote twice.
 struct LogMark {
     private let folder: StateFolder
     private static let name = "identity/raft-begun"
@@ -66,7 +67,7 @@ struct LogMark {
         if try folder.read(LogMark.name) != "\(raftID)\n" { try folder.write("\(raftID)\n", to: LogMark.name) }
     }
 
-    /// Why the manager must not be started; nil where it may.
+    /// Returns the reason why the manager must not start, or nil if it may.
     func loss(of raftID: UInt64) throws -> Failure? {
         guard raftID != 0, try folder.read(LogMark.name) == "\(raftID)\n", isEmpty("\(folder.path)/raft") else {
             return nil

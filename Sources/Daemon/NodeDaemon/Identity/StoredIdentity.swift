@@ -1,11 +1,11 @@
 import ClusterIdentity
 import Primitives
 
-/// Who this node is, as it was kept.
+/// The node's identity as loaded from disk.
 enum StoredIdentity {
     case none
     case open(NodeMembership, Credentials, KeyRing)
-    /// Somebody has to unlock it first.
+    /// An operator has to unlock the node first.
     case locked(LockedNode)
 }
 
@@ -42,14 +42,14 @@ extension StateFolder {
 
     static let keyFile = "identity/keys"
 
-    /// The membership goes last: without it the node has not joined.
+    /// Writes the membership last, because its file marks the node as joined.
     func save(_ membership: NodeMembership, _ credentials: Credentials) throws {
         try write(try credentials.certificatePEM(), to: "identity/node.pem")
         try write(try credentials.rootsPEM().joined(separator: "\n"), to: "identity/roots.pem")
         try write(membership.text, to: "identity/node.conf")
     }
 
-    /// `former.pem` is of version 0.2.
+    /// Removes the identity files, including `former.pem`, which version 0.2 writes.
     func forgetMembership() {
         for name in ["node.conf", "node.pem", "former.pem", "keys", "roots.pem"] { remove("identity/\(name)") }
     }

@@ -1,18 +1,18 @@
-/// Bounds of what nodes do for each other's images.
+/// Limits for sharing images between nodes.
 enum ClusterImageLimits {
-    /// For a manager to say who has an image, and for all of them: registries wait behind that.
+    /// Timeouts for locating an image: per manager, and overall. A pull from a registry waits for this lookup.
     static let answerTime = Duration.seconds(2)
     static let findTime = Duration.seconds(5)
-    /// For a part of a blob to come from another node.
+    /// Timeout for reading one blob chunk from another node.
     static let readTime = Duration.seconds(300)
-    /// Between two looks of a manager at what was pushed, and at what services need of it.
+    /// Intervals at which a manager checks for pushed images, and for which of them services still need.
     static let look = Duration.seconds(1)
     static let longLook = Duration.seconds(30)
-    /// Before an image that did not come is asked for again.
+    /// Delay before a failed image fetch is retried.
     static let retry = Duration.seconds(60)
-    /// For a pushed image to reach another manager, and between two looks whether it has.
+    /// Timeout and polling interval for a pushed image to reach another manager.
     static let copyTime = Duration.seconds(300)
     static let copyLook = Duration.milliseconds(250)
-    /// Of a blob that a client of the registry reads.
+    /// Chunk size for sending a blob to a registry client.
     static let registryPieceBytes = 64 << 10
 }

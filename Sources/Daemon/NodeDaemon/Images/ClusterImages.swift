@@ -11,19 +11,19 @@ import Primitives
 import Synchronization
 import WorkerNode
 
-/// What this node and the others of its cluster do for each other's images.
+/// Shares images between this node and the other nodes of its cluster.
 final class ClusterImages: ImagePeers {
     private struct State {
         /// Nil outside of a cluster.
         var runtime: NodeRuntime?
-        /// Nil until it is known.
+        /// Nil until the set is known.
         var kept: Set<ContentDigest>?
     }
 
     private let state = Mutex(State())
 
     var runtime: NodeRuntime? { state.withLock { $0.runtime } }
-    /// Images that this node keeps as a manager, by their manifests.
+    /// The manifest digests of the images that this node keeps as a manager.
     var kept: Set<ContentDigest> { state.withLock { $0.kept ?? [] } }
     var isKeptKnown: Bool { state.withLock { $0.kept != nil } }
 
@@ -35,9 +35,9 @@ final class ClusterImages: ImagePeers {
 
     func keep(_ images: Set<ContentDigest>) { state.withLock { $0.kept = images } }
 
-    // MARK: What others have
+    // MARK: Images on other nodes
 
-    /// Asks whichever manager answers, this node's own first.
+    /// Asks the managers in turn where the image is, starting with this node's own.
     func find(_ image: ImageReference) async -> FoundImage? {
         guard let runtime else { return nil }
         let own = runtime.manager == nil ? [] : [runtime.membership.advertiseAddress]
@@ -88,9 +88,10 @@ final class ClusterImages: ImagePeers {
         } catch let error as RPCError { throw error.failure }
     }
 
-    // MARK: What managers keep
+    // MARK: Copies on managers
 
-    /// Whether another manager has the image, or there is none; waits for it.
+    /// Waits until another manager has the image. Returns true at once if no other manager is ready, and false on
+    /// timeout.
     ///
     /// - Throws: ``Failure`` with code `resourceExhausted` if no other manager has room for it.
     func waitForCopy(
@@ -98,7 +99,7 @@ final class ClusterImages: ImagePeers {
     ) async throws -> Bool {
         let begun = Clock.now
         let deadline = begun + time
-        /// Managers that had no room when the wait began. Until they try again, that is the answer to an earlier push.
+        /// Managers that had no room when the wait began. Until they retry, that error refers to an earlier push.
         var earlier: Set<NodeID>?
         while true {
             guard let runtime, let manager = runtime.manager else {

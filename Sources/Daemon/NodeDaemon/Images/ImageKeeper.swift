@@ -7,25 +7,26 @@ import ManagerNode
 import Orchestration
 import Primitives
 
-/// Gets a manager what was pushed to the cluster: also while it was away, or before it was a manager.
+/// Fetches a manager's copies of the images pushed to the cluster, including those pushed while it was down or not yet
+/// a manager.
 struct ImageKeeper {
     let runtime: NodeRuntime
     let images: ClusterImages
     let store: LocalImages
     let log: Logger
 
-    /// Until cancelled, or the node has stopped taking part.
+    /// Runs until cancelled or until the node stops participating in the cluster.
     @concurrent func run() async {
         defer { images.leave(runtime) }
         var pushed: [ClusterImage] = []
         var nextLook = Clock.now
         var kept: [ImageReference] = []
-        /// Until when those rest that did not come.
+        /// The earliest retry time for each image whose fetch failed.
         var resting: [ImageReference: Instant] = [:]
         while !Task.isCancelled {
             let manager = runtime.manager
             let present = manager?.roster.cluster?.images ?? []
-            // A manager that starts knows nothing yet.
+            // A starting manager has no state yet.
             let isKnown = manager == nil || manager?.roster.cluster != nil
             if isKnown, present != pushed || Clock.now >= nextLook {
                 let names = present.isEmpty ? [] : manager?.tables.imagesToKeep ?? []

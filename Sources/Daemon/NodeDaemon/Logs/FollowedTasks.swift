@@ -2,19 +2,19 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Whose logs are to be read while tasks are followed: those that were asked for, and what takes their place in their service.
+/// Tracks whose logs to read in follow mode: the requested tasks, and their replacements in the service.
 struct FollowedTasks: Sendable {
     private enum Part: Hashable, Sendable {
         case waiting(until: Instant)
         case reading
-        /// All of it was read.
+        /// The log was read to its end.
         case ended
     }
 
-    /// Nil: the given tasks alone.
+    /// Nil to follow only the given tasks.
     private let service: ServiceID?
     private var parts: [TaskID: Part]
-    /// Since when nothing is read.
+    /// The time since which no log has been read.
     private var restsSince: Instant?
 
     init(_ tasks: [TaskID], of service: ServiceID?, now: Instant) {
@@ -22,7 +22,7 @@ struct FollowedTasks: Sendable {
         parts = Dictionary(tasks.map { ($0, .waiting(until: now)) }) { first, _ in first }
     }
 
-    /// - Returns: what is to be read from now on, by node.
+    /// - Returns: the tasks to start reading now, by node.
     mutating func take(in tables: ClusterTables, now: Instant) -> [NodeID: [TaskID]] {
         if let service {
             for task in tables.tasks(of: service) where parts[task.id] == nil && task.status.state >= .assigned {
@@ -32,7 +32,7 @@ struct FollowedTasks: Sendable {
         var found: [NodeID: [TaskID]] = [:]
         for (id, part) in parts.sorted(by: { $0.key < $1.key }) {
             guard let node = tables.tasks[id]?.nodeID else {
-                // It is gone, with its log.
+                // The task was removed, and its log with it.
                 if part != .reading { parts[id] = nil }
                 continue
             }
@@ -45,12 +45,13 @@ struct FollowedTasks: Sendable {
 
     mutating func onEnd(of tasks: [TaskID]) { for id in tasks { parts[id] = .ended } }
 
-    /// The node's stream broke off: there may be more of them.
+    /// Schedules a retry after the node's stream broke, because the tasks may have more output.
     mutating func onBreak(of tasks: [TaskID], now: Instant) {
         for id in tasks { parts[id] = .waiting(until: now + LogLimits.retryPause) }
     }
 
-    /// Whether nothing more will come. In a service that may be told only after a while: another task follows one that has ended.
+    /// Whether no more output will come. For a service this is only decided after a delay, because a new task may
+    /// replace an exited one.
     mutating func isOver(in tables: ClusterTables, now: Instant) -> Bool {
         let isIdle = parts.values.allSatisfy { $0 == .ended }
         guard let service, tables.services[service] != nil else { return isIdle }

@@ -1,11 +1,11 @@
 import EngineAPI
 import Synchronization
 
-/// Hands lines over from those who read nodes to the one who writes them. Either side waits for the other.
+/// Passes log lines from the per-node readers to the single writer, with backpressure.
 final class LineExchange: Sendable {
     private struct State: Sendable {
         var merge: LineMerge
-        /// Something has come since the writer looked.
+        /// Something has changed since the writer last checked.
         var hasNews = false
         var isFinished = false
         var writer: CheckedContinuation<Void, Never>?
@@ -24,7 +24,7 @@ final class LineExchange: Sendable {
     func close(_ source: Int) { change { $0.close(source) } }
     func add(notice: LogLine) { change { $0.add(notice: notice) } }
 
-    /// Returns when the writer wants more of the source, or nothing more at all.
+    /// Adds lines, and returns when there is room for more from this source or the exchange has finished.
     func add(_ lines: [LogLine], from source: Int) async {
         change { $0.add(lines, from: source) }
         await withCheckedContinuation { continuation in
@@ -47,7 +47,7 @@ final class LineExchange: Sendable {
         writer?.resume()
     }
 
-    /// Nothing more comes, or is wanted.
+    /// Ends the exchange: no more lines will come, or none are wanted.
     func finish() {
         let waiting = state.withLock { state in
             state.isFinished = true
@@ -60,7 +60,7 @@ final class LineExchange: Sendable {
 
     // MARK: The writer
 
-    /// - Returns: the next lines; nil at the end, and once the task is cancelled.
+    /// - Returns: the next lines, or nil at the end and after cancellation.
     func next() async -> [LogLine]? {
         while true {
             let (lines, isFinished, readers) = state.withLock { state in

@@ -1,26 +1,27 @@
 import EngineAPI
 import Primitives
 
-/// Puts the lines of several nodes together: what there is at the beginning by its time, then each line as it comes.
+/// Merges the log lines of several nodes: past lines in time order, then live lines as they arrive.
 ///
-/// A node gives its lines in the order of time, and no more of them than ``isFull(_:)`` allows: all are never in memory.
+/// Each node sends its lines in time order, and only as many as ``isFull(_:)`` allows, so the whole log is never in
+/// memory.
 struct LineMerge: Sendable {
     private struct Source: Sendable {
         var past: [LogLine] = []
-        /// Of `past`, what is still to come begins here.
+        /// Index of the next unmerged line in `past`.
         var position = 0
         var live: [LogLine] = []
         var isPastOver = false
-        /// One of its lines is among those that are compared.
+        /// One of the source's lines is in `heads`.
         var hasHead = false
-        /// Nothing more comes.
+        /// The source sends no more lines.
         var isClosed = false
     }
 
-    /// The newest so many lines of the past are given; nil: all.
+    /// How many of the newest past lines to return; nil means all.
     private let tail: Int?
     private var sources: [Int: Source] = [:]
-    /// Sources whose next line is not known: until it is, no other one is the next.
+    /// Sources whose next line has not arrived yet. The merge cannot advance until this set is empty.
     private var silent: Set<Int> = []
     private var heads = TimeMerge<LogLine>()
     private var newest: [LogLine] = []
@@ -30,13 +31,13 @@ struct LineMerge: Sendable {
 
     init(tail: Int?) { self.tail = tail }
 
-    /// A node that is asked; before ``begin()`` for its past, too.
+    /// Adds a source. Call it before ``begin()`` to include the source's past lines in the merge.
     mutating func open(_ id: Int) {
         sources[id] = Source(isPastOver: isPastOver)
         compare(id)
     }
 
-    /// All are open whose past is to be put together.
+    /// Starts the merge. All sources whose past lines are to be merged must be open.
     mutating func begin() { hasBegun = true }
 
     mutating func add(_ lines: [LogLine], from id: Int) {
@@ -47,25 +48,25 @@ struct LineMerge: Sendable {
 
     mutating func add(notice: LogLine) { notices.append(notice) }
 
-    /// What the source gives from now on is new.
+    /// Marks the source's further lines as live.
     mutating func endPast(of id: Int) {
         sources[id]?.isPastOver = true
         compare(id)
     }
 
-    /// The source gives nothing more.
+    /// Marks the end of the source's lines.
     mutating func close(_ id: Int) {
         sources[id]?.isClosed = true
         endPast(of: id)
     }
 
-    /// - Returns: whether it has to wait until lines of it were taken.
+    /// - Returns: whether the source has to wait until some of its lines are taken.
     func isFull(_ id: Int) -> Bool {
         guard let source = sources[id] else { return false }
         return source.past.count - source.position + source.live.count >= LogLimits.linesWaiting
     }
 
-    /// - Returns: the lines that are next.
+    /// - Returns: the lines that are ready for output.
     mutating func take() -> [LogLine] {
         var lines = notices
         notices = []
@@ -89,7 +90,7 @@ struct LineMerge: Sendable {
                 continue
             }
             newest.append(line)
-            // Not at each line, which would move all others.
+            // Trim in batches, because each removal shifts the whole array.
             if newest.count > 2 * tail { newest.removeFirst(newest.count - tail) }
         }
         guard silent.isEmpty else { return }
@@ -98,7 +99,7 @@ struct LineMerge: Sendable {
         newest = []
     }
 
-    /// Puts the source's next line among those that are compared.
+    /// Moves the source's next past line into `heads`.
     private mutating func compare(_ id: Int) {
         guard let source = sources[id] else { return }
         var hasHead = source.hasHead

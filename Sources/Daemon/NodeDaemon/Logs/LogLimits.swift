@@ -1,11 +1,11 @@
-/// Bounds of what managers read of tasks' logs.
+/// Limits for reading task logs on a manager.
 enum LogLimits {
-    /// Of one node, that are read and not written: what is slower holds up the node.
+    /// Lines buffered per node. Beyond that, a slow client blocks the node's stream.
     static let linesWaiting = 1_000
-    /// Between two looks at whether a service that is followed has new tasks.
+    /// Polling interval for new tasks of a followed service.
     static let look = Duration.seconds(1)
-    /// Before a node whose stream broke off is asked again.
+    /// Delay before reconnecting to a node whose stream broke.
     static let retryPause = Duration.seconds(5)
-    /// A followed service is over when nothing of it has run for so long.
+    /// Following a service ends when none of its tasks has run for this long.
     static let restPeriod = Duration.seconds(10)
 }

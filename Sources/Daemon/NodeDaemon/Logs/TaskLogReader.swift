@@ -15,17 +15,17 @@ struct TaskLogReader: Sendable {
     let connections: NodeConnections
     let options: LogOptions
 
-    /// What has happened while a service is followed.
+    /// An event in the loop that follows the logs.
     private enum Event: Sendable {
         case look
         case end(NodeID, [TaskID])
         case failure(NodeID, [TaskID], any Error)
     }
 
-    /// Lines of the past come sorted by time over all nodes, followed ones as they arrive. A node that cannot be asked is named once, and the
-    /// others go on.
+    /// Streams the tasks' logs: past lines sorted by time across all nodes, then live lines as they arrive. An
+    /// unreachable node is reported once, and the other nodes continue.
     ///
-    /// - Parameter service: whose new tasks are followed, too; nil: the given ones alone.
+    /// - Parameter service: a service whose new tasks are followed too; nil for only the given tasks.
     func lines(of tasks: [TaskID], following service: ServiceID?) -> AsyncThrowingStream<LogLine, any Error> {
         let lines = TakenLines(tail: options.newest) { exchange in await feed(exchange, tasks, following: service) }
         return AsyncThrowingStream(unfolding: { await lines.next() })
@@ -71,7 +71,7 @@ struct TaskLogReader: Sendable {
         return .look
     }
 
-    /// Whatever comes of it, nobody waits for the source afterwards.
+    /// Reads one node's logs. Always closes the source, so that the merge does not wait for it.
     private func read(
         _ id: NodeID, _ tasks: [TaskID], _ marks: ReadMarks, into exchange: LineExchange, as source: Int
     ) async -> Event {
@@ -81,7 +81,7 @@ struct TaskLogReader: Sendable {
             guard let node, node.status.state == .ready, let address = node.agentAddress else {
                 throw Failure(.unavailable, "it is \(node.map { "\($0.status.state)" } ?? "gone")")
             }
-            // Older ones do not say where the past ends.
+            // Nodes older than 0.2.0 do not mark the end of the past lines.
             let version = node.description.flatMap { EngineVersion($0.engineVersion) }
             if options.follow, version.map({ $0 < EngineVersion(0, 2, 0) }) ?? true { exchange.endPast(of: source) }
             let client = try connections.client(to: address, of: id)
@@ -106,10 +106,10 @@ struct TaskLogReader: Sendable {
             text: Array("logs of node \(name) cannot be read: \(reason)\n".utf8))
     }
 
-    /// Behind what was read of the tasks before, where their node's stream broke off.
+    /// Builds the request. After a broken stream, it resumes after the lines already read.
     private func request(_ tasks: [TaskID], _ marks: ReadMarks) -> LogsRequest {
         let resumed = marks.oldest(of: tasks)
-        // The newest lines of all tasks are among as many of each.
+        // The newest N lines overall are among the newest N of each task.
         let tail = resumed == nil ? [options.tail, options.newest].compactMap(\.self).min() : nil
         return LogsRequest(
             tasks: tasks, stdout: options.stdout, stderr: options.stderr, follow: options.follow,
@@ -117,7 +117,7 @@ struct TaskLogReader: Sendable {
     }
 }
 
-/// What somebody reads, a line at a time. Nothing goes on behind it once nobody does.
+/// Hands merged lines to the consumer one at a time. The background work is cancelled when the consumer releases it.
 private final class TakenLines: Sendable {
     private let exchange: LineExchange
     private let work: Task<Void, Never>
@@ -146,7 +146,7 @@ private final class TakenLines: Sendable {
     }
 }
 
-/// How far the logs of tasks were read. Times in a log strictly increase.
+/// The timestamp of the last line read, per task. Timestamps within a log strictly increase.
 private final class ReadMarks: Sendable {
     private let last = Mutex<[TaskID: Timestamp]>([:])
 
@@ -158,7 +158,7 @@ private final class ReadMarks: Sendable {
         }
     }
 
-    /// - Returns: nil where of one of them nothing was read.
+    /// - Returns: nil if no line has been read for one of the tasks.
     func oldest(of tasks: [TaskID]) -> Timestamp? {
         last.withLock { last in
             let times = tasks.compactMap { last[$0] }

@@ -2,7 +2,7 @@ import ContainerRuntime
 import LinuxSystem
 
 extension DaemonSettings {
-    /// - Parameter owner: names the folders of its containers, in the state folder and the run folder.
+    /// - Parameter owner: the subdirectory for the runtime's containers, in the state and run directories.
     func runtime(for owner: String) throws -> ContainerRuntime {
         try ContainerRuntime(
             RuntimeSettings(
@@ -10,13 +10,13 @@ extension DaemonSettings {
                 cgroupParent: String(cgroupParent.drop { $0 == "/" }), initPath: containerInit))
     }
 
-    /// Whatever becomes of this process: cgroups that it has made, and that nobody is in, go with it.
+    /// Arranges for the empty cgroups that this process created to be removed when it exits, however it exits.
     public func removeEmptyCgroupsAtEnd() {
-        // Where there are none the daemon does not start, and says why.
+        // Without cgroups the daemon fails to start, and reports that itself.
         guard let layout = try? CgroupLayout.ofThisNode() else { return }
         let parent = Cgroup(layout: layout, path: cgroupParent)
         let own = ["containers", "supervisors", "network"].map(parent.child)
-        // One that was there before may be somebody's, with limits of his own.
+        // Keep a parent cgroup that already existed: an administrator may have set limits on it.
         EmptyCgroups.removeAtEnd(parent.exists ? own : own + [parent])
     }
 }

@@ -18,7 +18,7 @@ import Primitives
 import Synchronization
 import WorkerNode
 
-/// This machine: its images, volumes, containers and what it is.
+/// This machine's images, volumes, containers and host information.
 final class Machine: NodePort {
     private let settings: DaemonSettings
     private let log: Logger
@@ -27,7 +27,7 @@ final class Machine: NodePort {
     let volumes: VolumeAdapter
     private let nodeVolumes: NodeVolumes
     private let network: NodeNetwork
-    /// Of plain containers.
+    /// The networks of plain containers.
     let networks: LocalNetworks
     private let tasks = RunningTasks()
     private let events: EventHub
@@ -35,7 +35,7 @@ final class Machine: NodePort {
     var allContainers: NodeContainers { NodeContainers(plain: plain, tasks: tasks, images: images, execs: execs) }
     private let execs = ExecTable()
     private let fileWork: ContainerFiles
-    /// Of a kernel that stays the same.
+    /// Cached, because the kernel does not change while the daemon runs.
     private let missingLimits = Mutex<Set<String>?>(nil)
     let builds: BuildAdapter
     var containerFiles: ContainerFileAdapter {
@@ -77,7 +77,7 @@ final class Machine: NodePort {
         tasks.set(plain)
     }
 
-    /// A UUID that stays the same for this state folder, in a cluster or not.
+    /// A UUID that is stable for this state directory, independent of cluster membership.
     private static func engineID(folder: String, _ log: Logger) -> String {
         let path = folder + "/id"
         do {
@@ -91,7 +91,7 @@ final class Machine: NodePort {
         }
     }
 
-    /// Opens what needs time.
+    /// Performs the slow part of initialization.
     func open() async throws {
         try nodeVolumes.open()
         let store = try await LocalImages.open(
@@ -110,13 +110,13 @@ final class Machine: NodePort {
         try await plain.restore()
     }
 
-    /// From now on, where that is asked for.
+    /// Starts enforcing the disk limit for images, if one is configured.
     func limitImages() async {
         guard let bytes = settings.imageLimitBytes else { return }
         await images.limit(to: bytes, log)
     }
 
-    /// This node is in no cluster.
+    /// Configures networking for a node that is not in a cluster.
     func standAlone() async {
         await networks.cluster.enter(.alone)
         do { try await network.leave() } catch {
@@ -124,17 +124,17 @@ final class Machine: NodePort {
         }
     }
 
-    /// The machine goes down: as ``Daemon/endContainers()``, for the plain ones.
+    /// Stops the plain containers for a machine shutdown; see ``Daemon/endContainers()``.
     func endPlainContainers() async { await plain.endAll() }
 
-    /// Ends pulls under way; nothing is asked of it afterwards.
+    /// Shuts down, cancelling pulls in progress. No method may be called afterwards.
     func close() async {
         await plain.stop()
         await network.stop()
         do { try await images.store().shutdown() } catch { log.debug("the image store is not closed: \(error)") }
     }
 
-    /// Containers that have the API's socket had the one of an earlier run of the daemon.
+    /// Remounts the API socket in containers that still have the socket of an earlier daemon run.
     func renewSockets() async {
         for runtime in [runtime, plain.maker.runtime] {
             do {
@@ -175,7 +175,7 @@ final class Machine: NodePort {
 
     func forgetTasks() { removeTree("\(settings.state)/records") }
 
-    /// The next cluster gets another one.
+    /// Removes the overlay key, so that the next cluster gets a new one.
     func forgetOverlayKey() {
         do { try File.remove(overlayKeyFile.path) } catch { log.warning("the overlay's key is not removed: \(error)") }
     }
@@ -186,7 +186,7 @@ final class Machine: NodePort {
         } catch { log.error("cannot remove \(path): \(error)") }
     }
 
-    // MARK: What it is
+    // MARK: Host information
 
     private var hostname: String {
         var name = utsname()
@@ -236,7 +236,7 @@ final class Machine: NodePort {
         return facts
     }
 
-    /// One of each kind that people set.
+    /// One value for each commonly used limit, to probe for kernel support.
     private static let usualLimits: CgroupLimits = {
         var limits = CgroupLimits(
             cpuNanos: 1, cpuShares: 1, memoryBytes: 1, memoryReservationBytes: 1, memoryAndSwapBytes: 1, pids: 1,
@@ -272,7 +272,7 @@ final class Machine: NodePort {
     var containerCounts: RuntimeFigures { runtime.figures }
     func networkCounters() async throws -> NetworkCounters { try await network.counters() }
 
-    /// Bytes of a packet inside the overlay, as far as this machine's underlay decides.
+    /// The overlay MTU in bytes, as derived from this machine's underlay.
     func overlayMTU(_ membership: NodeMembership) -> UInt16 {
         let underlay = Underlay.mtu(of: membership.dataPathAddress, toward: [])
         return NetworkAllocation.mtu(underlay: underlay ?? NetworkAllocation.greatestUnderlay)
@@ -287,14 +287,14 @@ final class Machine: NodePort {
     }
 }
 
-/// The machine's addresses (getifaddrs(3)), but for those that only its containers reach.
+/// The machine's addresses (getifaddrs(3)), except for those that only its containers can reach.
 enum Interfaces {
     struct Address {
         var name: String
         var address: IPAddress
         var prefixLength: UInt8
 
-        /// Whether other machines can reach it, whatever link they are on.
+        /// Whether the address is reachable beyond its own link: neither loopback nor link-local.
         var isShared: Bool {
             switch address {
             case .v4(let address): address.value >> 24 != 127 && address.value >> 16 != 0xa9fe
@@ -304,7 +304,7 @@ enum Interfaces {
         }
     }
 
-    /// Those of IPv4 first.
+    /// All addresses, IPv4 first.
     static func all() -> [Address] {
         var list: UnsafeMutablePointer<ifaddrs>?
         guard getifaddrs(&list) == 0 else { return [] }
@@ -328,7 +328,7 @@ enum Interfaces {
         return result.filter(isIPv4) + result.filter { !isIPv4($0) }
     }
 
-    /// In network order: 4 or 16; nil for what is neither.
+    /// The 4 or 16 address bytes in network order, or nil for other address families.
     private static func rawAddress(_ address: UnsafeMutablePointer<sockaddr>?) -> [UInt8]? {
         switch address?.pointee.sa_family {
         case sa_family_t(AF_INET):

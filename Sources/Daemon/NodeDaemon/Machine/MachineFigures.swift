@@ -3,9 +3,9 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// What the kernel tells of the machine as a whole.
+/// Reads machine-wide resource usage from the kernel.
 enum MachineFigures {
-    /// - Parameter folder: on the disk that counts.
+    /// - Parameter folder: a directory on the disk to report.
     static func read(diskOf folder: String) -> MachineReading {
         let devices = deviceNames(in: (try? File.readText("/proc/partitions")) ?? "")
         let memory = (try? File.readText("/proc/meminfo")) ?? ""
@@ -27,7 +27,7 @@ enum MachineFigures {
     static func usage(processors: String, memory: String, interfaces: [InterfaceCounters]) -> ContainerUsage {
         var usage = ContainerUsage()
         usage.onlineCPUs = Machine.cpus
-        // Hundredths of a second: of users, nice ones, the kernel, idle, waiting for disks, interrupts, soft ones, stolen.
+        // In hundredths of a second: user, nice, system, idle, iowait, irq, softirq, steal.
         let line = processors.split(separator: "\n").first ?? ""
         let ticks = line.split(separator: " ").dropFirst().map { (UInt64($0) ?? 0) * 10_000_000 }
         if ticks.count >= 8 {
@@ -44,7 +44,7 @@ enum MachineFigures {
         usage.memoryBytes = used
         usage.memoryDetails = [
             "anon": sizes["AnonPages"] ?? 0, "file": sizes["Cached"] ?? 0, "file_mapped": sizes["Mapped"] ?? 0,
-            // What could be taken back at once.
+            // Memory that can be reclaimed immediately.
             "inactive_file": used - min(used, needed),
         ]
         usage.extras.swapBytes = sizes["SwapTotal"].map { $0 - min($0, sizes["SwapFree"] ?? 0) }
@@ -62,7 +62,7 @@ enum MachineFigures {
         return sizes
     }
 
-    /// Two lines of titles, then the numbers, size and name of each device.
+    /// Parses /proc/partitions: two header lines, then major, minor, size and name of each device.
     static func deviceNames(in partitions: String) -> [String: String] {
         var names: [String: String] = [:]
         for line in partitions.split(separator: "\n") {
@@ -72,11 +72,13 @@ enum MachineFigures {
         return names
     }
 
-    /// What has passed the disks themselves: a partition's is in its disk's, and so is that of what is made of others.
+    /// I/O of the physical disks. Partitions and virtual devices are skipped, because their disks already count their
+    /// I/O.
     ///
     /// - Parameters:
-    ///   - text: /proc/diskstats (proc_diskstats(5)): numbers, name, then reads and writes with their sectors in between.
-    ///   - whole: names of devices that are no partitions.
+    ///   - text: /proc/diskstats (proc_diskstats(5)): major, minor, name, then the read and write counters including
+    ///     sectors.
+    ///   - whole: names of the devices that are not partitions.
     static func disks(in text: String, whole: Set<String>) -> [ContainerUsage.BlockDevice] {
         text.split(separator: "\n").compactMap { line in
             let words = line.split(separator: " ")
@@ -92,13 +94,13 @@ enum MachineFigures {
     }
 
     private static let madeOfOthers = ["loop", "ram", "zram", "dm-", "md"]
-    /// The kernel counts in these, whatever the disk has.
+    /// The kernel counts in 512-byte sectors, regardless of the disk's sector size.
     private static let sectorBytes: UInt64 = 512
 
     private static func disk(of folder: String, _ devices: [String: String]) -> MachineReading.Disk? {
         var (file, system) = (stat(), statvfs())
         guard stat(folder, &file) == 0, statvfs(folder, &system) == 0 else { return nil }
-        // As major(3) and minor(3) of glibc take them apart.
+        // Same decoding as glibc's major(3) and minor(3).
         let device = UInt64(file.st_dev)
         let major = device >> 8 & 0xfff | device >> 32 & 0xffff_f000
         let minor = device & 0xff | device >> 12 & 0xffff_ff00

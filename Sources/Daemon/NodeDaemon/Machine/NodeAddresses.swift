@@ -1,26 +1,26 @@
 import ClusterWire
 import Primitives
 
-/// Where a node listens and is reached.
+/// A node's listen, advertise and data path addresses.
 struct NodeAddresses: Sendable {
     /// `HOST:PORT` each.
     var listen: String
     var advertise: String
-    /// Without port; of this machine.
+    /// A local address, without a port.
     var dataPath: String
-    /// The one that has the advertised address; empty for a name, or an address beyond a NAT.
+    /// The interface with the advertised address; empty for a host name or a NAT address.
     var interface: String
 
-    /// Fills in what was not said: the port, and the one address that the machine has.
+    /// Fills in defaults: the port, and the machine's address if it has only one.
     ///
     /// - Parameters:
     ///   - listen: `ADDRESS[:PORT]`, or empty: all addresses.
     ///   - advertise: `ADDRESS|NAME|INTERFACE[:PORT]`, or empty.
     ///   - dataPath: `ADDRESS|INTERFACE`, or empty.
-    ///   - former: what they were, of a node that had some: the data path is kept where it was another address than the
-    ///     advertised one, or nothing else is of this machine.
-    ///   - interfaces: of this machine.
-    /// - Throws: ``Failure`` `invalidArgument` naming what is wrong, with the addresses to choose from where there are several.
+    ///   - former: the node's previous addresses, if any. The previous data path address is kept if it differed from
+    ///     the advertised one, or if the new advertised address is not local.
+    ///   - interfaces: the addresses of this machine.
+    /// - Throws: ``Failure`` `invalidArgument`, listing the candidate addresses if there are several.
     init(
         listen: String, advertise: String, dataPath: String, former: NodeMembership? = nil,
         interfaces: [Interfaces.Address]
@@ -33,7 +33,7 @@ struct NodeAddresses: Sendable {
         } else if ["0.0.0.0", "::"].contains(host) {
             host = try NodeAddresses.onlyOne(of: interfaces)
         }
-        // A machine without IPv6 could not listen there.
+        // Default to `::` only for an IPv6 address, because a machine without IPv6 could not listen there.
         if listen.isEmpty, IPv6Address(host) != nil { listened.host = "::" }
         self.listen = HostPort.join(listened.host, listened.port)
         self.advertise = HostPort.join(host, port)
@@ -66,7 +66,7 @@ struct NodeAddresses: Sendable {
 
     private static func onlyOne(of interfaces: [Interfaces.Address]) throws(Failure) -> String {
         let shared = interfaces.filter(\.isShared)
-        // A machine has many of IPv6, and mostly one of IPv4.
+        // Prefer IPv4: a machine usually has one IPv4 address but many IPv6 addresses.
         let ipv4 = shared.filter { if case .v4 = $0.address { true } else { false } }
         let candidates = ipv4.isEmpty ? shared : ipv4
         guard let first = candidates.first else {
@@ -82,11 +82,11 @@ struct NodeAddresses: Sendable {
         return first.address.description
     }
 
-    /// An address as people write it.
+    /// Parses an address given by the user.
     ///
     /// - Parameters:
-    ///   - port: where the text has none.
-    ///   - what: for the error.
+    ///   - port: the default port.
+    ///   - what: the kind of address, for error messages.
     private static func read(
         _ text: String, port: Int, _ interfaces: [Interfaces.Address], _ what: String
     ) throws(Failure) -> (host: String, port: Int) {
@@ -103,7 +103,7 @@ struct NodeAddresses: Sendable {
         return (interfaces.first { $0.name == host }?.address.description ?? host, port)
     }
 
-    /// An address, or a name: what has digits and dots alone is an address or nothing.
+    /// Whether the text is an IP address or a host name. Text without letters must be a valid address.
     private static func isHost(_ text: String) -> Bool {
         if IPAddress(text) != nil { return true }
         let allowed = text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }

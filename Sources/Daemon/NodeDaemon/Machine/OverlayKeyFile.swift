@@ -2,18 +2,19 @@ import LinuxSystem
 import OverlayProtocol
 import Primitives
 
-/// The node's key pair of the overlay, for as long as the machine is up.
+/// Stores the node's overlay key pair until the machine reboots.
 ///
-/// Sessions of containers that go on need it when `swarmd` starts again; a machine that starts has none, and the managers tell the
-/// others of its new key. So it is written to no disk, and nobody who takes one can pass for this node.
+/// The sessions of running containers need the key when `swarmd` restarts. After a reboot there are no sessions, and
+/// the managers distribute the new key. So the key is never written to disk, and a stolen disk cannot be used to
+/// impersonate this node.
 struct OverlayKeyFile {
-    /// On a file system in memory, as `/run` is.
+    /// A path on an in-memory file system, such as `/run`.
     let path: String
 
-    /// Makes the pair when it is first asked for.
+    /// Loads the key pair, generating it on first use.
     func load() throws(Failure) -> KeyPair {
         do throws(Errno) {
-            // A damaged one is replaced, as after a start of the machine.
+            // A corrupt file is replaced, as after a reboot.
             if let keys = KeyPair(secretBytes: try File.read(path, maximumBytes: 1 << 10)) { return keys }
         } catch  where error == .noSuchFile {
         } catch { throw Failure(.unavailable, "cannot read \(path)", cause: error) }

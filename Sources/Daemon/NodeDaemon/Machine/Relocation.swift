@@ -3,18 +3,18 @@ import Glibc
 import Logging
 import Primitives
 
-/// A node whose machine has another address than it had before.
+/// Updates a node's addresses after its machine's address has changed.
 ///
-/// What was an address of one of the machine's interfaces is replaced when it is on none any more. A name or an address
-/// beyond a NAT never was, and stays.
+/// An advertised address that belonged to a local interface is replaced once no interface has it. A host name or NAT
+/// address never did, and is kept.
 struct Relocation {
-    /// What `swarmd --advertise-addr` says: ADDRESS|INTERFACE[:PORT].
+    /// The value of `swarmd --advertise-addr`: ADDRESS|INTERFACE[:PORT].
     var told: String?
     var interfaces: [Interfaces.Address]
 
-    /// The membership as it is to be from now on, durably.
+    /// Updates the membership and persists it.
     ///
-    /// - Throws: ``Failure`` where it cannot be kept.
+    /// - Throws: ``Failure`` if it cannot be written.
     func settle(_ membership: NodeMembership, in folder: StateFolder, log: Logger) throws -> NodeMembership {
         let (settled, complaint) = look(at: membership)
         if let complaint { log.warning("\(complaint)") }
@@ -25,7 +25,7 @@ struct Relocation {
         return settled
     }
 
-    /// - Returns: the membership as it is to be, and why it may be none by which others reach the node.
+    /// - Returns: the updated membership, and a warning if other nodes may not reach this node at its address.
     func look(at membership: NodeMembership) -> (settled: NodeMembership, complaint: String?) {
         var settled = membership
         var complaint: String?
@@ -51,8 +51,9 @@ struct Relocation {
         return (settled, complaint)
     }
 
-    /// The first address of the interface that had the old one; where there is no such interface any more, the only one that
-    /// the machine has. An interface without an address is one that waits for it. The other nodes count on the kind of address.
+    /// The replacement address: the first one of the same interface or, if that interface no longer exists, the
+    /// machine's only address. Nil while the interface exists without an address. Other nodes rely on the address
+    /// family, so it never changes.
     private func successor(of membership: NodeMembership) -> String? {
         let isIPv6 = IPv6Address(membership.host) != nil
         let usable = interfaces.filter { entry in
@@ -65,7 +66,7 @@ struct Relocation {
 }
 
 extension NodeMembership {
-    /// Everything that was at the old address is at the new one.
+    /// Replaces every occurrence of the old address with the new one.
     fileprivate mutating func move(to newHost: String, port newPort: Int?) {
         let (oldHost, old) = (host, advertiseAddress)
         advertiseAddress = HostPort.join(newHost, newPort ?? (try? HostPort.split(old))?.port ?? HostPort.usualPort)

@@ -5,16 +5,16 @@ import LinuxSystem
 import Logging
 import Primitives
 
-/// A join that failed here after the managers had admitted the node: they are asked to forget it.
+/// Rolls back a join that failed locally after the managers had admitted the node, by asking them to remove it.
 struct FailedJoin {
     let credentials: Credentials
     let managers: [String]
     let log: Logger
 
-    /// Somebody waits for the answer.
+    /// A short timeout, because the user is waiting for the response.
     private static let patience = Duration.seconds(10)
 
-    /// - Returns: what went wrong, and what became of the node on the managers' list.
+    /// - Returns: the original error, extended by whether the managers still list the node.
     func takeBack(after error: any Error) async -> Failure {
         let failure = error as? Failure ?? Failure(.internal, "\(error)")
         let node = credentials.identity.node
@@ -42,17 +42,17 @@ struct FailedJoin {
     }
 }
 
-/// By which this machine asks to be a member, until it is one. Managers know by it who comes again after a join that failed on its way,
-/// and put the new node in the place of the one that was never heard of.
+/// Stores the key that a machine uses for join requests until it is a member. Managers recognize a retry after a failed
+/// join by this key, and replace the node that never connected with the new one.
 ///
-/// Until the machine reboots: a clone of its disk is another machine.
+/// The key lasts only until a reboot, so that a clone of the disk counts as another machine.
 struct JoinerKeyFile {
-    /// On a file system in memory, as `/run` is.
+    /// A path on an in-memory file system, such as `/run`.
     let path: String
 
-    /// Makes the key when it is first asked for.
+    /// Loads the key, generating it on first use.
     func load() throws -> JoinerCredentials {
-        // A damaged one is replaced.
+        // A corrupt file is replaced.
         if let known = try? File.readText(path, maximumBytes: 1 << 12),
             let credentials = try? JoinerCredentials(keyPEM: known, at: Clock.wallTime)
         {

@@ -11,12 +11,13 @@ struct Founding {
     let membership: NodeMembership
     let credentials: Credentials
     let keys: NodeKeys
-    /// Of a cluster whose managers are locked.
+    /// The unlock key, if autolock is enabled.
     let lock: UnlockKey?
-    /// The state that the cluster begins with.
+    /// The cluster's initial state.
     let tables: ClusterTables
 
-    /// - Parameter machine: known from the start: a node that does not tell its version counts as an old one, which refuses newer features.
+    /// - Parameter machine: recorded from the start, because a node without a version counts as old and blocks newer
+    ///   features.
     init(_ request: InitRequest, _ addresses: NodeAddresses, _ machine: NodeDescription) throws {
         var random = SystemRandomNumberGenerator()
         let now = Clock.wallTime

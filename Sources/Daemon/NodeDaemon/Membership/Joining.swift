@@ -8,16 +8,17 @@ import LinuxSystem
 import ManagerNode
 import Primitives
 
-/// What a machine needs to be a member.
+/// The membership, credentials and keys of a newly admitted node.
 struct Admitted: Sendable {
     var membership: NodeMembership
     var credentials: Credentials
     var keys: NodeKeys
-    /// Under which the keys are kept from the beginning; nil: open, until the state is here.
+    /// The unlock key that encrypts the keys from the start. If nil, they stay unencrypted until the cluster state
+    /// arrives.
     var lock: UnlockKey?
 }
 
-/// Asks the managers that a token names to admit this machine, or to let a member in again.
+/// Asks the managers listed in a token to admit this machine, or to readmit a member.
 struct Joining {
     private let token: JoinToken
     private let managers: [String]
@@ -28,12 +29,12 @@ struct Joining {
     private let machine: NodeDescription
     private let credentials: JoinerCredentials
 
-    /// For one manager to answer, in seconds.
+    /// Timeout for one manager's response, in seconds.
     private static let answerSeconds = 20
     /// Managers asked in turn, redirections to the leader included.
     private static let attempts = 15
 
-    /// - Parameter credentials: the same ones as long as the machine has not joined.
+    /// - Parameter credentials: must be the same for every attempt until the machine has joined.
     init(
         _ request: JoinRequest, _ addresses: NodeAddresses, _ machine: NodeDescription,
         _ credentials: JoinerCredentials
@@ -43,8 +44,8 @@ struct Joining {
     }
 
     /// - Parameters:
-    ///   - member: who the node is; its certificate may have run out.
-    ///   - hasLostLog: the node is to be a manager, and its log is gone.
+    ///   - member: the node's current credentials; the certificate may have expired.
+    ///   - hasLostLog: the node should be a manager, but its log is lost.
     init(
         renewing member: Credentials, _ request: JoinRequest, advertiseAddress: String, hasLostLog: Bool,
         _ machine: NodeDescription
@@ -124,22 +125,22 @@ struct Joining {
         }
     }
 
-    /// What was asked for and is not done; nil where nothing is.
+    /// Returns a warning if the manager did not apply the requested labels.
     func warning(_ admission: Admission) -> String? {
         guard !labels.isEmpty, !admission.gaveLabels else { return nil }
         return "the manager that admitted this node runs an earlier version, which gives no labels to nodes that join: "
             + "`swarmctl node update --label-add` on a manager does"
     }
 
-    /// Who the new member is.
+    /// The new member's credentials.
     func credentials(_ admission: Admission) throws -> Credentials {
         try Credentials(
             certificatePEM: admission.certificate, keyPEM: credentials.keyPEM(), rootsPEM: admission.rootCertificates)
     }
 
-    /// What it begins with.
+    /// The new member's initial membership and keys.
     ///
-    /// - Throws: ``Failure`` `failedPrecondition` where this machine's clock is not within the new certificate's time.
+    /// - Throws: ``Failure`` `failedPrecondition` if the new certificate is not valid by this machine's clock.
     func membership(
         _ admission: Admission, _ credentials: Credentials, _ addresses: NodeAddresses
     ) throws -> Admitted {
@@ -161,7 +162,7 @@ struct Joining {
 }
 
 extension Failure {
-    /// Another manager would say the same.
+    /// Whether retrying with another manager would give the same error.
     fileprivate var isFinal: Bool {
         [.unauthenticated, .permissionDenied, .failedPrecondition].contains(code)
     }

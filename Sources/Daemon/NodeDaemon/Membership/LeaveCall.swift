@@ -3,30 +3,30 @@ import ClusterWire
 import GRPCCore
 import Primitives
 
-/// Asks the managers to let this node go, one after the other, until one that leads has done so.
+/// Sends a leave request to the managers in turn, until the leader has accepted it.
 struct LeaveCall {
     let connections: NodeConnections
     let request: LeaveRequest
-    /// Asked first.
+    /// The address to try first.
     var leader: String?
-    /// For the managers to let the node go.
+    /// Overall timeout.
     let patience: Duration
     let managers: () async -> [String]
 
     enum Outcome {
-        /// - Parameter isTakenBack: it is not on the managers' list either.
+        /// - Parameter isTakenBack: the node was also removed from the managers' node list.
         case gone(isTakenBack: Bool)
         /// Another machine with this node's identity is alive, and stays.
         case copy
         case unknown(problem: String)
     }
 
-    /// For one of them to answer.
+    /// Timeout for one manager's response.
     private static let answerTimeout = Duration.seconds(5)
-    /// Between two questions.
+    /// Delay between requests.
     private static let pause = Duration.milliseconds(100)
 
-    /// - Throws: ``Failure`` `failedPrecondition` where the cluster cannot do without this manager.
+    /// - Throws: ``Failure`` `failedPrecondition` if the cluster cannot do without this manager.
     func run() async throws -> Outcome {
         var problem = "no manager is known"
         var hint = leader
@@ -51,7 +51,7 @@ struct LeaveCall {
                 }
             } catch let error as RPCError {
                 if error.code == .failedPrecondition { throw error.failure }
-                // Removed before.
+                // The node was already removed.
                 if error.code == .unauthenticated { return .gone(isTakenBack: true) }
                 problem = "\(address): \(error.message)"
             }

@@ -5,24 +5,24 @@ import ManagerNode
 import Primitives
 import WorkerNode
 
-/// Takes leave of the managers: Raft goes on without this node, and it is down at once.
+/// Tells the managers that this node is leaving, so that they remove it from Raft and mark it down at once.
 struct Leaving {
     let runtime: NodeRuntime
     let isForced: Bool
     let log: Logger
 
-    /// For the managers to let the node go; then it goes all the same.
+    /// Timeout for the managers to accept the request. After it the node leaves anyway.
     private static let patience = Duration.seconds(20)
 
-    /// - Returns: what is left to do where the managers do not know of it; nil where they do.
-    /// - Throws: ``Failure`` `failedPrecondition` where the cluster cannot do without this manager, or force is needed.
+    /// - Returns: a warning with the remaining cleanup if the managers could not be told, else nil.
+    /// - Throws: ``Failure`` `failedPrecondition` if the cluster cannot do without this manager, or force is needed.
     func run() async throws -> String? {
         if let manager = runtime.manager {
             let voters = manager.membership.voters
             let isLast = voters == [runtime.membership.raftID]
             if !isForced { throw refusal(isLast, voters.count, hasLeader: manager.leaderAddress != nil) }
             if isLast {
-                // Without it they have no majority, and a part of the state.
+                // If this voter left, the learners would have no quorum and only part of the state.
                 let heirs = manager.membership.learners.filter { manager.activeMembers?.contains($0) == true }
                 guard heirs.isEmpty else {
                     throw Failure(
@@ -40,7 +40,7 @@ struct Leaving {
                 "this node's manager is not running\(reason), and its log may be the last copy of the cluster's state. Use "
                     + "`--force` to leave anyway, or demote the node first")
         }
-        // A copy's session may be about to set its log aside: it ends first.
+        // End the session first: on a clone, it may be about to set the log aside.
         await runtime.keeper.pause()
         if await runtime.keeper.isFenced {
             log.notice("this copy of node \(runtime.id) goes without a word to the managers: the node itself stays")

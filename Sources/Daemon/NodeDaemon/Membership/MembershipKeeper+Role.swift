@@ -10,9 +10,9 @@ import ManagerNode
 import Primitives
 import WorkerNode
 
-/// The node's certificate, and the manager that it is by it.
+/// Renews the node's certificate, and starts or stops its manager to match the certificate's role.
 extension MembershipKeeper {
-    // MARK: What is due
+    // MARK: Periodic checks
 
     func look() async {
         followLock()
@@ -41,7 +41,8 @@ extension MembershipKeeper {
 
     private var isCertificateDue: Bool {
         let (own, now) = (credentials.current, Clock.wallTime)
-        // Made while a clock was ahead. Managers refuse its sessions, but not this request.
+        // The certificate was issued while a clock was ahead. Managers reject sessions with it, but accept a renewal
+        // request.
         if case .notYetValid = own.certificate.validityProblem(at: now) { return !standing.isFenced }
         return standing.isCertificateDue(renewsAt: own.renewsAt, trust: own.trustDigest, now: now)
     }
@@ -51,7 +52,7 @@ extension MembershipKeeper {
             + "\(credentials.current.renewsAt.rfc3339) on"
     }
 
-    /// A manager's keys are locked as its state says; those of a worker never are.
+    /// Locks a manager's keys according to the cluster's autolock setting. A worker's keys are never locked.
     private func followLock() {
         do {
             switch standing.part {
@@ -73,7 +74,7 @@ extension MembershipKeeper {
         return true
     }
 
-    // MARK: Answers
+    // MARK: Applying admissions
 
     private func renew() async throws {
         let known = standing.answersTaken
@@ -85,7 +86,7 @@ extension MembershipKeeper {
         try await take(try credentials.current.renewed(by: admission, at: Clock.wallTime), admission, after: known)
     }
 
-    /// A manager has let this node in again, by a token.
+    /// Readmits this node with a join token.
     func readmit(_ ask: @Sendable () async throws -> Admission) async throws {
         let known = standing.answersTaken
         let admission = try await ask()
@@ -98,13 +99,14 @@ extension MembershipKeeper {
         pace = RenewalPace()
     }
 
-    /// One answer after the other: two managers of one raft id could vote twice.
+    /// Applies an admission. Admissions are applied one at a time, because two managers with the same Raft id could
+    /// vote twice.
     ///
-    /// - Parameter known: ``NodeStanding/answersTaken`` when it was asked for.
+    /// - Parameter known: the value of ``NodeStanding/answersTaken`` when the admission was requested.
     private func take(_ renewed: Credentials, _ admission: Admission, after known: Int) async throws {
         while standing.isTaking { await withCheckedContinuation { turns.append($0) } }
         let role = renewed.identity.role
-        // By another one that came first the node is in already; what is still due then, it asks for again.
+        // Another admission was applied first, so drop this one. The node asks again for whatever is still due.
         guard let step = try standing.take(role, raftID: admission.raftID, askedAfter: known) else { return }
         defer {
             for turn in turns { turn.resume() }
@@ -121,7 +123,8 @@ extension MembershipKeeper {
             log.info("the node's certificate is renewed")
         case .promote: try promote(renewed, admission)
         case .replace(let manager):
-            // Its node stays a manager on disk: what was set aside may be the last copy of something, and goes with a worker.
+            // The node stays a manager on disk: a log that was set aside may be the last copy of some data, and is
+            // removed on a worker.
             try await end(manager)
             try standing.onReplacedManagerEnded()
             log.info("Raft went on without this manager: it begins again as another member")
@@ -132,7 +135,8 @@ extension MembershipKeeper {
         }
     }
 
-    /// Under the same role. Connections of before end: they were made with a certificate that is to count no more.
+    /// Adopts a certificate with the same role. Closes existing connections, because they use the superseded
+    /// certificate.
     private func adopt(_ renewed: Credentials) throws {
         try record.update(with: renewed) { _ in }
         credentials.replace(with: renewed)
@@ -140,7 +144,7 @@ extension MembershipKeeper {
     }
 
     private func promote(_ renewed: Credentials, _ admission: Admission) throws {
-        // Of an earlier time as a manager, under another raft id.
+        // Remove any log from an earlier time as a manager, under another Raft id.
         try parts.wipe(false)
         try record.update(with: renewed) { membership in
             membership.raftID = admission.raftID
@@ -149,13 +153,13 @@ extension MembershipKeeper {
         }
         standing.onMember(admission.raftID)
         credentials.replace(with: renewed)
-        // Open connections were made by a worker.
+        // The open connections were authenticated with a worker's certificate.
         connections.close()
         start(try parts.open(record.value))
         log.info("this node is a manager now")
     }
 
-    /// The manager, if one runs, is no member of Raft any more.
+    /// Demotes the node. Its manager, if one is running, is no longer a Raft member.
     private func retire(_ renewed: Credentials) async throws {
         try record.update(with: renewed) { membership in
             membership.raftID = 0

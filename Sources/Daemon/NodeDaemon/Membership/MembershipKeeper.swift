@@ -9,21 +9,21 @@ import Primitives
 import Synchronization
 import WorkerNode
 
-/// Keeps the node's place in its cluster: its session with the managers, its certificate, and its manager as long as it
-/// is to be one.
+/// Maintains the node's membership: its session with the managers, its certificate, and its manager while it has that
+/// role.
 ///
-/// What the node is to be, as which member of Raft, and whom it is to trust, comes with its assignments. Where its
-/// certificate or its manager do not fit that, or half of the certificate's time is over, it asks the leader for a new one,
-/// whose role is the one that the state says. A manager whose certificate has run out signs its own.
+/// The node's assignments carry its desired role, Raft id and trusted roots. If its certificate or manager does not
+/// match them, or half of the certificate's lifetime has passed, it asks the leader for a new certificate with the role
+/// from the cluster state. A manager whose certificate has expired signs its own.
 ///
-/// ``NodeStanding`` decides; this performs it.
+/// ``NodeStanding`` makes the decisions; this actor carries them out.
 actor MembershipKeeper {
-    /// What a manager is made of and leaves behind.
+    /// Operations that open a manager and dispose of its log.
     struct Parts: Sendable {
         var open: @Sendable (NodeMembership) throws -> Manager
-        /// Removes the log; also one that was set aside, if `all`.
+        /// Removes the log and, if `all`, also one that was set aside.
         var wipe: @Sendable (_ all: Bool) throws(Failure) -> Void
-        /// Takes the log out of use for good, durably.
+        /// Permanently and durably takes the log out of use.
         var setAside: @Sendable () throws(Failure) -> Void
     }
 
@@ -39,7 +39,7 @@ actor MembershipKeeper {
     let log: Logger
     private let describe: @Sendable () async throws -> NodeDescription
 
-    /// Written by this actor alone; read by every request, which waits for neither its turn nor the disk.
+    /// Written only by this actor. Every request reads it, and must not wait for the actor or the disk.
     private nonisolated let held: Mutex<Standing>
     var standing: Standing {
         get { held.withLock { $0 } }
@@ -48,30 +48,30 @@ actor MembershipKeeper {
             slot.set(newValue.manager?.manager)
         }
     }
-    /// nil: the node is about to leave, or to be let in again, and its role does not change.
+    /// Nil while the node is leaving or being readmitted. Its role does not change then.
     private var session: Task<Void, Never>?
     nonisolated let marks: SessionMarkBook
     var pace = RenewalPace()
-    /// Answers that wait until the one before is taken.
+    /// Admissions that wait for the previous one to be applied.
     var turns: [CheckedContinuation<Void, Never>] = []
     let complaints = ComplaintFilter()
-    /// Of the next look at when the cluster's root ends.
+    /// When to next check whether the cluster's root certificate is about to expire.
     var nextRootLook = Clock.now
-    /// Whenever there may be something to do; one that waits stands for all.
+    /// Signals that there may be work. Pending wake-ups are coalesced.
     private let wakeUps: AsyncStream<Void>
     private let waker: AsyncStream<Void>.Continuation
 
-    /// Between two looks at the clock, and two attempts.
+    /// Interval of the periodic checks and retries.
     private static let period = Duration.seconds(1)
-    /// Whoever reads the log hears of it once a day.
+    /// The warning about an expiring root is logged once a day.
     static let rootLook = Duration.seconds(86_400)
-    /// A renewal that is under way comes first.
+    /// Timeout for setting the log aside, which has to wait for a renewal in progress.
     private static let longestSettingAside = Duration.seconds(60)
     private static let settingAsideLook = Duration.milliseconds(20)
 
     /// - Parameters:
-    ///   - marks: outlive a session that is paused.
-    ///   - loss: why the manager that the node was is not in the slot.
+    ///   - marks: session marks, which outlive a paused session.
+    ///   - loss: why the slot is empty although the node was a manager.
     init(
         record: MembershipRecord, credentials: CredentialStore, keys: KeyRing, connections: NodeConnections,
         slot: ManagerSlot, worker: Worker, marks: SessionMarkBook, parts: Parts, loss: Failure?, log: Logger,
@@ -101,7 +101,7 @@ actor MembershipKeeper {
         held = Mutex(Standing(part))
     }
 
-    /// Until cancelled, or until Raft stops on this node for good.
+    /// Runs until cancelled, or until Raft fails permanently on this node.
     func run() async throws {
         startSession()
         let ticker = Task { [waker] in
@@ -118,7 +118,7 @@ actor MembershipKeeper {
         for await _ in wakeUps {
             if case .failed(let failure, _) = standing.part { throw failure }
             if let failure = standing.manager?.manager.failure {
-                // Another start would find the same log.
+                // After data loss, do not exit: a restart would find the same log.
                 guard failure.code == .dataLoss else { throw failure }
                 log.error("\(failure)")
                 await setLogAside(failure)
@@ -128,7 +128,7 @@ actor MembershipKeeper {
         }
     }
 
-    /// Begins to take part with a manager.
+    /// Starts running the manager.
     func start(_ manager: Manager) { standing.onStarted(RunningManager(manager, onStop: waker)) }
 
     func complain(_ complaint: String) {
@@ -170,7 +170,7 @@ actor MembershipKeeper {
 
     var isPaused: Bool { session == nil }
 
-    /// The node is about to leave: no session, no change of its role.
+    /// Ends the session and suspends role changes, for example before the node leaves.
     func pause() async {
         let former = session
         session = nil
@@ -182,11 +182,11 @@ actor MembershipKeeper {
         if isPaused { startSession() }
     }
 
-    // MARK: Managers that stop
+    // MARK: Stopping the manager
 
-    /// The node goes on as a worker, until it is another member of Raft.
+    /// Stops the manager and sets its log aside. The node continues as a worker until it rejoins Raft as a new member.
     ///
-    /// - Returns: whether there was a manager, and its log is set aside now.
+    /// - Returns: whether there was a manager and its log is now set aside.
     @discardableResult
     private func setLogAside(_ loss: Failure) async -> Bool {
         guard let manager = standing.beginSettingAside(loss) else { return false }
@@ -201,7 +201,7 @@ actor MembershipKeeper {
         return true
     }
 
-    /// - Throws: ``Failure`` where its log may still be written; the daemon ends.
+    /// - Throws: ``Failure`` if the manager's log may still be written to. The daemon then exits.
     func end(_ manager: RunningManager) async throws(Failure) {
         do throws(Failure) {
             try await manager.end()
@@ -216,21 +216,21 @@ actor MembershipKeeper {
         waker.yield()
     }
 
-    // MARK: What others ask
+    // MARK: Status
 
-    /// Why the log of a manager may be written although that one was ended.
+    /// The reason why a stopped manager may still be writing to its log, or nil.
     nonisolated var hanging: Failure? {
         if case .failed(let failure, isLogWritten: true) = held.withLock({ $0.part }) { failure } else { nil }
     }
 
-    /// Another machine is this node, and this one is a copy.
+    /// Whether this machine is a clone of a node that is running elsewhere.
     var isFenced: Bool { standing.isFenced }
 
     nonisolated var isExpired: Bool {
         if case .expired = credentials.current.certificate.validityProblem(at: Clock.wallTime) { true } else { false }
     }
 
-    /// Why the node takes no part as it should; nil while it does.
+    /// The reason why the node is not participating properly, or nil.
     nonisolated var problem: Failure? {
         let now = Clock.wallTime
         let own = credentials.current
@@ -246,14 +246,14 @@ actor MembershipKeeper {
         return connections.refusal(ofAll: others).map { Failure(.unavailable, "this node accepts no manager: \($0)") }
     }
 
-    /// Whether the node is to be a manager whose log is gone. Of one that has just stopped for good this is known once its log is
-    /// set aside.
+    /// Whether the node should be a manager but has lost its log. If the manager has just failed, waits until its log
+    /// is set aside.
     ///
-    /// - Throws: ``Failure`` `unavailable` where that takes too long.
+    /// - Throws: ``Failure`` `unavailable` on timeout.
     func findLostLog() async throws -> Bool {
         let deadline = Clock.now + MembershipKeeper.longestSettingAside
         while true {
-            // The daemon ends with any failure but a loss.
+            // Any failure other than data loss makes the daemon exit.
             switch standing.part {
             case .failed(let failure, _): throw failure
             case .manager(let running, _):

@@ -5,11 +5,11 @@ import ManagerNode
 import Primitives
 import Synchronization
 
-/// The node's membership as it is now, and on disk.
+/// The node's current membership, in memory and on disk.
 final class MembershipRecord: Sendable {
     private let folder: StateFolder
     private let held: Mutex<NodeMembership>
-    /// Locked while it is written: readers do not wait for the disk.
+    /// Locked during a write. It is separate from `held`, so that readers do not wait for the disk.
     private let written: Mutex<NodeMembership>
 
     init(_ membership: NodeMembership, folder: StateFolder) {
@@ -20,7 +20,7 @@ final class MembershipRecord: Sendable {
 
     var value: NodeMembership { held.withLock { $0 } }
 
-    /// Of the state that the node's own manager has, or had where its log cannot be read; nil on a worker.
+    /// The lineage of the local manager's state, or the last recorded one if its log is unreadable. Nil on a worker.
     func lineage(_ slot: ManagerSlot) -> UInt64? { slot.manager?.roster.cluster?.lineage ?? value.lineage }
 
     func keepLineage(_ slot: ManagerSlot) throws {
@@ -28,12 +28,13 @@ final class MembershipRecord: Sendable {
         if present != value.lineage { try update { $0.lineage = present } }
     }
 
-    /// Durable when it returns.
+    /// The change is durable on return.
     func update(_ change: (inout NodeMembership) -> Void) throws {
         try update(change) { try folder.write($0.text, to: "identity/node.conf") }
     }
 
-    /// The certificate first: a crash between the two leaves a node that asks for its certificate again.
+    /// Writes the certificate first, so that after a crash between the two writes the node requests its certificate
+    /// again.
     func update(with credentials: Credentials, _ change: (inout NodeMembership) -> Void) throws {
         try update(change) { try folder.save($0, credentials) }
     }

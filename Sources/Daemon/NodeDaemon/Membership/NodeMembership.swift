@@ -1,7 +1,7 @@
 import ClusterWire
 import Primitives
 
-/// What a node remembers of its membership, beside its certificate.
+/// The persisted membership data of a node, apart from its certificate.
 struct NodeMembership: Sendable {
     /// `HOST:PORT`.
     var listenAddress: String
@@ -11,16 +11,16 @@ struct NodeMembership: Sendable {
     /// 0 on a worker.
     var raftID: UInt64
     var managers: [String]
-    /// Where a joiner finds the other managers before the log has told it: raft ids with addresses.
+    /// Addresses of the other managers by Raft id, for a new manager that has not received them through the log yet.
     var peers: [UInt64: String]
-    /// The interface of the machine that had the advertised address; empty where none had.
+    /// The interface that had the advertised address; empty if none had it.
     var interface = ""
-    /// ``Cluster/lineage`` of the state in this manager's log, for when that cannot be read; nil where it is not known yet.
+    /// ``Cluster/lineage`` of this manager's state, for use when the log is unreadable. Nil if not known yet.
     var lineage: UInt64?
 
     var host: String { (try? HostPort.split(advertiseAddress))?.host ?? advertiseAddress }
 
-    /// Where other nodes call this one; nil: at the usual port.
+    /// The port at which other nodes reach this one; nil means the default port.
     var agentPort: UInt16? {
         guard let port = (try? HostPort.split(advertiseAddress))?.port, port != HostPort.usualPort else { return nil }
         return UInt16(exactly: port)

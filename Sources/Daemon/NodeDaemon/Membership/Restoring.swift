@@ -6,13 +6,13 @@ import ManagerNode
 import Primitives
 import X509
 
-/// A cluster that begins again from a backup, with this machine as its only manager.
+/// A cluster restored from a backup, with this machine as its only manager.
 struct Restoring {
     let admitted: Admitted
-    /// The state that it begins with.
+    /// The cluster's initial state.
     let tables: ClusterTables
 
-    /// - Throws: ``Failure`` where the backup's state is none that a manager can begin from.
+    /// - Throws: ``Failure`` if a manager cannot start from the backup's state.
     init(_ backup: ClusterTables, _ addresses: NodeAddresses, _ machine: NodeDescription) throws {
         guard let cluster = backup.cluster else {
             throw Failure(.dataLoss, "the backup holds no settings of a cluster")

@@ -1,12 +1,12 @@
 import ManagerNode
 import Primitives
 
-/// A manager that takes part, until it is ended or Raft stops on it for good.
+/// A manager that runs until it is stopped or its Raft member fails permanently.
 struct RunningManager: Sendable {
     let manager: Manager
     private let run: Task<Void, Never>
 
-    /// - Parameter waker: told when it takes part no more; ``Manager/failure`` says why.
+    /// - Parameter waker: signalled when the manager stops; ``Manager/failure`` has the reason.
     init(_ manager: Manager, onStop waker: AsyncStream<Void>.Continuation) {
         self.manager = manager
         // Ends with the manager, or by `cancel()`.
@@ -16,12 +16,12 @@ struct RunningManager: Sendable {
         }
     }
 
-    /// It leads and calls no more; its log goes on.
+    /// Stops the manager's leader duties and outgoing calls. Its log stays in use.
     func cancel() { run.cancel() }
 
-    /// Returns once it writes nothing any more.
+    /// Stops the manager, and returns once it no longer writes to its log.
     ///
-    /// - Throws: ``Failure`` where it may; nothing may be done to the log then.
+    /// - Throws: ``Failure`` if it may still write. The log must not be touched then.
     func end() async throws(Failure) {
         try await manager.end()
         await run.value

@@ -1,13 +1,13 @@
 import Primitives
 
-/// Which subnets and addresses local networks get.
+/// Allocates subnets and addresses for local networks.
 enum AddressPlan {
-    /// Docker's default pools: the first is its `bridge`'s where nothing else has it.
+    /// Docker's default pools. The first one goes to `bridge` if it is free.
     static let pools: [IPv4Network] =
         (17...31).compactMap { IPv4Network(address: IPv4Address(172, $0, 0, 0), prefixLength: 16) }
         + (0..<16).compactMap { IPv4Network(address: IPv4Address(192, 168, $0 * 16, 0), prefixLength: 20) }
 
-    /// The first that overlaps nothing of `taken`.
+    /// The first pool that overlaps none of `taken`.
     static func subnet(besides taken: [IPv4Network]) throws(Failure) -> IPv4Network {
         guard let free = pools.first(where: { pool in !taken.contains { $0.overlaps(pool) } }) else {
             throw Failure(
@@ -20,7 +20,7 @@ enum AddressPlan {
 
     /// The first free address for a container.
     ///
-    /// - Parameter range: of the subnet; nil is all of it.
+    /// - Parameter range: the part of the subnet to allocate from; nil means all of it.
     static func address(
         in subnet: IPv4Network, range: IPv4Network?, besides taken: Set<IPv4Address>
     ) -> IPv4Address? {
@@ -34,7 +34,7 @@ enum AddressPlan {
         }
     }
 
-    /// Whether a container may have the address: the subnet's first and last are nobody's.
+    /// Whether a container may have the address. The network and broadcast addresses are excluded.
     static func isUsable(_ address: IPv4Address, in subnet: IPv4Network) -> Bool {
         subnet.contains(address) && address != subnet.address && address != subnet.broadcast
     }

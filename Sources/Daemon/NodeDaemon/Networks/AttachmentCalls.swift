@@ -6,11 +6,11 @@ import ManagerNode
 import Primitives
 import WorkerNode
 
-/// Asks whichever manager answers, this node's own first.
+/// Sends attachment requests to the managers in turn, starting with this node's own.
 struct AttachmentCalls: AttachingManagers {
     let runtime: NodeRuntime
 
-    /// For a manager to write, and for the leader to decide.
+    /// Timeout for one request: the manager has to commit it, and the leader to allocate addresses.
     private static let answerTimeout = Duration.seconds(35)
 
     func network(_ text: String) async throws -> Network {
@@ -25,7 +25,7 @@ struct AttachmentCalls: AttachingManagers {
                 try await client.ask(NodeCalls.attach, ListMessage(wanted), options: options)
             }.elements
         } catch let failure as Failure where failure.code == .unimplemented && wanted.isEmpty {
-            // Managers of before know of no such places.
+            // Older managers do not support attachments, so there are none to release.
             return []
         }
     }

@@ -3,34 +3,35 @@ import LinuxSystem
 import Logging
 import Primitives
 
-/// Managers, as plain containers in the cluster's networks need them. Every method throws ``Failure``.
+/// The manager calls that plain containers need in order to join cluster networks. Every method throws ``Failure``.
 protocol AttachingManagers: Sendable {
-    /// - Parameter text: a name, an id or the beginning of one.
-    /// - Throws: `notFound`, or `permissionDenied` for a network that plain containers may not be in.
+    /// - Parameter text: a name, an id or an id prefix.
+    /// - Throws: `notFound`, or `permissionDenied` if the network is not attachable.
     func network(_ text: String) async throws -> Network
-    /// - Parameter wanted: all places of this node; others are given back.
-    /// - Returns: the same, decided.
+    /// - Parameter wanted: all attachments of this node; any others are released.
+    /// - Returns: the same attachments with their outcomes.
     func attach(_ wanted: [ContainerAttachment]) async throws -> [ContainerAttachment]
 }
 
-/// The places that this node's plain containers have in the cluster's networks.
+/// The attachments of this node's plain containers to cluster networks.
 ///
-/// Each message to the managers names all of them, one message after the other: what a lost one said is made good by the next.
+/// Messages to the managers are sent one at a time and each lists all attachments, so the next one makes up for a lost
+/// one.
 actor ClusterAttachments {
     enum Standing: Sendable {
-        /// The daemon starts, or its manager is locked.
+        /// The daemon is starting, or its manager is locked.
         case unsettled
-        /// In no cluster.
+        /// Not in a cluster.
         case alone
         case member(any AttachingManagers)
     }
 
     private let log: Logger
     private var standing = Standing.unsettled
-    /// With what the managers said last.
+    /// The attachments of each container, with the managers' latest outcome.
     private var places: [TaskID: [ContainerAttachment]] = [:]
     private var lastMessage: Task<Void, any Error>?
-    /// Whether the managers may know of other places than these.
+    /// Whether the managers' view may differ from `places`.
     private var isUntold = true
     private var upkeep: Task<Void, Never>?
 
@@ -44,21 +45,21 @@ actor ClusterAttachments {
         if case .member = new { keepTold() }
     }
 
-    /// Of containers that have run since before the daemon was started.
+    /// Registers the attachments of a container that was already running when the daemon started.
     func resume(_ known: [ContainerAttachment], of container: TaskID) {
         places[container] = known.isEmpty ? nil : known
     }
 
-    /// - Returns: nil where this node is in no cluster.
+    /// - Returns: nil if this node is not in a cluster.
     func network(_ text: String) async throws -> Network? {
         if case .alone = standing { return nil }
         return try await persistently { try await $0.network(text) }
     }
 
-    /// Asks for a container's places, and waits until it has them.
+    /// Requests a container's attachments, and waits until they have addresses.
     ///
-    /// - Parameter wishes: all places of the container.
-    /// - Throws: ``Failure``; then it has those that it had.
+    /// - Parameter wishes: all attachments of the container.
+    /// - Throws: ``Failure``; the container keeps its previous attachments.
     func take(_ wishes: [ContainerAttachment], for container: TaskID) async throws -> [ContainerAttachment] {
         let former = places[container] ?? []
         let wanted = ClusterAttachments.merge(wishes, into: former)
@@ -79,7 +80,7 @@ actor ClusterAttachments {
         }
     }
 
-    /// A container has these places and no others from now on; the managers are told as soon as that can be.
+    /// Sets a container's attachments, and informs the managers in the background.
     func keep(_ wishes: [ContainerAttachment], for container: TaskID) {
         let former = places[container] ?? []
         let wanted = ClusterAttachments.merge(wishes, into: former)
@@ -89,7 +90,7 @@ actor ClusterAttachments {
         Task { await tellOnce() }
     }
 
-    /// What is wanted now, with the addresses that are had already.
+    /// The wanted attachments, keeping the addresses that are already allocated.
     private static func merge(
         _ wishes: [ContainerAttachment], into former: [ContainerAttachment]
     ) -> [ContainerAttachment] {
@@ -104,7 +105,7 @@ actor ClusterAttachments {
 
     // MARK: Messages
 
-    /// Again and again while no manager answers, as after a start of the machine.
+    /// Retries until a timeout while no manager responds, for example after a reboot.
     private func persistently<Answer: Sendable>(
         _ body: (any AttachingManagers) async throws -> Answer
     ) async throws -> Answer {
@@ -154,12 +155,13 @@ actor ClusterAttachments {
             log.error("container \(known.names.first ?? "") loses its place in network \(known.network): \(reason)")
         }
         places[answer.container]?[index].outcome = answer.outcome
-        // It keeps the one that it has, also where the managers have forgotten it, as after a restore.
+        // Ask for the same address from now on, so that the container keeps it even if the managers forget it, as after
+        // a restore.
         if let address = answer.address { places[answer.container]?[index].asked = address }
     }
 
     private func tellOnce() async {
-        // Where the node takes part again, all is told.
+        // All attachments are sent when the node becomes a member again.
         guard case .member = standing else { return }
         do { try await persistently { _ in try await self.tell() } } catch {
             log.warning("the managers do not know yet which networks containers have left: \(error)")
@@ -171,7 +173,7 @@ actor ClusterAttachments {
         if upkeep == nil { upkeep = Task { await repeatMessages() } }
     }
 
-    /// While there is something to tell, or a place that managers may have forgotten.
+    /// Resends periodically while there are unsent changes, or attachments that the managers may have forgotten.
     private func repeatMessages() async {
         while case .member = standing, !Task.isCancelled, isUntold || !places.isEmpty {
             do { try await persistently { _ in try await self.tell() } } catch {
@@ -180,7 +182,7 @@ actor ClusterAttachments {
             if !isUntold, places.isEmpty { break }
             try? await Task.sleep(for: .seconds(LocalNetworkLimits.upkeepSeconds))
         }
-        // Another one has begun where this one was cancelled.
+        // If this task was cancelled, `upkeep` may already hold its successor.
         if !Task.isCancelled { upkeep = nil }
     }
 }

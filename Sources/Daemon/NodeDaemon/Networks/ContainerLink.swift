@@ -3,7 +3,8 @@ import ContainerRuntime
 import DockerSchema
 import Primitives
 
-/// A container of Docker's `bridge` as `--link` tells another one of it: in variables and in /etc/hosts.
+/// The target of a `--link` on Docker's `bridge`, as described to the linking container in environment variables and
+/// /etc/hosts.
 struct ContainerLink: Hashable, Sendable {
     private struct Port: Comparable {
         var number: UInt16
@@ -20,7 +21,7 @@ struct ContainerLink: Hashable, Sendable {
         static func < (a: Port, b: Port) -> Bool { (a.number, a.transport) < (b.number, b.transport) }
     }
 
-    /// As it was asked for.
+    /// The alias as the user wrote it.
     var alias: String
     /// 64 hexadecimal digits.
     var id: String
@@ -32,11 +33,11 @@ struct ContainerLink: Hashable, Sendable {
         OwnHostLines.line(address, names: ([alias, hostname] + (alias == name ? [] : [name])).joined(separator: " "))
     }
 
-    /// Named as Docker does.
+    /// The link's environment variables, named as in Docker.
     ///
     /// - Parameters:
-    ///   - parent: the name of the container that is told.
-    ///   - config: of the one that is linked.
+    ///   - parent: the name of the container that receives the variables.
+    ///   - config: the configuration of the link's target.
     func variables(for parent: String, _ config: Docker.ContainerConfig) -> [String] {
         let prefix = alias.uppercased().replacing("-", with: "_")
         let ports = (config.ExposedPorts ?? [:]).keys.compactMap { Port($0) }.sorted()
@@ -61,7 +62,7 @@ struct ContainerLink: Hashable, Sendable {
         return found + own.map { "\(prefix)_ENV_\($0)" }
     }
 
-    /// Three ports or more that follow each other.
+    /// Runs of three or more consecutive ports.
     private static func ranges(_ ports: [Port]) -> [[Port]] {
         var ranges: [[Port]] = []
         for port in ports {
@@ -74,11 +75,11 @@ struct ContainerLink: Hashable, Sendable {
         return ranges.filter { $0.count > 2 }
     }
 
-    /// The text of /etc/hosts when the linked container has got another address.
+    /// Returns /etc/hosts with the linked container's address updated.
     ///
     /// - Parameters:
-    ///   - aliases: its own there, in lower case.
-    ///   - hostname: its own; together they tell its line from others.
+    ///   - aliases: the linked container's aliases in the file, in lower case.
+    ///   - hostname: its hostname. Together with the aliases, this identifies its lines.
     static func moved(_ text: String, _ aliases: Set<String>, _ hostname: String, to address: IPv4Address) -> String {
         text.split(separator: "\n", omittingEmptySubsequences: false).map { line in
             let parts = line.split(separator: "\t", maxSplits: 1)
@@ -93,10 +94,10 @@ struct ContainerLink: Hashable, Sendable {
 }
 
 extension NetworkTable {
-    /// Those that a container is linked to in Docker's `bridge`; in other networks names do that.
+    /// The targets of a container's links on Docker's `bridge`. Other networks use DNS instead.
     ///
-    /// - Parameter texts: as for ``links(_:)``. One that was removed since is left out.
-    /// - Throws: ``Failure`` for one that does not run.
+    /// - Parameter texts: as for ``links(_:)``. Removed targets are skipped.
+    /// - Throws: ``Failure`` if a target is not running.
     func bridgeLinks(of container: TaskID, _ texts: [String]) throws(Failure) -> [ContainerLink] {
         guard let member = members[container], bridgeEndpoint(of: member) != nil else { return [] }
         var found: [ContainerLink] = []
@@ -122,7 +123,7 @@ extension NetworkTable {
         return found
     }
 
-    /// Its place in Docker's `bridge`.
+    /// The member's endpoint in Docker's `bridge`.
     func bridgeEndpoint(of member: NetworkMember) -> NetworkMember.Endpoint? {
         let bridge = NetworkDefinition.predefinedID(NetworkDefinition.bridgeName)
         return member.endpoints.first { $0.network == bridge }
@@ -130,7 +131,7 @@ extension NetworkTable {
 }
 
 extension ContainerConfiguration {
-    /// What it says itself comes first.
+    /// Adds link variables and hosts lines. The container's own variables take precedence.
     mutating func tell(_ variables: [String], hosts: [String]) {
         func name(_ variable: String) -> Substring { variable.prefix { $0 != "=" } }
         let own = Set(environment.map(name))

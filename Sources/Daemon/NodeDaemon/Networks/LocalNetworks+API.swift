@@ -16,8 +16,8 @@ extension LocalNetworks: NetworkPort {
         _ request: Docker.NetworkCreate, besides taken: [(subnet: IPv4Network, owner: String)]
     ) async throws -> (id: String, warnings: [String]) {
         let name = request.Name ?? ""
-        // The machine's routes and the cluster's networks are found out first: from then on nothing may come between. A macvlan network is
-        // where the machine is.
+        // Fetch host routes and cluster subnets first, because there must be no suspension between the checks and the
+        // insertion. A macvlan network shares the host's subnet, so routes are no conflict for it.
         let isOnLAN = request.Driver == NetworkDefinition.Kind.macvlan.rawValue
         let routes = try isOnLAN ? [] : NodeNetwork.hostSubnets()
         var others =

@@ -2,9 +2,9 @@ import ClusterModel
 import EngineAPI
 import LinuxSystem
 
-/// What is told of networks: programs that write the settings of a proxy or a name server follow it.
+/// Network events. Tools that generate proxy or DNS configurations follow them.
 extension LocalNetworks {
-    /// - Parameter container: whom it is about, beside the network.
+    /// - Parameter container: the container that the event concerns, if any.
     func publish(_ action: String, _ network: NetworkDefinition, of container: TaskID? = nil) {
         var attributes = ["name": network.name, "type": network.kind.rawValue]
         if let container { attributes["container"] = table.members[container]?.id }
@@ -13,9 +13,9 @@ extension LocalNetworks {
                 kind: "network", action: action, id: network.id, attributes: attributes, time: Clock.wallTime))
     }
 
-    /// - Parameter network: its id or name.
+    /// - Parameter network: the network's id or name.
     func publish(_ action: String, _ network: String, of container: TaskID) {
-        // One that is gone has told of its own end.
+        // A removed network has already published its `destroy` event.
         guard let network = try? table.network(network) else { return }
         publish(action, network, of: container)
     }

@@ -4,18 +4,19 @@ import Primitives
 
 /// Plain containers in the cluster's attachable networks.
 extension LocalNetworks {
-    /// Learns of those among `names` that are the cluster's. One that is nobody's is left for the table to refuse.
+    /// Adds the cluster networks among `names` to the table. Unknown names are skipped; the table rejects them later.
     func learn(_ names: [String]) async throws {
         var found: [NetworkDefinition] = []
         for name in names { if let network = try await clusterNetwork(name) { found.append(network) } }
-        // All at once, and just before they are used: one that nobody is in is forgotten.
+        // Add them together and just before use, because a cluster network without containers is dropped from the
+        // table.
         for network in found {
             try records.save(network)
             table.add(network)
         }
     }
 
-    /// Gets a container its addresses in the cluster's networks, where it has none yet.
+    /// Obtains the container's missing addresses in cluster networks.
     func takeClusterPlaces(of container: TaskID) async throws {
         let wanted = table.clusterPlaces(of: container)
         if wanted.isEmpty { return }
@@ -28,9 +29,9 @@ extension LocalNetworks {
         }
     }
 
-    /// Networks may have been removed while the container did not run, and made anew under the same names: it goes to the new ones.
+    /// Moves a container to networks that were removed and recreated under the same name while it was stopped.
     ///
-    /// - Returns: false where each is still there.
+    /// - Returns: false if all its networks still exist.
     private func followNetworks(of container: TaskID) async throws -> Bool {
         var hasFollowed = false
         for network in table.overlays(of: container) where try await clusterNetwork(network.id) == nil {
@@ -49,7 +50,8 @@ extension LocalNetworks {
         return hasFollowed
     }
 
-    /// Of the cluster's networks this node knows those alone that its containers are in: another one is not missing for that.
+    /// Turns "not found" into "not connected" for an existing cluster network: this node only knows those that its
+    /// containers are in.
     func refusal(of failure: Failure, _ container: TaskID, from network: String) async -> Failure {
         guard failure.code == .notFound, let member = table.members[container],
             let known = try? await clusterNetwork(network)
@@ -57,14 +59,14 @@ extension LocalNetworks {
         return Failure(.permissionDenied, "container \(member.name) is not connected to network \(known.name)")
     }
 
-    /// Nil where the cluster has none of this name or id.
+    /// Returns nil if the cluster has no network with this name or id.
     private func clusterNetwork(_ text: String) async throws -> NetworkDefinition? {
         do {
             return try await cluster.network(text).flatMap { NetworkDefinition(overlay: $0) }
         } catch let failure as Failure where failure.code == .notFound { return nil }
     }
 
-    /// Gives back what a container has no more, and forgets networks that none is in.
+    /// Releases the attachments that a container no longer needs, and drops cluster networks without containers.
     func keepClusterPlaces(of container: TaskID, isRunning: Bool) async {
         await cluster.keep(isRunning ? table.clusterPlaces(of: container) : [], for: container)
         for network in table.unusedOverlays {

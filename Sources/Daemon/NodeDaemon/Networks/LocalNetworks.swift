@@ -7,21 +7,21 @@ import NodeNetwork
 import Primitives
 import WorkerNode
 
-/// The networks for plain containers: which there are on this machine, who is in them, and at which address.
+/// Manages the networks of plain containers on this machine, with their members and addresses.
 ///
-/// A plain container is a ``ClusterTask`` of no service: its name is in `name` and `serviceName`, its published ports have the mode
-/// `host`. In which networks it is, is kept here from ``reserve(container:id:name:definition:)`` until ``release(container:)``,
-/// through restarts too; `task.networks` is not asked.
+/// A plain container is a ``ClusterTask`` without a service: `name` and `serviceName` hold its name, and its published
+/// ports have the mode `host`. Its network memberships are persisted here from
+/// ``reserve(container:id:name:definition:)`` until ``release(container:)``; `task.networks` is ignored.
 actor LocalNetworks: ContainerNetworks {
-    /// What `--network` makes of a container's network namespace.
+    /// The network namespace that `--network` selects.
     enum Mode: Hashable, Sendable {
-        /// One of its own, with the networks that are reserved.
+        /// Its own namespace, connected to the reserved networks.
         case own
-        /// One of its own, with the loopback alone.
+        /// Its own namespace, with only the loopback interface.
         case none
-        /// The machine's.
+        /// The host's namespace.
         case host
-        /// Another container's, by id or name.
+        /// The namespace of another container, given by id or name.
         case container(String)
 
         init(_ definition: Docker.ContainerCreate) {
@@ -34,19 +34,20 @@ actor LocalNetworks: ContainerNetworks {
             }
         }
 
-        /// One of `none` may get into other networks, where its published ports answer.
+        /// Includes `none`, because such a container may later be connected to a network where its published ports
+        /// work.
         var mayPublish: Bool { [.own, .none].contains(self) }
     }
 
     let machine: NodeNetwork
     let records: NetworkRecords
-    /// For those in the cluster's networks.
+    /// The attachments to cluster networks.
     let cluster: ClusterAttachments
     let events: EventHub
     let log: Logger
-    /// Where each container has its folder.
+    /// The directory that holds each container's directory.
     private let containers: String
-    /// They are in networks of the cluster's, too.
+    /// The node's tasks, whose cluster networks are listed too.
     let tasks: RunningTasks
     var table: NetworkTable
     private var attached: [TaskID: ClusterTask] = [:]
@@ -54,9 +55,9 @@ actor LocalNetworks: ContainerNetworks {
 
     /// - Parameters:
     ///   - folder: `STATE/engine/networks`.
-    ///   - containers: the runtime's, with a folder for each plain container.
-    ///   - bridgeIPv6: of Docker's `bridge`; nil: it has IPv4 alone.
-    /// - Throws: ``Failure`` where the folder cannot be used.
+    ///   - containers: the runtime's directory, with a subdirectory for each plain container.
+    ///   - bridgeIPv6: the IPv6 subnet of Docker's `bridge`; nil means IPv4 only.
+    /// - Throws: ``Failure`` if the directory is unusable.
     init(
         _ machine: NodeNetwork, folder: String, containers: String, bridgeIPv6: IPv6Network? = nil,
         tasks: RunningTasks, events: EventHub, log: Logger
@@ -75,8 +76,8 @@ actor LocalNetworks: ContainerNetworks {
         } catch { log.warning("the network bridge has no IPv6: \(error)") }
     }
 
-    /// Docker's `bridge` has a subnet from the first start on, and another one where nobody is in it and the machine has got a route
-    /// there.
+    /// Gives Docker's `bridge` a subnet at the first start, and a new one if it has no members and a host route now
+    /// overlaps it.
     private static func settleBridge(_ table: inout NetworkTable, _ records: NetworkRecords, _ log: Logger) throws {
         let id = NetworkDefinition.predefinedID(NetworkDefinition.bridgeName)
         let routes = try NodeNetwork.hostSubnets()
@@ -97,12 +98,12 @@ actor LocalNetworks: ContainerNetworks {
 
     // MARK: Containers
 
-    /// Connects a new container to the networks that its definition names; and before each start gives one that is known its
-    /// addresses, whatever `definition` says by then.
+    /// Connects a new container to the networks in its definition. For a known container, allocates its addresses
+    /// before a start and ignores `definition`.
     ///
     /// - Parameter id: 64 hexadecimal digits.
-    /// - Returns: in the order of its interfaces; empty where it has none.
-    /// - Throws: ``Failure`` naming the option that cannot be had; nothing is kept then.
+    /// - Returns: the attachments in interface order; empty if the container has no interfaces.
+    /// - Throws: ``Failure`` naming the option that cannot be satisfied. Nothing is stored then.
     func reserve(
         container: TaskID, id: String, name: String, definition: Docker.ContainerCreate
     ) async throws -> [ClusterModel.NetworkAttachment] {
@@ -135,7 +136,7 @@ actor LocalNetworks: ContainerNetworks {
         }
     }
 
-    /// Other containers find it by the new name.
+    /// Renames a container, including its DNS name.
     func rename(container: TaskID, to name: String) async throws {
         try table.rename(container, to: name)
         try records.save(try table.member(container), of: container, isDurable: true)
@@ -145,7 +146,7 @@ actor LocalNetworks: ContainerNetworks {
         try await followChange(of: container)
     }
 
-    /// Forgets a container that is removed.
+    /// Forgets a removed container.
     func release(container: TaskID) async throws {
         if attached[container] != nil { try await detach(container) }
         promisedPorts.forget(those: container)
@@ -154,8 +155,8 @@ actor LocalNetworks: ContainerNetworks {
         await keepClusterPlaces(of: container, isRunning: false)
     }
 
-    /// Gives a container its interfaces, names and published ports, before its program starts. One without a namespace or networks
-    /// of its own gets nothing; it is noted that it runs.
+    /// Sets up a container's interfaces, DNS names and published ports before its program starts. A container without
+    /// its own namespace or networks is only recorded as running.
     ///
     /// - Parameter pid: a process in the container's network namespace.
     func attach(task: ClusterTask, containerPID pid: Int32) async throws {
@@ -164,7 +165,7 @@ actor LocalNetworks: ContainerNetworks {
         let container = try place(task)
         table.started(task.id)
         attached[task.id] = task
-        // Before anything can fail: its end tells of the disconnection in any case.
+        // Publish before anything can fail, because `detach` publishes the disconnect in any case.
         publish("connect", networksOf: task.id)
         do {
             var resolver: String?
@@ -185,7 +186,7 @@ actor LocalNetworks: ContainerNetworks {
         followLinks(to: task.id)
     }
 
-    /// Containers that are linked to this one find it at the address that it has by now.
+    /// Updates this container's address in /etc/hosts of the containers that link to it.
     private func followLinks(to container: TaskID) {
         guard let linked = table.members[container], let address = table.bridgeEndpoint(of: linked)?.ipv4 else {
             return
@@ -201,8 +202,8 @@ actor LocalNetworks: ContainerNetworks {
         }
     }
 
-    /// After the container has ended: its ports and, unless it was asked for, its address are free. One that was never attached
-    /// is no error.
+    /// Releases an exited container's ports and its addresses, except for static ones. It is no error if the container
+    /// was never attached.
     func detach(_ container: TaskID) async throws {
         if attached[container] != nil { publish("disconnect", networksOf: container) }
         attached.removeValue(forKey: container)
@@ -214,11 +215,11 @@ actor LocalNetworks: ContainerNetworks {
         await keepClusterPlaces(of: container, isRunning: false)
     }
 
-    /// To be kept by the container's supervisor, and given back to ``restore(_:)``.
+    /// Sockets for the container's supervisor to hold, and to hand back to ``restore(_:)``.
     func resolverSockets(of task: TaskID) async -> [SharedDescriptor] { await machine.resolverSockets(of: task) }
 
-    /// Takes over the plain containers that run since before the daemon was started. To be called once, with an empty list where
-    /// there are none: until then no container can be attached, a task's neither.
+    /// Takes over the plain containers that were running before the daemon started. Call once, even with an empty list:
+    /// no container or task can be attached until then.
     func restore(_ running: [NodeNetwork.RunningTask]) async throws {
         try await machine.update(table.locals, lans: table.lans)
         var found: [(container: LocalContainer, running: NodeNetwork.RunningTask)] = []
@@ -229,7 +230,7 @@ actor LocalNetworks: ContainerNetworks {
                 attached[entry.task.id] = entry.task
                 await cluster.resume(table.heldClusterPlaces(of: entry.task.id), of: entry.task.id)
                 if container.endpoints.isEmpty {
-                    // One that has just ended needs nothing any more.
+                    // Errors are ignored: the container may have just exited.
                     try? await machine.keepUnconnected(container, containerPID: entry.pid)
                 } else {
                     found.append((container, entry))
@@ -240,11 +241,11 @@ actor LocalNetworks: ContainerNetworks {
         try await machine.restore(found)
     }
 
-    /// What the kernel's side has to know of a container.
+    /// The container's description for ``NodeNetwork``.
     private func place(_ task: ClusterTask) throws(Failure) -> LocalContainer {
         var placed = table.place(task, try table.member(task.id))
         let binding = table.members[task.id]?.endpoints.first.flatMap { table.networks[$0.network]?.hostBinding }
-        // Docker's own value of that option, which leaves IPv6 as it is.
+        // 0.0.0.0 is Docker's default for this option, and leaves IPv6 bindings alone.
         if HostBinding(binding) == .allIPv4 { return placed }
         for index in placed.task.ports.indices where placed.task.ports[index].hostAddress?.isEmpty != false {
             placed.task.ports[index].hostAddress = binding
@@ -252,9 +253,9 @@ actor LocalNetworks: ContainerNetworks {
         return placed
     }
 
-    // MARK: While it runs
+    // MARK: Connecting and disconnecting
 
-    /// Whether it runs or not.
+    /// Connects a running or stopped container to a network.
     func connect(
         _ container: TaskID, to network: String, _ settings: Docker.EndpointSettings
     ) async throws {
@@ -293,7 +294,8 @@ actor LocalNetworks: ContainerNetworks {
         }
         do { try await followChange(of: container) } catch {
             let reason = error
-            // Its interfaces are what they were. It would not start again, if it were to have what it cannot have.
+            // The interfaces are unchanged, so roll back the record. With a setting that cannot be applied, the
+            // container would not start again.
             if table.members[container] == changed, let former = before.members[container] {
                 table.members[container] = former
                 do { try records.save(former, of: container, isDurable: true) } catch { log.error("\(error)") }
@@ -305,8 +307,8 @@ actor LocalNetworks: ContainerNetworks {
         followResolver(of: container)
     }
 
-    /// A container that was started without a network has the machine's resolvers until it is in one. What has been written there since
-    /// stays.
+    /// A container started without a network uses the host's resolvers. Switches its resolv.conf once it joins a
+    /// network, unless the file was modified since.
     private func followResolver(of container: TaskID) {
         guard let task = attached[container], let member = table.members[container],
             let started = member.startedResolver, member.endpoints.contains(where: { $0.ipv4 != nil })
@@ -318,7 +320,7 @@ actor LocalNetworks: ContainerNetworks {
         } catch { log.warning("container \(member.name): \(error)") }
     }
 
-    /// The digest of its resolv.conf; nil where the container has brought a file of its own.
+    /// The digest of the container's resolv.conf, or nil if the container supplies its own file.
     private func ownResolver(of container: TaskID) -> String? {
         guard let id = table.members[container]?.id else { return nil }
         return (try? File.readText("\(containers)/\(id)/etc/resolv.conf")).map(LocalNetworks.digest)
@@ -326,7 +328,7 @@ actor LocalNetworks: ContainerNetworks {
 
     private static func digest(_ text: String) -> String { ContentDigest(hashing: Array(text.utf8)).hex }
 
-    /// A container that runs finds itself at the addresses that it has by now.
+    /// Updates a running container's own addresses in its /etc/hosts.
     private func followOwnLines(of container: TaskID, before: NetworkMember?) {
         guard attached[container] != nil, let member = table.members[container] else { return }
         do {
@@ -340,37 +342,38 @@ actor LocalNetworks: ContainerNetworks {
         guard let task = attached[container] else { return }
         var failure: (any Error)?
         do { try await machine.change(try place(task)) } catch { failure = error }
-        // It may have ended meanwhile.
+        // The container may have exited in the meantime.
         if attached[container] == nil { try await machine.detach(container) }
         if let failure { throw failure }
     }
 
-    // MARK: What others ask
+    // MARK: Queries
 
-    /// By the network's name, as `docker inspect` shows them.
+    /// The container's endpoints by network name, as `docker inspect` shows them.
     func endpoints(of container: TaskID) -> [String: Docker.EndpointSettings] { table.endpoints(of: container) }
 
-    /// Whether ports that a container publishes answer.
+    /// Whether the container's published ports are reachable.
     func leadsIn(to container: TaskID) -> Bool { table.leadsIn(to: container) }
 
-    /// What a container is to know of those that it is linked to.
+    /// The targets of the container's links.
     func bridgeLinks(of container: TaskID, _ texts: [String]) throws(Failure) -> [ContainerLink] {
         try table.bridgeLinks(of: container, texts)
     }
 
-    /// What belongs into the container's /etc/resolv.conf; it is written before the container exists.
+    /// The content of the container's /etc/resolv.conf, which is written before the container exists.
     nonisolated func resolverFile(for task: ClusterTask) -> String { machine.resolverFile(for: task) }
 
-    /// What `host-gateway` stands for in `--add-host`: where programs of this machine answer containers.
+    /// The address for `host-gateway` in `--add-host`, at which containers reach programs on the host.
     var hostGateway: IPv4Address? {
         table.networks[NetworkDefinition.predefinedID(NetworkDefinition.bridgeName)]?.addresses?.gateway
     }
 
-    /// A port of this host that nobody has: the first of `range`, or any where it is nil. It is kept for the container for a while.
+    /// Allocates a free host port: the first in `range`, or any if it is nil. The port stays reserved for the container
+    /// for a limited time.
     ///
     /// - Parameters:
-    ///   - binding: where on the host.
-    ///   - isAgain: whether one will do that is kept for this container already.
+    ///   - binding: the host address.
+    ///   - isAgain: whether a port that is already reserved for this container may be returned.
     func freePort(
         _ kind: PortProtocol, at binding: HostBinding, in range: ClosedRange<UInt16>?, for container: TaskID,
         isAgain: Bool = false
@@ -378,7 +381,7 @@ actor LocalNetworks: ContainerNetworks {
         let own = isAgain ? container : nil
         let port = try await machine.freePort(
             kind, at: binding, in: range, except: promisedPorts.taken(besides: own, now: Clock.now))
-        // Somebody else may have asked meanwhile.
+        // Another request may have reserved the port during the suspension.
         if promisedPorts.taken(besides: own, now: Clock.now).contains(port) {
             return try await freePort(kind, at: binding, in: range, for: container, isAgain: isAgain)
         }

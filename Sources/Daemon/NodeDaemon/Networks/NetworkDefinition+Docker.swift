@@ -1,7 +1,7 @@
 import DockerSchema
 import Primitives
 
-/// Docker's form is the one that is stored, too.
+/// Conversion to and from Docker's JSON, which is also the storage format.
 extension NetworkDefinition {
     var docker: Docker.Network {
         var network = Docker.Network(
@@ -31,7 +31,7 @@ extension NetworkDefinition {
         return network
     }
 
-    /// - Throws: ``Failure`` `dataLoss` where it is no local network's.
+    /// - Throws: ``Failure`` `dataLoss` if the record does not describe a local network.
     init(stored: Docker.Network) throws(Failure) {
         let addresses = stored.IPAM.Config?.first.flatMap { Addresses(stored: $0) }
         guard let kind = Kind(rawValue: stored.Driver), addresses != nil || stored.ConfigOnly else {

@@ -3,11 +3,11 @@ import DockerSchema
 import NodeNetwork
 import Primitives
 
-/// IPv6 in networks of this machine.
+/// IPv6 in local networks.
 extension NetworkDefinition {
     /// - Parameters:
-    ///   - addresses: of IPv4, as they were asked for.
-    ///   - taken: subnets that it may not have, with who has them.
+    ///   - addresses: the requested IPv4 addresses.
+    ///   - taken: subnets that must not be overlapped, with their owners.
     mutating func takeIPv6(
         _ request: Docker.NetworkCreate, beside addresses: GivenAddresses,
         besides taken: [(subnet: IPv6Network, owner: String)]
@@ -17,7 +17,7 @@ extension NetworkDefinition {
         if asked.subnet == nil, kind != .bridge {
             throw Failure(.invalidArgument, "EnableIPv6: the subnet of IPv6 of the LAN is needed, too (--subnet)")
         }
-        // The id is random, and so nobody else's.
+        // The network id is random, so a subnet derived from it is unique.
         guard let subnet = asked.subnet ?? IPv6Network.unique(networkID.value) else { return }
         if let other = taken.first(where: { $0.subnet.overlaps(subnet) }) {
             throw Failure.overlap(of: subnet, other.subnet, other.owner)
@@ -25,10 +25,10 @@ extension NetworkDefinition {
         options[NetworkSpec.ipv6Option] = subnet.description
     }
 
-    /// Fails where the machine would lose its way to others by IPv6. A part of what it has a route to is none of theirs: so prefixes are
-    /// used that are routed to it.
+    /// Throws if the subnet would cover one of the host's IPv6 routes. A subnet inside a larger route is allowed,
+    /// because that is how prefixes routed to the host are used.
     func checkIPv6Routes() throws(Failure) {
-        // A macvlan network is where the machine is.
+        // A macvlan network shares the host's subnet.
         guard kind == .bridge, let subnet = dualSubnet?.ipv6 else { return }
         let lost = try NodeNetwork.hostIPv6Subnets().first {
             $0.prefixLength >= subnet.prefixLength && subnet.contains($0.address)
@@ -36,7 +36,7 @@ extension NetworkDefinition {
         if let lost { throw Failure.overlap(of: subnet, lost, "a route of this machine") }
     }
 
-    /// - Throws: ``Failure`` where a container cannot have the address that is asked for.
+    /// - Throws: ``Failure`` if a container cannot have the requested address.
     func checkIPv6(_ addresses: Docker.EndpointAddresses?) throws(Failure) {
         if addresses?.LinkLocalIPs?.isEmpty == false {
             throw Failure(.unimplemented, "IPAMConfig: link-local addresses are not supported")
@@ -61,15 +61,16 @@ extension NetworkDefinition {
 }
 
 extension NetworkDefinition {
-    /// Of Docker's `bridge`, where no other is asked for. The same on every machine: it is not seen from outside.
+    /// The default IPv6 subnet of Docker's `bridge`. It is the same on every machine, because it is not visible from
+    /// outside.
     static let bridgeIPv6 = IPv6Network.unique(predefined(bridgeName, .bridge).networkID.value)
 }
 
 extension NetworkTable {
-    /// Docker's `bridge` has this subnet of IPv6 from now on, or none.
+    /// Sets or removes the IPv6 subnet of Docker's `bridge`.
     ///
-    /// - Returns: the bridge where that is new.
-    /// - Throws: ``Failure`` where another network has it; the bridge has none then.
+    /// - Returns: the bridge, if it changed.
+    /// - Throws: ``Failure`` if the subnet is in use. The bridge is then left without IPv6.
     mutating func setBridgeIPv6(_ subnet: IPv6Network?) throws(Failure) -> NetworkDefinition? {
         guard var bridge = networks[NetworkDefinition.predefinedID(NetworkDefinition.bridgeName)],
             bridge.addresses != nil, bridge.dualSubnet?.ipv6 != subnet
@@ -98,7 +99,7 @@ extension Failure {
 extension NetworkMember.Endpoint {
     var askedIPv6: IPv6Address? { settings.IPAMConfig?.IPv6Address.flatMap { IPv6Address($0) } }
 
-    /// The one asked for, else the one that follows from IPv4's.
+    /// The requested IPv6 address, or else the one derived from the IPv4 address.
     func ipv6(in subnet: DualSubnet?) -> IPv6Address? {
         guard let subnet, let ipv4 else { return nil }
         return askedIPv6 ?? subnet.address(of: ipv4)
@@ -112,14 +113,15 @@ extension NetworkTable {
         }
     }
 
-    /// Addresses of IPv4 that nobody is to be given, since others have asked for the ones of IPv6 that would follow from them.
+    /// IPv4 addresses that must not be allocated, because other containers requested the IPv6 addresses derived from
+    /// them.
     func ipv6Places(in network: NetworkDefinition, besides container: TaskID) -> Set<IPv4Address> {
         guard let subnet = network.dualSubnet else { return [] }
         let others = members.filter { $0.key != container }.values.flatMap(\.endpoints)
         return Set(others.filter { $0.network == network.id }.compactMap(\.askedIPv6).compactMap(subnet.ipv4))
     }
 
-    /// - Throws: ``Failure`` where another container that runs has the address that this one asks for.
+    /// - Throws: ``Failure`` if another running container has the requested address.
     func checkIPv6(of endpoint: NetworkMember.Endpoint, of container: TaskID) throws(Failure) {
         guard let network = networks[endpoint.network], let subnet = network.dualSubnet,
             let asked = endpoint.askedIPv6 ?? endpoint.asked.map(subnet.address)
@@ -136,8 +138,8 @@ extension NetworkTable {
 
 extension Docker.EndpointSettings {
     /// - Parameters:
-    ///   - subnet: nil where the network has IPv4 alone.
-    ///   - gateway: of IPv4, where the network has a way outside.
+    ///   - subnet: nil if the network is IPv4 only.
+    ///   - gateway: the IPv4 gateway; nil if the network is internal.
     mutating func showIPv6(_ address: IPv6Address?, in subnet: DualSubnet?, gateway: IPv4Address?) {
         guard let subnet, let address else { return }
         GlobalIPv6Address = address.description

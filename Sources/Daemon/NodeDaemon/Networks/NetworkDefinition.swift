@@ -4,7 +4,7 @@ import ImageStore
 import NodeNetwork
 import Primitives
 
-/// A local network as it was made, or one of the cluster's that a plain container is in.
+/// A local network, or a cluster network that a plain container is connected to.
 struct NetworkDefinition: Hashable, Sendable {
     enum Kind: String, Hashable, Sendable {
         case bridge
@@ -12,7 +12,7 @@ struct NetworkDefinition: Hashable, Sendable {
         case host
         /// Docker's `none`.
         case null
-        /// The cluster's: managers made it, and give its addresses.
+        /// A cluster network: the managers created it and allocate its addresses.
         case overlay
         /// On the LAN of an interface of this machine.
         case macvlan
@@ -21,10 +21,10 @@ struct NetworkDefinition: Hashable, Sendable {
     /// Addresses of a bridge.
     struct Addresses: Hashable, Sendable {
         var subnet: IPv4Network
-        /// What containers get theirs from; nil is all.
+        /// The range for container addresses; nil means the whole subnet.
         var range: IPv4Network?
         var gateway: IPv4Address
-        /// Kept free for others, by their names.
+        /// Auxiliary addresses by name, which are never allocated.
         var reserved: [String: IPv4Address] = [:]
     }
 
@@ -33,15 +33,15 @@ struct NetworkDefinition: Hashable, Sendable {
     var name: String
     var created: Timestamp
     var kind = Kind.bridge
-    /// nil where the kind has none.
+    /// Nil for kinds without addresses.
     var addresses: Addresses?
     var isInternal = false
     var isAttachable = false
     var options: [String: String] = [:]
     var labels: [String: String] = [:]
-    /// No network, but what others have that are made from it.
+    /// Whether this is only a template of settings for other networks.
     var isConfigOnly = false
-    /// The name of the config-only network that it was made from.
+    /// The name of the config-only network that this one was created from.
     var configuration: String?
 
     static let bridgeName = "bridge"
@@ -49,7 +49,7 @@ struct NetworkDefinition: Hashable, Sendable {
 
     var isPredefined: Bool { NetworkDefinition.predefinedNames.contains(name) }
 
-    /// The same on every machine: no two meet.
+    /// The same on every machine, which is safe because these networks never span machines.
     static func predefinedID(_ name: String) -> String { ContentDigest(hashing: Array("network \(name)".utf8)).hex }
 
     static func predefined(_ name: String, _ kind: Kind) -> NetworkDefinition {
@@ -59,13 +59,13 @@ struct NetworkDefinition: Hashable, Sendable {
     static let host = predefined("host", .host)
     static let none = predefined("none", .null)
 
-    /// By which attachments name it.
+    /// The id that attachments use.
     var networkID: NetworkID {
         if kind == .overlay, let id = NetworkID(id) { return id }
         return NetworkID(value: UInt128(id.prefix(32), radix: 16) ?? 0)
     }
 
-    /// What the kernel's side has to know; nil of one that has no bridge of its own.
+    /// The description for ``NodeNetwork``; nil for a network without its own bridge.
     var local: LocalNetwork? {
         guard kind == .bridge || kind == .macvlan, let addresses else { return nil }
         return LocalNetwork(
@@ -76,38 +76,38 @@ struct NetworkDefinition: Hashable, Sendable {
             parent: kind == .macvlan ? LANOption.parent.value(in: options) : nil, dualSubnet: dualSubnet)
     }
 
-    /// What it says of the cluster's macvlan networks.
+    /// The LAN settings that a config-only network supplies to the cluster's macvlan networks.
     var lan: ParentLAN? {
         guard isConfigOnly, let parent = LANOption.parent.value(in: options) else { return nil }
         return ParentLAN(parent: parent, subnet: addresses?.subnet, ipv6Subnet: dualSubnet?.ipv6)
     }
 
-    /// nil where containers have IPv4 alone.
+    /// Nil if the network is IPv4 only.
     var dualSubnet: DualSubnet? {
         guard let subnet = addresses?.subnet else { return nil }
         return options[NetworkSpec.ipv6Option].flatMap { IPv6Network($0) }.flatMap { DualSubnet(subnet, $0) }
     }
 
-    /// Of published ports that name no address of the host.
+    /// The default host address for published ports.
     var hostBinding: String? { NetworkOption.hostBinding.value(in: options) }
 }
 
-/// Driver options of bridges that have an effect.
+/// The supported driver options of bridge networks.
 enum NetworkOption: String, CaseIterable {
     case mtu = "com.docker.network.driver.mtu"
     case masquerade = "com.docker.network.bridge.enable_ip_masquerade"
     case hostBinding = "com.docker.network.bridge.host_binding_ipv4"
-    /// Containers of one network always reach each other.
+    /// Must be true: containers in one network can always reach each other.
     case communication = "com.docker.network.bridge.enable_icc"
-    /// As `EnableIPv6`, where a request does not say that.
+    /// The default for `EnableIPv6`.
     case ipv6 = "com.docker.network.enable_ipv6"
-    /// Only published ports lead in from other machines.
+    /// Must be `nat`: other machines can only reach published ports.
     case gatewayMode = "com.docker.network.bridge.gateway_mode_ipv4"
     case ipv6GatewayMode = "com.docker.network.bridge.gateway_mode_ipv6"
 
     func value(in options: [String: String]) -> String? { options[rawValue] }
 
-    /// - Throws: ``Failure`` naming an option that is not had, or a value that is none.
+    /// - Throws: ``Failure`` naming an unsupported option or an invalid value.
     static func check(_ options: [String: String]) throws(Failure) {
         for (key, value) in options.sorted(by: { $0.key < $1.key }) {
             let isGood: Bool
@@ -149,7 +149,7 @@ enum LANOption: String, CaseIterable {
 
     func value(in options: [String: String]) -> String? { options[rawValue] }
 
-    /// - Throws: ``Failure`` naming an option that is not had, or a value that is none.
+    /// - Throws: ``Failure`` naming an unsupported option or an invalid value.
     static func check(_ options: [String: String]) throws(Failure) {
         for (key, value) in options.sorted(by: { $0.key < $1.key }) {
             switch LANOption(rawValue: key) {
@@ -174,11 +174,11 @@ enum LANOption: String, CaseIterable {
 }
 
 extension NetworkDefinition {
-    /// What `POST /networks/create` asks for.
+    /// Creates a definition from a `POST /networks/create` request.
     ///
     /// - Parameters:
-    ///   - taken: subnets that it may not overlap, with who has them.
-    ///   - takenIPv6: the same of IPv6.
+    ///   - taken: subnets that must not be overlapped, with their owners.
+    ///   - takenIPv6: the same for IPv6.
     ///   - configuration: the config-only network that `ConfigFrom` names.
     /// - Throws: ``Failure`` naming the field.
     init(

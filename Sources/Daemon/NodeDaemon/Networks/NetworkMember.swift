@@ -4,19 +4,19 @@ import ImageStore
 import NodeNetwork
 import Primitives
 
-/// A plain container in local networks; as JSON it is what is kept of it.
+/// A plain container's membership in local networks. It is persisted as JSON.
 struct NetworkMember: Codable, Hashable, Sendable {
-    /// Its place in one.
+    /// The container's endpoint in one network.
     struct Endpoint: Codable, Hashable, Sendable {
         /// The network's id.
         var network: String
-        /// The number of its interface, `eth0`, unless ``askedInterface`` is its name.
+        /// The N of the interface name `ethN`; unused if ``askedInterface`` is set.
         var interface: Int
-        /// What was asked for.
+        /// The requested settings.
         var settings: Docker.EndpointSettings
-        /// As ``NetworkMember/links``, for as long as it is in the network.
+        /// Like ``NetworkMember/links``, but valid only while the container is in this network.
         var links: [String: String]?
-        /// Dotted; nil while the container does not run, unless it was asked for.
+        /// In dotted notation. Nil while the container is stopped, unless the address is static.
         var address: String?
 
         var ipv4: IPv4Address? { address.flatMap { IPv4Address($0) } }
@@ -29,21 +29,22 @@ struct NetworkMember: Codable, Hashable, Sendable {
     /// 64 hexadecimal digits.
     var id: String
     var name: String
-    /// Where one was asked for.
+    /// Empty unless a hostname was requested.
     var hostname: String
-    /// By alias, the name or id of another container.
+    /// The name or id of each linked container, by alias.
     var links: [String: String]
     var endpoints: [Endpoint]
-    /// Digest of the resolv.conf that it was started with, where that was without a network: the machine's resolvers.
+    /// If the container was started without a network: the digest of its initial resolv.conf, which lists the host's
+    /// resolvers.
     var startedResolver: String?
 
     var allLinks: [String: String] { endpoints.reduce(links) { $0.merging($1.links ?? [:]) { first, _ in first } } }
 
     var shortID: String { String(id.prefix(12)) }
-    /// As it has it itself.
+    /// The hostname as seen inside the container.
     var shownHostname: String { hostname.isEmpty ? shortID : hostname }
 
-    /// By which the others of a network find it; the first is its address's.
+    /// The container's DNS names in a network. The first one is used for reverse lookups.
     func names(at endpoint: Endpoint) -> [String] {
         var names: [String] = []
         for name in [name] + (endpoint.settings.Aliases ?? []) + [shortID, hostname]
@@ -55,11 +56,11 @@ struct NetworkMember: Codable, Hashable, Sendable {
         endpoint.settings.MacAddress.flatMap { MACAddress($0) } ?? endpoint.ipv4.map { MACAddress(container: $0) }
     }
 
-    /// The same for as long as the container is in the network.
+    /// Stable while the container is in the network.
     func endpointID(in network: String) -> String { ContentDigest(hashing: Array("\(id) \(network)".utf8)).hex }
 }
 
-/// Names of interfaces: Docker's `eth0` and so on, or what somebody asked for (`interface_name` in compose files).
+/// Interface names: Docker's `eth0`, `eth1` and so on, or a requested name (`interface_name` in compose files).
 extension NetworkMember {
     static let interfaceOption = "com.docker.network.endpoint.ifname"
     static let parametersOption = "com.docker.network.endpoint.sysctls"
@@ -71,7 +72,7 @@ extension NetworkMember {
     /// The lowest free number.
     var nextInterface: Int { (0...).first { !hasInterface("eth\($0)") } ?? 0 }
 
-    /// Gives each interface its number anew, besides the names that were asked for. Not while the container runs.
+    /// Renumbers the interfaces, skipping requested names. Must not be called while the container runs.
     mutating func numberInterfaces() {
         let asked = Set(endpoints.compactMap(\.askedInterface))
         var numbers = (0...).lazy.filter { !asked.contains("eth\($0)") }.makeIterator()
@@ -86,14 +87,14 @@ extension NetworkMember.Endpoint {
 }
 
 extension Docker.EndpointSettings {
-    /// The kernel parameters that were asked for with the endpoint; nil where the option says something else.
+    /// The endpoint's requested sysctls, or nil if the option is malformed.
     func parameters(of interface: String) -> [InterfaceParameter]? {
         InterfaceParameter.list(DriverOpts?[NetworkMember.parametersOption] ?? "", interface: interface)
     }
 
-    /// Checks the options that have an effect; as Docker does, it takes any other.
+    /// Validates the supported options. As in Docker, other options are accepted.
     ///
-    /// - Throws: ``Failure`` naming an option that cannot be had.
+    /// - Throws: ``Failure`` naming the invalid option.
     func checkOptions(in network: NetworkDefinition) throws(Failure) {
         func refuse(_ key: String, _ reason: String) -> Failure {
             Failure(.invalidArgument, "DriverOpts: \(key): \(reason)")

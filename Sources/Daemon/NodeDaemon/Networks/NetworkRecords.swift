@@ -3,7 +3,7 @@ import DockerSchema
 import LinuxSystem
 import Primitives
 
-/// The files of local networks: nobody else knows them.
+/// Persists local networks and their members. These files are the only copy.
 struct NetworkRecords: Sendable {
     /// A file's content.
     private struct Stored: Codable {
@@ -31,14 +31,14 @@ struct NetworkRecords: Sendable {
 
     func remove(_ network: NetworkDefinition) throws(Failure) { try remove(folder, network.id) }
 
-    /// - Parameter isDurable: false for addresses of a container that runs: they end with the machine.
+    /// - Parameter isDurable: false for a running container's addresses, which need not survive a reboot.
     func save(_ member: NetworkMember, of container: TaskID, isDurable: Bool) throws(Failure) {
         try write(member, to: containers, container.description, isDurable: isDurable)
     }
 
     func removeMember(_ container: TaskID) throws(Failure) { try remove(containers, container.description) }
 
-    /// - Parameter onProblem: told of a file that cannot be used; the others count.
+    /// - Parameter onProblem: called for each unusable file. The other files are still loaded.
     func load(onProblem: (Failure) -> Void) throws(Failure) -> NetworkTable {
         var networks: [NetworkDefinition] = []
         for (_, file) in try files(folder) {

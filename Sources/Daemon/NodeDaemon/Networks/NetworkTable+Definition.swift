@@ -3,10 +3,10 @@ import DockerSchema
 import Primitives
 
 extension NetworkTable {
-    /// Puts a new container into the networks that its definition names.
+    /// Adds a new container to the networks in its definition.
     ///
     /// - Parameter id: 64 hexadecimal digits.
-    /// - Throws: ``Failure`` naming the field; nothing has changed then.
+    /// - Throws: ``Failure`` naming the field. The table is left unchanged.
     mutating func reserve(
         _ container: TaskID, id: String, name: String, _ definition: Docker.ContainerCreate
     ) throws(Failure) {
@@ -25,7 +25,7 @@ extension NetworkTable {
         }
     }
 
-    /// The networks of a definition, the one of `--network` first.
+    /// The networks of a definition, starting with the one from `--network`.
     private func places(
         _ definition: Docker.ContainerCreate
     ) throws(Failure) -> [(network: String, settings: Docker.EndpointSettings)] {
@@ -43,14 +43,14 @@ extension NetworkTable {
                 found.append((id, settings))
             }
         }
-        // From before each network could have one.
+        // The legacy container-wide MAC address, which predates per-network ones.
         if let mac = definition.config.MacAddress, !mac.isEmpty, found[0].settings.MacAddress?.isEmpty != false {
             found[0].settings.MacAddress = mac
         }
         return found
     }
 
-    /// The names that `--link` gives other containers: `NAME[:ALIAS]`.
+    /// Resolves `--link` values, `NAME[:ALIAS]`, to a map from names to short container ids.
     func links(_ texts: [String]?) throws(Failure) -> [String: String] {
         var links: [String: String] = [:]
         for text in texts ?? [] {
@@ -62,7 +62,7 @@ extension NetworkTable {
             do throws(Failure) { other = try member(try container(target)) } catch {
                 throw Failure(error.code, "could not get container for \(target): \(error.message)")
             }
-            // The id stays when the other one is renamed.
+            // Store the id, which survives a rename of the other container.
             for name in [alias, target] { links[name.lowercased()] = other.shortID }
         }
         return links

@@ -2,9 +2,9 @@ import ClusterModel
 import DockerSchema
 import Primitives
 
-/// Networks of the cluster's: their addresses come from the managers.
+/// Cluster networks, whose addresses the managers allocate.
 extension NetworkTable {
-    /// The places of a container in them.
+    /// A container's attachments to cluster networks.
     func clusterPlaces(of container: TaskID) -> [ContainerAttachment] {
         guard let member = members[container] else { return [] }
         return member.endpoints.compactMap { endpoint in
@@ -15,7 +15,7 @@ extension NetworkTable {
         }
     }
 
-    /// With the addresses that a container that runs has in them.
+    /// Like ``clusterPlaces(of:)``, with the addresses that the running container has.
     func heldClusterPlaces(of container: TaskID) -> [ContainerAttachment] {
         clusterPlaces(of: container).map { place in
             var place = place
@@ -39,7 +39,7 @@ extension NetworkTable {
         (members[container]?.endpoints ?? []).compactMap { networks[$0.network] }.filter { $0.kind == .overlay }
     }
 
-    /// Gives a container that does not run the same place in another network.
+    /// Moves a stopped container's endpoint to another network.
     mutating func move(_ container: TaskID, from old: String, to new: String) {
         guard var member = members[container],
             let index = member.endpoints.firstIndex(where: { $0.network == old })
@@ -49,13 +49,13 @@ extension NetworkTable {
         members[container] = member
     }
 
-    /// Those that no container is in any more.
+    /// Cluster networks that no container is connected to.
     var unusedOverlays: [NetworkDefinition] {
         let used = Set(members.values.flatMap { $0.endpoints.map(\.network) })
         return sorted.filter { $0.kind == .overlay && !used.contains($0.id) }
     }
 
-    /// What a definition names that is none of this machine's own networks.
+    /// The network names in a definition that are not local networks.
     func foreignNetworks(of definition: Docker.ContainerCreate) -> [String] {
         let mode = definition.HostConfig?.NetworkMode ?? ""
         if mode.hasPrefix("container:") || definition.config.NetworkDisabled == true { return [] }
@@ -70,7 +70,7 @@ extension NetworkTable {
 }
 
 extension NetworkDefinition {
-    /// One of the cluster's; nil while that has no subnet.
+    /// Converts a cluster network. Returns nil if it has no subnet yet.
     init?(overlay network: ClusterModel.Network) {
         guard let allocation = network.allocation else { return nil }
         self.init(

@@ -5,12 +5,12 @@ import Primitives
 
 extension NetworkTable {
     var locals: [LocalNetwork] { sorted.compactMap(\.local) }
-    /// By the name of the config-only network that says so.
+    /// The LAN settings, by name of the config-only network.
     var lans: [String: ParentLAN] {
         Dictionary(sorted.compactMap { network in network.lan.map { (network.name, $0) } }) { first, _ in first }
     }
 
-    /// The interfaces of a container that has its addresses.
+    /// The interfaces of a container whose addresses are allocated.
     func place(_ task: ClusterTask, _ member: NetworkMember) -> LocalContainer {
         let exit = exit(of: member)
         let endpoints = member.endpoints.compactMap { endpoint -> LocalEndpoint? in
@@ -26,7 +26,7 @@ extension NetworkTable {
         return LocalContainer(task: task, endpoints: endpoints, links: member.allLinks)
     }
 
-    /// The network of the default route: that of the highest priority, then the first by name.
+    /// The network for the default route: highest priority first, then by name.
     private func exit(of member: NetworkMember) -> String? {
         let outward = member.endpoints.compactMap { endpoint -> (priority: Int, name: String, id: String)? in
             guard let network = networks[endpoint.network], network.addresses != nil, !network.isInternal else {
@@ -37,7 +37,8 @@ extension NetworkTable {
         return outward.min { ($0.priority, $0.name) < ($1.priority, $1.name) }?.id
     }
 
-    /// Whether ports that a container publishes answer: through a network with a way outside, and not on a LAN.
+    /// Whether the container's published ports are reachable, which needs a network that is neither internal nor
+    /// macvlan.
     func leadsIn(to container: TaskID) -> Bool {
         let own = (members[container]?.endpoints ?? []).compactMap { networks[$0.network] }
         return own.contains { network in
@@ -46,9 +47,9 @@ extension NetworkTable {
         }
     }
 
-    // MARK: As Docker shows it
+    // MARK: Docker's representation
 
-    /// By the network's name.
+    /// The container's endpoints by network name.
     func endpoints(of container: TaskID) -> [String: Docker.EndpointSettings] {
         guard let member = members[container] else { return [:] }
         var found: [String: Docker.EndpointSettings] = [:]
@@ -77,7 +78,7 @@ extension NetworkTable {
                 gateway: network.isInternal ? nil : network.addresses?.gateway)
         }
         if [.bridge, .macvlan, .overlay].contains(network.kind), !network.isPredefined {
-            // Compose makes an endpoint anew whose aliases lack the short id.
+            // Compose recreates an endpoint whose aliases lack the short id.
             let aliases = endpoint.settings.Aliases ?? []
             shown.Aliases = aliases.contains(member.shortID) ? aliases : aliases + [member.shortID]
             shown.DNSNames = member.names(at: endpoint)
@@ -85,7 +86,7 @@ extension NetworkTable {
         return shown
     }
 
-    /// A network with the containers that run in it.
+    /// A network with its running containers.
     func shown(_ network: NetworkDefinition) -> Docker.Network {
         var shown = network.docker
         shown.Options[NetworkSpec.ipv6Option] = nil

@@ -1,12 +1,12 @@
 import Primitives
 
 extension NetworkTable {
-    /// Called after every change. Assertions alone look.
+    /// Called after every change. Does nothing unless assertions are enabled.
     func assertSound() {
         assert(contradiction == nil, "the table of networks contradicts itself: \(contradiction ?? "")")
     }
 
-    /// What does not fit together among all containers and networks; nil while all does.
+    /// Describes a violated invariant of the table, or nil if there is none.
     var contradiction: String? {
         if let stranger = running.first(where: { members[$0] == nil }) {
             return "container \(stranger) runs, and is unknown"
@@ -19,7 +19,7 @@ extension NetworkTable {
             if Set(member.endpoints.map(member.interface)).count < member.endpoints.count {
                 return "container \(member.name) has two interfaces of one name"
             }
-            // The managers give the addresses of overlays.
+            // Overlays are skipped, because the managers allocate their addresses.
             for endpoint in member.endpoints where running.contains(container) {
                 guard let network = networks[endpoint.network], network.kind != .overlay, let address = endpoint.address
                 else { continue }

@@ -3,12 +3,12 @@ import DockerSchema
 import NodeNetwork
 import Primitives
 
-/// Which local networks there are, which plain containers are in them, and at which addresses. No I/O.
+/// The local networks, their plain containers and the containers' addresses. Does no I/O.
 struct NetworkTable: Hashable, Sendable {
-    /// By id; Docker's predefined ones too.
+    /// By id, including Docker's predefined networks.
     private(set) var networks: [String: NetworkDefinition]
     var members: [TaskID: NetworkMember] = [:] { didSet { assertSound() } }
-    /// Containers that run: their addresses are theirs.
+    /// The running containers, which own their addresses.
     private(set) var running: Set<TaskID> = [] { didSet { assertSound() } }
 
     init(_ stored: [NetworkDefinition] = [], members: [TaskID: NetworkMember] = [:]) {
@@ -17,7 +17,7 @@ struct NetworkTable: Hashable, Sendable {
         self.members = members
     }
 
-    /// Docker's own first, then by name.
+    /// Predefined networks first, then by name.
     var sorted: [NetworkDefinition] {
         networks.values.sorted { ($0.isPredefined ? 0 : 1, $0.name, $0.id) < ($1.isPredefined ? 0 : 1, $1.name, $1.id) }
     }
@@ -29,7 +29,7 @@ struct NetworkTable: Hashable, Sendable {
 
     // MARK: Networks
 
-    /// By id, name or the beginning of an id.
+    /// Finds a network by id, name or id prefix.
     func network(_ text: String) throws(Failure) -> NetworkDefinition {
         let name = text == "default" ? NetworkDefinition.bridgeName : text
         if let exact = networks[name] ?? networks.values.first(where: { $0.name == name }) { return exact }
@@ -43,10 +43,10 @@ struct NetworkTable: Hashable, Sendable {
 
     mutating func add(_ network: NetworkDefinition) { networks[network.id] = network }
 
-    /// One of the cluster's, which goes on without this node.
+    /// Drops a cluster network from this table. It still exists in the cluster.
     mutating func forget(_ network: NetworkDefinition) { networks.removeValue(forKey: network.id) }
 
-    /// - Throws: ``Failure`` where a container that runs is in it, or it is Docker's.
+    /// - Throws: ``Failure`` if the network has a running container or is predefined.
     mutating func remove(_ id: String) throws(Failure) {
         let network = try network(id)
         if network.isPredefined {
@@ -76,7 +76,7 @@ struct NetworkTable: Hashable, Sendable {
 
     // MARK: Containers
 
-    /// - Parameter text: an id, the beginning of one, or a name.
+    /// - Parameter text: an id, an id prefix or a name.
     func container(_ text: String) throws(Failure) -> TaskID {
         let name = text.hasPrefix("/") ? String(text.dropFirst()) : text
         if let exact = members.first(where: { $0.value.id == name || $0.value.name == name }) { return exact.key }
@@ -107,9 +107,9 @@ struct NetworkTable: Hashable, Sendable {
         members.removeValue(forKey: container)
     }
 
-    /// Puts a container into a network; a running one gets its address at once.
+    /// Connects a container to a network. A running container gets its address at once.
     ///
-    /// - Parameter isNew: a container that is being made, whose namespace may still be the host's or nobody's.
+    /// - Parameter isNew: the container is being created, so it may still choose `host` or `none`.
     mutating func connect(
         _ container: TaskID, to text: String, _ settings: Docker.EndpointSettings, isNew: Bool = false
     ) throws(Failure) {
@@ -121,13 +121,13 @@ struct NetworkTable: Hashable, Sendable {
                 "network \(network.name) is config-only: containers can only join networks that were created from it (--config-from)"
             )
         }
-        // As with Docker: scripts connect a container before each of its starts.
+        // As in Docker, a stopped container may be connected again: scripts do that before each start.
         let isAgain = !isNew && !running.contains(container) && network.addresses != nil
         let place = isAgain ? member.endpoints.firstIndex { $0.network == network.id } : nil
         if let place { member.endpoints.remove(at: place) }
         if !isNew || !member.endpoints.isEmpty { try checkCompany(of: network, member) }
         var settings = settings
-        // Programs that make containers anew send back what an inspection told them.
+        // Tools that recreate containers send back the output of inspect, including the derived MAC address.
         if network.kind == .overlay, settings.EndpointID?.isEmpty == false { settings.MacAddress = nil }
         try Docker.EndpointSettings.check(settings, in: network)
         let endpoint = NetworkMember.Endpoint(
@@ -171,7 +171,7 @@ struct NetworkTable: Hashable, Sendable {
 
     mutating func disconnect(_ container: TaskID, from text: String) throws(Failure) {
         var member = try member(container)
-        // One that was removed is known by its id alone, and keeps the container from starting.
+        // A removed network is known only by its id, and prevents the container from starting.
         if networks[text] == nil, let place = member.endpoints.firstIndex(where: { $0.network == text }) {
             member.endpoints.remove(at: place)
             members[container] = member
@@ -191,7 +191,7 @@ struct NetworkTable: Hashable, Sendable {
 
     // MARK: Addresses
 
-    /// Those that nobody else may get: of containers that run, and those that stopped ones asked for.
+    /// Addresses of other containers: those of running ones and, unless `runningOnly`, the static ones of stopped ones.
     private func taken(in network: String, besides container: TaskID, runningOnly: Bool) -> Set<IPv4Address> {
         var taken: Set<IPv4Address> = []
         for (id, member) in members where id != container && (!runningOnly || running.contains(id)) {
@@ -202,9 +202,9 @@ struct NetworkTable: Hashable, Sendable {
         return taken
     }
 
-    /// Gives a container an address in each of its networks; those that it has stay.
+    /// Allocates an address in each of the container's networks, keeping existing ones.
     ///
-    /// - Throws: ``Failure``; then it has what it had.
+    /// - Throws: ``Failure``; the addresses are left unchanged.
     mutating func assign(_ container: TaskID) throws(Failure) {
         var member = try member(container)
         for index in member.endpoints.indices {
@@ -242,7 +242,7 @@ struct NetworkTable: Hashable, Sendable {
 
     mutating func started(_ container: TaskID) { running.insert(container) }
 
-    /// Others may have its addresses now, but for those that it asked for.
+    /// Releases the container's addresses, except for static ones.
     mutating func stopped(_ container: TaskID) {
         running.remove(container)
         guard var member = members[container] else { return }
@@ -255,7 +255,7 @@ struct NetworkTable: Hashable, Sendable {
 }
 
 extension Docker.EndpointSettings {
-    /// - Throws: ``Failure`` naming what a network of this kind does not have.
+    /// - Throws: ``Failure`` naming a setting that this kind of network does not support.
     fileprivate static func check(_ settings: Self, in network: NetworkDefinition) throws(Failure) {
         try settings.checkOptions(in: network)
         try network.checkIPv6(settings.IPAMConfig)

@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// Ports of the host that containers have got and do not publish yet: nobody else is to get them meanwhile.
+/// Host ports that are reserved for containers but not published yet.
 struct PromisedPorts: Hashable, Sendable {
     private struct Promise: Hashable, Sendable {
         var container: TaskID
@@ -10,7 +10,7 @@ struct PromisedPorts: Hashable, Sendable {
 
     private var promises: [UInt16: Promise] = [:]
 
-    /// - Parameter own: a container that may have again what it has got.
+    /// - Parameter own: a container whose own reservations are left out.
     func taken(besides own: TaskID? = nil, now: Instant) -> Set<UInt16> {
         Set(promises.filter { $0.value.end > now && $0.value.container != own }.keys)
     }
@@ -20,7 +20,7 @@ struct PromisedPorts: Hashable, Sendable {
         promises[port] = Promise(container: container, end: now + .seconds(LocalNetworkLimits.portSeconds))
     }
 
-    /// They are published, or will not be.
+    /// Drops a container's reservations, once its ports are published or no longer needed.
     mutating func forget(those container: TaskID) {
         promises = promises.filter { $0.value.container != container }
     }
