@@ -2,19 +2,19 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// A client that reads what the container's program writes, or writes what it reads.
+/// A client attached to the standard streams of the container's program.
 final class AttachedClient {
     let socket: OwnedDescriptor
     private let selection: StreamSelection
-    /// What it has not taken yet. While there is some, nothing more is read from the program.
+    /// Output not yet sent to the client. While it is not empty, the program's output is not read.
     private var pending: [UInt8] = []
-    /// Nothing more comes from it.
+    /// The client has closed its writing side.
     private(set) var hasEnded = false
-    /// It reads no more.
+    /// The client no longer reads.
     private(set) var isGone = false
-    /// It gets what is pending, and then the end.
+    /// Close the connection once pending output is sent.
     var isLeaving = false
-    /// What it is watched for; nil: not at all.
+    /// The events registered with epoll; nil if not registered.
     var interest: EventQueue.Interest?
 
     init(_ socket: consuming OwnedDescriptor, _ selection: StreamSelection) {
@@ -32,7 +32,7 @@ final class AttachedClient {
 
     // MARK: To the client
 
-    /// Sends what fits, and keeps the rest.
+    /// Sends as much as the socket accepts, and buffers the rest.
     func send(_ bytes: ArraySlice<UInt8>) {
         if pending.isEmpty {
             pending += bytes.dropFirst(write(bytes))
@@ -41,10 +41,10 @@ final class AttachedClient {
         }
     }
 
-    /// Sends what was kept, as far as it fits.
+    /// Sends as much buffered output as the socket accepts.
     func flush() {
         let count = write(pending[...])
-        // The client may have gone meanwhile, and what it was to get with it.
+        // A failed write has already cleared the buffer.
         pending.removeFirst(min(count, pending.count))
     }
 
@@ -64,13 +64,13 @@ final class AttachedClient {
         pending = []
     }
 
-    /// Hands over all that is left, and the end. The kernel keeps it for the client, however long that takes to read it.
+    /// Sends the remaining output and EOF. The kernel buffers it, however slowly the client reads.
     func finish() {
-        // What is not read yet takes room as well. The kernel counts its own records, too.
+        // Unread bytes occupy the send buffer too, and so does the kernel's bookkeeping.
         let unread = (try? sentBytesUnderWay(on: socket.number)) ?? 0
         try? socket.makeRoom(forBytes: unread + 2 * pending.count + Limits.pipeReadBytes)
         flush()
-        // What nobody read of a socket is an error at its other end, in place of the end.
+        // Drain the socket: closing it with unread data gives the peer an error instead of EOF.
         shutdown(socket.number, Int32(SHUT_RD))
         while let bytes = receive(), !bytes.isEmpty {}
         shutdown(socket.number, Int32(SHUT_WR))
@@ -78,7 +78,7 @@ final class AttachedClient {
 
     // MARK: From the client
 
-    /// What it wrote; nil when nothing is there now, empty when nothing will come any more.
+    /// Reads from the client; nil if no data is available, empty at EOF.
     func receive() -> [UInt8]? {
         do throws(Errno) {
             let bytes = try socket.read(upTo: Limits.pipeReadBytes)

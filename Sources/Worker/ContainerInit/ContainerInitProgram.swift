@@ -6,7 +6,7 @@ import Primitives
 /// The `container-init` program: `container-init monitor` supervises one container.
 ///
 /// It is started with /dev/null as descriptors 0–2, the launch configuration as 3 and a control socket as 4.
-/// Single-threaded throughout: it forks without an exec behind it.
+/// Strictly single-threaded, because it forks without exec.
 public enum ContainerInitProgram {
     static let configurationDescriptor: Int32 = 3
     static let controlDescriptor: Int32 = 4
@@ -54,10 +54,10 @@ public enum ContainerInitProgram {
         }
     }
 
-    /// Goes on as another process, in the supervisors' groups.
+    /// Forks and continues as the child, in the supervisors' cgroups.
     ///
-    /// The starter has made this one the leader of a session; its child is not, so it can never get a terminal, and the daemon that
-    /// waits for the leader is not the parent of what goes on.
+    /// This process was started as a session leader. Its child is not one, so it can never acquire a controlling
+    /// terminal. The daemon waits only for the leader, and is not the supervisor's parent.
     private static func detach(_ groups: [String]) throws(LaunchFailure) {
         let group = try GroupEntry.open(groups.first { !GroupEntry.isLegacy($0) })
         try during("detach") { () throws(Errno) in
@@ -68,13 +68,13 @@ public enum ContainerInitProgram {
         for folder in groups where GroupEntry.isLegacy(folder) { try GroupEntry.enter(legacy: folder) }
     }
 
-    /// Leaves what else belongs to the daemon: its folder and its chance to be killed.
+    /// Resets what else was inherited from the daemon: umask, working directory and OOM score.
     private static func settle() throws(LaunchFailure) {
         umask(0o022)
         chdir("/")
-        // Refused without CAP_SYS_RESOURCE: then the supervisor is as likely to be killed as anything.
+        // Fails without CAP_SYS_RESOURCE; the supervisor then has no protection from the OOM killer.
         try? File.writeValue("/proc/self/oom_score_adj", "\(Limits.outOfMemoryScore)")
-        // /proc/PID/exe and memory of this process stay closed to what runs in the container.
+        // Keeps /proc/PID/exe and this process's memory inaccessible from the container.
         try during("prctl") { () throws(Errno) in try CurrentProcess.setDumpable(false) }
     }
 

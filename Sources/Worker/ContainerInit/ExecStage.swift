@@ -2,10 +2,10 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// The process that runs another program in a running container.
+/// The process that executes an additional program in a running container.
 ///
-/// It enters the container and makes the program's process there, because only children are in a pid namespace that was entered.
-/// That one is the supervisor's own child: no other process stands between them.
+/// It enters the container's namespaces and forks, because entering a pid namespace affects only children. The new
+/// process is a direct child of the supervisor.
 enum ExecStage {
     static func run(
         _ program: ProgramLaunch, _ configuration: LaunchConfiguration, target: borrowing OwnedDescriptor,
@@ -19,17 +19,17 @@ enum ExecStage {
             try? channel.send(StageMessage.failed(error).versionedBytes)
             _exit(error.exitCode)
         }
-        // From here on the channel has its new number, and the old one may be anything.
+        // The channel has been renumbered; its old descriptor must not be used any more.
         let channel = StageChannel.ofThisProcess()
         let failure: LaunchFailure
         do throws(LaunchFailure) {
-            // Whoever is in the container sees only the child, which has no descriptor of the supervisor's any more.
+            // The container sees only the child, which holds none of the supervisor's descriptors.
             try during("fork") { () throws(Errno) in
                 try ChildProcess.becomeSibling { pid in
                     try? channel.send(.entered(pid: pid))
                     _exit(0)
                 }
-                // As the container's own program: the supervisor is not in its process group.
+                // As for the main program: leave the supervisor's process group.
                 try CurrentProcess.startSession()
             }
             try connect(program.streams, streams, channel)
@@ -54,7 +54,7 @@ enum ExecStage {
         }
     }
 
-    /// Fills in the streams that no pipe leads to.
+    /// Connects the streams that are not pipes to /dev/null or a terminal.
     private static func connect(
         _ wanted: ProgramLaunch.Streams, _ streams: ProgramStreams, _ channel: borrowing StageChannel
     ) throws(LaunchFailure) {
@@ -72,7 +72,7 @@ enum ExecStage {
         }
     }
 
-    /// Returns only to say what failed.
+    /// Returns only on failure.
     private static func perform(
         _ program: ProgramLaunch, _ configuration: LaunchConfiguration, _ streams: ProgramStreams
     ) -> LaunchFailure {
@@ -80,7 +80,7 @@ enum ExecStage {
         process.arguments = program.arguments
         let replaced = Set(program.environment.map { $0.prefix { $0 != "=" } })
         process.environment.removeAll { replaced.contains($0.prefix { $0 != "=" }) }
-        // `NAME` without a value takes the container's away.
+        // `NAME` without a value unsets the container's variable.
         process.environment += program.environment.filter { $0.contains("=") }
         process.user = program.user ?? process.user
         process.workingDirectory = program.workingDirectory ?? process.workingDirectory

@@ -2,12 +2,12 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// How this process, which has one thread, moves into a cgroup.
+/// Moves this single-threaded process into a cgroup.
 ///
-/// Whoever writes to `cgroup.procs` keeps all processes of the machine from forking meanwhile. After a rest the kernel needs 10 ms
-/// and more to begin with that: longer than all else that a container's start takes. Two ways go without it.
+/// Writing to `cgroup.procs` blocks all forks on the machine. After an idle period the kernel needs 10 ms or more to
+/// take that lock, longer than the rest of a container start. Both methods here avoid it.
 enum GroupEntry {
-    /// v1 has a file for single threads.
+    /// The cgroup v1 file that moves a single thread.
     private static let threads = "/tasks"
 
     static func isLegacy(_ folder: String) -> Bool { File.exists(folder + threads) }
@@ -16,7 +16,7 @@ enum GroupEntry {
         try during("enter cgroup", folder) { () throws(Errno) in try File.writeValue(folder + threads, "0") }
     }
 
-    /// In v2 a process is born in its group: this is where.
+    /// Opens a cgroup v2 directory, so that a child can be created directly in it.
     static func open(_ folder: String?) throws(LaunchFailure) -> SharedDescriptor? {
         guard let folder else { return nil }
         return try during("open cgroup", folder) { () throws(Errno) in

@@ -1,28 +1,29 @@
 import Glibc
 import LinuxSystem
 
-/// A small pid 1: reaps orphans, forwards signals to the program, and ends as the program ends.
+/// A minimal pid 1: reaps orphans, forwards signals to the program, and exits with the program's exit code.
 enum Init {
-    /// Signals that are about this process itself.
+    /// Signals that concern this process itself and are not forwarded.
     private static let kept: Set<Int32> = [
         SIGKILL, SIGSTOP, SIGTTIN, SIGTTOU, SIGSEGV, SIGBUS, SIGFPE, SIGILL,
     ]
 
-    /// What it waits for: SIGCHLD, and what it forwards. glibc keeps 32 and 33 for itself.
+    /// SIGCHLD and the forwarded signals. glibc reserves 32 and 33.
     private static let awaited = (Int32(1)...64).filter { !kept.contains($0) && $0 != 32 && $0 != 33 }
 
     /// This process stays as pid 1; only its child returns, with no signal blocked.
     static func fork(for arguments: [String], hasTerminal: Bool) throws(Errno) {
-        // A program may end, or be asked to, before its pid 1 can look: from now on signals wait for it.
+        // Block signals before the fork, so that an early exit or stop request is queued for pid 1.
         _ = try SignalQueue(awaited)
         try ChildProcess.becomeChild { child in
             CurrentProcess.setName("swarm-init")
-            // It still has the supervisor's, which is nothing of the container's.
+            // Hide the supervisor's command line from the container.
             CurrentProcess.setCommandLine(["container-init", "--"] + arguments)
             run(child: child)
         }
         if hasTerminal {
-            // What is typed to interrupt the program reaches it alone, not a second time through its pid 1.
+            // Make the program the foreground process group, so that it does not get terminal signals a second time
+            // through pid 1.
             setpgid(0, 0)
             signal(SIGTTOU, SIG_IGN)
             tcsetpgrp(0, getpid())
@@ -31,7 +32,7 @@ enum Init {
     }
 
     private static func run(child: Int32) -> Never {
-        // Nothing but the standard streams: the end of the stage's socket tells the supervisor that the program runs.
+        // Keep only the standard streams: EOF on the stage's socket tells the supervisor that the program runs.
         try? CurrentProcess.closeDescriptors(from: 3)
         guard let signals = try? SignalQueue(awaited) else { _exit(125) }
         var end: ProcessEnd?

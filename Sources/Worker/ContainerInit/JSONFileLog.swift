@@ -5,8 +5,8 @@ import Primitives
 
 /// The log of a container in Docker's json-file format, rotated by size.
 ///
-/// A full disk loses lines, counts them and never stops the container. Times strictly increase, so a reader can go on
-/// behind the last one that it has.
+/// On a full disk, lines are dropped and counted; the container is never blocked. Timestamps strictly increase, so a
+/// reader can resume after the last one it has seen.
 struct JSONFileLog: ~Copyable {
     enum Stream: String {
         case stdout
@@ -14,13 +14,13 @@ struct JSONFileLog: ~Copyable {
     }
 
     private let path: String
-    /// Of one file; 0 is without limit.
+    /// Per file; 0 means unlimited.
     private let maximumBytes: UInt64
     private let maximumFiles: Int
     private var file: OwnedDescriptor?
     /// Bytes in the current file, the buffer not included.
     private var fileBytes: UInt64 = 0
-    /// A device such as /dev/null never grows, and is not the container's to rename.
+    /// False for a device such as /dev/null, which never grows and must not be renamed.
     private var isRotated = true
     private var buffer: [UInt8] = []
     private var bufferedLines: UInt64 = 0
@@ -74,7 +74,8 @@ struct JSONFileLog: ~Copyable {
     private static let afterStderr = Array(#"","stream":"stderr","time":""#.utf8)
     private static let afterTime = Array("\"}\n".utf8)
 
-    /// RFC 3339 with nine digits. The date is worked out once a second: a busy container writes many lines in one.
+    /// RFC 3339 with nanoseconds. The date is formatted once per second, because a busy container writes many lines per
+    /// second.
     private mutating func appendTime() {
         let (second, fraction) = lastTime.nanoseconds.quotientAndRemainder(dividingBy: 1_000_000_000)
         if second != timePrefixSecond {
@@ -90,7 +91,6 @@ struct JSONFileLog: ~Copyable {
         buffer.append(UInt8(ascii: "Z"))
     }
 
-    /// Writes what is buffered.
     mutating func flush() {
         guard !buffer.isEmpty else { return }
         do throws(Errno) {
@@ -100,7 +100,7 @@ struct JSONFileLog: ~Copyable {
             isWrittenTo = true
         } catch {
             lostLines += bufferedLines
-            // Half a line would spoil the one behind it.
+            // A partial line would corrupt the next one.
             if let number = file?.number { ftruncate(number, off_t(fileBytes)) }
         }
         buffer.removeAll(keepingCapacity: true)
@@ -115,7 +115,7 @@ struct JSONFileLog: ~Copyable {
         try? openFile()
     }
 
-    /// Makes everything written durable; for the end, when nothing more comes.
+    /// Syncs the log to disk. Called once, after the last line.
     func synchronize() throws(Errno) {
         if isWrittenTo { try file?.synchronize() }
     }

@@ -1,13 +1,14 @@
 /// Encodes bytes as a JSON string the way Docker's json-file driver does.
 ///
-/// A program may write anything and much of it, a tar file for one: bytes are written in place, not appended one by one.
+/// Programs may write large amounts of binary data, such as a tar file, so bytes go into a preallocated buffer instead
+/// of being appended one by one.
 enum JSONText {
-    /// The longest that one byte becomes: `\u001b`, `\ufffd`.
+    /// The longest encoding of one byte: `\u001b`, `\ufffd`.
     private static let longest = 6
     private static let hexDigits = Array("0123456789abcdef".utf8)
     private static let replacement = Array("\\ufffd".utf8)
 
-    /// What stands for each byte of ASCII.
+    /// The encoding of each ASCII byte.
     private static let characters: [[UInt8]] = (UInt8(0)..<0x80).map { byte in
         switch byte {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"): [UInt8(ascii: "\\"), byte]
@@ -20,7 +21,7 @@ enum JSONText {
         }
     }
 
-    /// Whether a byte stands for itself.
+    /// Whether a byte needs no escaping.
     private static let isPlain: [Bool] = characters.map { $0.count == 1 } + [Bool](repeating: false, count: 0x80)
 
     /// Appends the string without its quotes. Bytes that are not UTF-8 become `\ufffd`, one for each.

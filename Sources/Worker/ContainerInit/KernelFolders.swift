@@ -2,13 +2,13 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// The container's /proc and /sys, held open: what protects them is applied to these mounts, whatever a link of the image
-/// or a mount of the user's later puts at their paths.
+/// The container's /proc and /sys, held open so that protections apply to these mounts, even if an image symlink or a
+/// user mount later changes what their paths lead to.
 struct KernelFolders: ~Copyable {
     let processes: AnchoredFolder
     let system: AnchoredFolder
 
-    /// Mounts both in a root in which nothing of the user's is mounted yet.
+    /// Mounts both. Call before any user mount.
     ///
     /// - Parameter systemAttributes: attributes of /sys.
     static func mount(
@@ -39,12 +39,12 @@ struct KernelFolders: ~Copyable {
         }
     }
 
-    /// Opens a path of the container below /proc or /sys in the mount that was made for it, for a mount on it.
+    /// Opens a path below /proc or /sys in these mounts, for use as a mount point.
     ///
-    /// - Returns: nil where this kernel has no such file, and for paths elsewhere.
+    /// - Returns: nil if this kernel has no such file, or the path is elsewhere.
     func openPath(_ path: String) throws(Errno) -> OwnedDescriptor? {
         let parts = path.split(separator: "/").filter { $0 != "." }
-        // What `..` means depends on links.
+        // The meaning of `..` depends on symlinks.
         guard let first = parts.first, !parts.contains("..") else { return nil }
         let rest = parts.dropFirst().joined(separator: "/")
         do throws(Errno) {

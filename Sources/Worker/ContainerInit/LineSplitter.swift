@@ -25,7 +25,7 @@ struct LineSplitter {
         }
     }
 
-    /// What stands at the end of the stream without a newline.
+    /// Emits the final line if it has no newline.
     mutating func finish(_ emit: (ArraySlice<UInt8>, _ endsLine: Bool) -> Void) {
         if !partial.isEmpty { take([], endsLine: false, emit) }
     }
@@ -39,7 +39,8 @@ struct LineSplitter {
         partial.removeAll(keepingCapacity: true)
     }
 
-    /// Emits a full piece that ends between two characters; returns how many bytes of the window it took.
+    /// Emits a full-size piece, cut at a UTF-8 character boundary. Returns the number of bytes consumed from the
+    /// window.
     private mutating func cut(_ window: ArraySlice<UInt8>, _ emit: (ArraySlice<UInt8>, Bool) -> Void) -> Int {
         var whole = partial + window
         partial.removeAll(keepingCapacity: true)

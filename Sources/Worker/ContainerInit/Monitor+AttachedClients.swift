@@ -2,14 +2,14 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// Clients that are attached to the container's program, and what they write to it.
+/// Attached clients and their input to the container's program.
 extension Monitor {
-    /// What the program reads from.
+    /// The program's standard input.
     final class InputStream {
         let target: OwnedDescriptor
-        /// What it has not taken yet. While there is some, nothing more is read from clients.
+        /// Input not yet written to the program. While it is not empty, clients are not read.
         var pending: [UInt8] = []
-        /// It is closed when that is written.
+        /// Close the stream once `pending` is written.
         var isEnding = false
         var isWatched = false
 
@@ -37,7 +37,7 @@ extension Monitor {
         }
     }
 
-    /// An attached client is ready for something, or is gone.
+    /// Handles an epoll event of an attached client.
     func serve(_ client: AttachedClient, _ event: EventQueue.Event) {
         if event.readiness.contains(.writable) { client.flush() }
         if !event.readiness.isDisjoint(with: [.hungUp, .failed]) { client.leave() }
@@ -45,7 +45,7 @@ extension Monitor {
             if bytes.isEmpty {
                 endInput(of: client)
             } else if client.hasInput, let input {
-                // Bytes that nobody is there to read are dropped, as a closed pipe does.
+                // If the program's input is closed, bytes are dropped, as with a closed pipe.
                 input.pending += bytes
                 flushInput()
             }
@@ -58,7 +58,7 @@ extension Monitor {
         watchStreams()
     }
 
-    /// Whether something from the client can be taken now.
+    /// Whether the client's socket may be read now.
     private func mayWrite(_ client: AttachedClient) -> Bool {
         if client.hasEnded { return false }
         return !client.hasInput || input?.pending.isEmpty ?? true
@@ -69,7 +69,7 @@ extension Monitor {
         if mayWrite(client) {
             wanted?.insert(.readable)
         } else if client.isGone {
-            // It would be reported again and again.
+            // Unregister, or epoll would report the hang-up endlessly.
             wanted = nil
         }
         if client.isBehind { wanted?.insert(.writable) }
@@ -84,19 +84,20 @@ extension Monitor {
 
     // MARK: The program's input
 
-    /// A client has nothing more to write.
+    /// Handles EOF on a client's input.
     private func endInput(of client: AttachedClient) {
         guard client.hasInput, let input else { return }
         if case .pipes(.ofFirstClient) = configuration.streams {
             input.isEnding = true
             flushInput()
         } else {
-            // As with Docker: who has written to a program that goes on reading is not kept waiting for the program's end.
+            // As in Docker: if the program's input stays open, detach the client instead of making it wait for the
+            // exit.
             client.isLeaving = true
         }
     }
 
-    /// Gives the program what waits for it.
+    /// Writes pending input to the program.
     func flushInput() {
         guard let input else { return }
         do throws(Errno) {
@@ -105,14 +106,14 @@ extension Monitor {
             }
             if input.isEnding { closeInput() }
         } catch {
-            // Anything else: the program does not read any more.
+            // Any error except EAGAIN means that the program no longer reads.
             if error != .tryAgain { closeInput() }
         }
     }
 
     private func closeInput() {
         guard let input else { return }
-        // A terminal's descriptor has a twin, and closing it alone would leave it watched.
+        // A terminal's descriptor is a duplicate, so closing it would not remove it from epoll.
         if input.isWatched { try? events.remove(input.target) }
         self.input = nil
     }

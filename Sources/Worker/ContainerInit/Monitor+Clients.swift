@@ -13,7 +13,7 @@ extension Monitor {
         }
     }
 
-    /// Descriptors that a daemon gave to be kept beyond its own end.
+    /// Descriptors held for a daemon, so that they survive its exit.
     final class StoredDescriptors {
         let numbers: [Int32]
 
@@ -55,7 +55,7 @@ extension Monitor {
             let request = try ControlMessage<ControlRequest>(versionedBytes: message.bytes)
             answer(request.body, descriptors, Waiter(client: token, number: request.number))
         } catch {
-            // A newer daemon's request: its number stands behind the version in every version.
+            // A newer daemon's request. In every protocol version, the request number follows the version.
             var reader = ByteReader(message.bytes)
             _ = try? reader.readUInt16()
             let number = (try? reader.readUInt32()) ?? 0
@@ -115,7 +115,7 @@ extension Monitor {
         case .created:
             phase = .starting([waiter])
             if (try? stage?.send(StageMessage.start.versionedBytes)) == nil {
-                // The stage is gone; its exit is on the way and will answer.
+                // The stage is gone; the waiters get their reply when its exit is handled.
                 failure = failure ?? refusal("start", "the container's process has ended")
             }
         }
@@ -125,7 +125,7 @@ extension Monitor {
         send(ControlMessage(number: waiter.number, body: body), descriptors, to: waiter.client)
     }
 
-    /// Tells everybody.
+    /// Sends to all connected daemons.
     func broadcast(_ body: ControlReply) {
         for token in clients.keys.sorted() { send(ControlMessage(number: 0, body: body), [], to: token) }
     }

@@ -5,7 +5,7 @@ import Primitives
 
 /// Running other programs in the container.
 extension Monitor {
-    /// Runs one whose output is part of the answer.
+    /// Runs a program and returns its output in the reply.
     func execute(_ request: ExecRequest, _ waiter: Waiter) {
         var program = ProgramLaunch(
             arguments: request.arguments, streams: .pipes(StreamSelection(input: false, output: true, error: true)))
@@ -21,7 +21,7 @@ extension Monitor {
         }
     }
 
-    /// Runs one whose streams the daemon gets.
+    /// Runs a program and passes its streams to the daemon.
     func run(_ program: ProgramLaunch, _ waiter: Waiter) {
         start(program, waiter) { () throws(Errno) in
             switch program.streams {
@@ -94,14 +94,14 @@ extension Monitor {
                 return try ChildProcess.fork(cgroup: group?.descriptor.number ?? -1, body)
             } catch {
                 guard error == .busy, let folder else { throw error }
-                // An init in the container has divided its group, and then only the parts have processes.
+                // An init system in the container has created sub-cgroups, and only leaf cgroups may hold processes.
                 let part = try File.open(folder + partOfGroup(), O_RDONLY | O_DIRECTORY)
                 return try ChildProcess.fork(cgroup: part.number, body)
             }
         }
     }
 
-    /// Where in the container's v2 group its first process is: `/init.scope`.
+    /// The sub-cgroup (v2) that contains the container's first process, such as `/init.scope`.
     private func partOfGroup() throws(Errno) -> String {
         let lines = try File.readText("/proc/\(process)/cgroup").split(separator: "\n")
         let path = lines.first { $0.hasPrefix("0::") }?.dropFirst(3) ?? ""
@@ -111,7 +111,7 @@ extension Monitor {
 
     // MARK: Events
 
-    /// Something of a program: the words of its stage, or what it writes.
+    /// Handles an event of an exec: a message from its stage, or its output.
     func serveProgram(_ token: UInt64) {
         if let program = programs[token] { return readChannel(of: program, token) }
         guard let program = programs[token - 1] else { return }
@@ -121,7 +121,7 @@ extension Monitor {
             do throws(Errno) {
                 _ = try terminal.descriptor.read(upTo: Limits.pipeReadBytes)
             } catch {
-                // Nothing has it open any more.
+                // The terminal's other side is closed.
                 if error != .tryAgain { program.unseenTerminal = nil }
             }
         }
@@ -160,7 +160,7 @@ extension Monitor {
         }
     }
 
-    /// Its socket has been closed: by the exec that succeeded, or by an end that its exit status explains.
+    /// The stage's socket closed, either on a successful exec or on an exit that its status will explain.
     private func stageHasEnded(of program: Program) {
         if program.failure == nil, program.pid != 0 { reportRunning(program) }
     }
@@ -177,19 +177,19 @@ extension Monitor {
         }
     }
 
-    // MARK: Ends
+    // MARK: Exits
 
-    /// A child that is not the container's process has ended.
+    /// Handles the exit of a child other than the container's main process.
     func childHasEnded(_ pid: Int32, _ end: ProcessEnd) {
-        // What was said before comes first.
+        // Process messages sent before the exit first.
         for (token, program) in programs where program.channel != nil { readChannel(of: program, token) }
         if let (token, program) = programs.first(where: { $0.value.pid == pid }) {
             finish(program, token, end)
         } else if let (token, program) = programs.first(where: { $0.value.helper.pid == pid }) {
-            // Having made the program's process it has nothing more to do.
+            // The helper normally exits after forking the program; only an earlier exit ends the exec.
             if program.pid == 0 { finish(program, token, end) }
         } else {
-            // A program may end before its helper has said which it is.
+            // A program may exit before its helper has reported its pid.
             strays[pid] = end
         }
         for (token, program) in programs {
@@ -218,7 +218,7 @@ extension Monitor {
         reply(.ended(exitCode: end.exitCode), to: program.waiter)
     }
 
-    /// The container has ended, and with it what ran in it.
+    /// Ends all execs, because the container has exited.
     func abandonPrograms() {
         let failure = LaunchFailure(stage: "exec", errno: ESRCH, reason: "the container has ended")
         for (_, program) in programs.sorted(by: { $0.key < $1.key }) {
@@ -227,12 +227,12 @@ extension Monitor {
         programs = [:]
     }
 
-    // MARK: Time limits
+    // MARK: Timeouts
 
     func nextDeadlineMilliseconds() -> Int32? {
         let deadlines = programs.values.compactMap { $0.collection.flatMap { $0.timedOut ? nil : $0.deadline } }
         guard let next = deadlines.min() else { return nil }
-        // Rounded up: woken a moment too early, it would be woken again and again until the moment has come.
+        // Round up: waking up too early would spin until the deadline.
         return Int32(clamping: max(0, (next - Clock.now).wholeMilliseconds + 1))
     }
 

@@ -3,7 +3,7 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// What the container's program writes goes to its log and to whoever is attached.
+/// Forwards the program's output to its log and to attached clients.
 extension Monitor {
     /// A stream that the program writes to.
     final class OutputStream {
@@ -20,12 +20,12 @@ extension Monitor {
         }
     }
 
-    /// What one look at a stream gave.
+    /// The result of one read from a stream.
     private enum Progress {
         case some, nothing, end
     }
 
-    /// Docker's header of a piece of output: the stream's number, three zeros, the length (big-endian).
+    /// Docker's stream frame header: the stream number, three zeros, the length (big-endian).
     private static let headerBytes = 8
 
     static func makeReadBuffer() -> [UInt8] { [UInt8](repeating: 0, count: headerBytes + Limits.pipeReadBytes) }
@@ -34,9 +34,9 @@ extension Monitor {
         if case .terminal = configuration.streams { true } else { false }
     }
 
-    // MARK: Making them
+    // MARK: Setup
 
-    /// None where the program is to have a terminal, which its stage opens.
+    /// Creates no pipes for a program with a terminal; its stage opens that.
     func makePipes() throws(Errno) -> ProgramPipes {
         var pipes = ProgramPipes()
         guard case .pipes(let wantedInput) = configuration.streams else { return pipes }
@@ -59,7 +59,7 @@ extension Monitor {
         return pipes
     }
 
-    /// Both ends of the terminal that the stage has opened.
+    /// Takes both ends of the terminal that the stage has opened.
     func takeTerminal(_ numbers: [Int32]) {
         guard case .terminal(_, let takesInput) = configuration.streams, numbers.count == 2 else { return }
         let master = OwnedDescriptor(adopting: numbers[0])
@@ -99,7 +99,7 @@ extension Monitor {
         do throws(Errno) {
             count = try stream.source.read(into: &readBuffer, from: header)
         } catch {
-            // A terminal that no program has open any more says EIO.
+            // Reading a terminal that no program has open fails with EIO.
             return error == .tryAgain ? .nothing : .end
         }
         if count == 0 { return .end }
@@ -120,8 +120,8 @@ extension Monitor {
         stream.lines.finish { log.append($0, endsLine: $1, stream.kind, at: now) }
     }
 
-    /// Looks at streams and clients only where what they have can be passed on: an attached client that is behind holds the program
-    /// up, as a slow terminal would, and a program that does not read holds up its clients.
+    /// Applies backpressure by polling only sources whose data can be forwarded. A slow attached client blocks the
+    /// program, as a slow terminal would, and a program that does not read blocks its clients.
     func watchStreams() {
         for stream in [output, error].compactMap({ $0 }) {
             let isHeld = attachedClients.values.contains { $0.isBehind && $0.has(stream.kind) }
@@ -137,9 +137,9 @@ extension Monitor {
         for (token, client) in attachedClients { watch(client, token) }
     }
 
-    /// Passes on all that the program has left behind.
+    /// Forwards the program's remaining output.
     func finishStreams() {
-        // The supervisor's own hold on the terminal would keep its end from being seen.
+        // The supervisor's own descriptor of the terminal would prevent EOF.
         terminal = nil
         for stream in [output, error].compactMap({ $0 }) {
             var reads = 0

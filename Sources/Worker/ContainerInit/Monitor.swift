@@ -10,7 +10,7 @@ final class Monitor {
     enum Phase {
         case launching
         case created
-        /// `start` was passed on; these clients wait for what comes of it.
+        /// `start` was sent to the stage; these clients wait for the result.
         case starting([Waiter])
         case running
     }
@@ -28,7 +28,7 @@ final class Monitor {
         static let error: UInt64 = 4
         static let stage: UInt64 = 5
         static let input: UInt64 = 6
-        /// Above it: clients, and programs that run beside the container's own.
+        /// The first token for clients and execs.
         static let firstDynamic: UInt64 = 100
     }
 
@@ -41,35 +41,35 @@ final class Monitor {
     var startedAt: Timestamp?
     var failure: LaunchFailure?
 
-    /// The container's first process, and the supervisor's ends of what leads to it.
+    /// The container's first process, and the supervisor's pidfd and socket for it.
     var process: Int32 = 0
     var processDescriptor: SharedDescriptor?
     var stage: MessageSocket?
-    /// Where it has a terminal, `output` is the other end of that.
+    /// With a terminal, `output` is its master side.
     var output: OutputStream?
     var error: OutputStream?
     var input: InputStream?
-    /// The program's own end of its terminal, held so that there is always somebody who has it.
+    /// The program's side of the terminal, held so that it always stays open.
     var terminal: SharedDescriptor?
     var log: JSONFileLog
     var readBuffer = Monitor.makeReadBuffer()
 
     var clients: [UInt64: Client] = [:]
     var attachedClients: [UInt64: AttachedClient] = [:]
-    /// By the token of their channel; the one above it is that of what they write.
+    /// Keyed by the token of the exec's channel; that token plus one identifies its output.
     var programs: [UInt64: Program] = [:]
-    /// Ends of children that nobody has introduced yet.
+    /// Exit statuses of children whose pid has not been reported yet.
     var strays: [Int32: ProcessEnd] = [:]
     var stored: [String: StoredDescriptors] = [:]
     var nextToken = Token.firstDynamic
     private var end: ProcessEnd?
-    /// Nothing has happened since memory was given back.
+    /// No event has occurred since memory was last trimmed.
     private var isTrimmed = false
 
     init(_ configuration: LaunchConfiguration) throws(LaunchFailure) {
         self.configuration = configuration
         events = try during("epoll") { () throws(Errno) in try EventQueue() }
-        // The others end a process unless they are taken: a supervisor ends when its container has.
+        // Handle all signals that would terminate the process: a supervisor exits only after its container.
         signals = try during("signalfd") { () throws(Errno) in
             try SignalQueue([SIGCHLD, SIGHUP, SIGINT, SIGTERM, SIGPIPE, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM])
         }
@@ -87,10 +87,10 @@ final class Monitor {
         }
     }
 
-    /// In the container's run folder.
+    /// In the container's run directory.
     static let socketName = ControlSocket.fileName
 
-    /// Runs until the container has ended and everybody who listens has been told.
+    /// Runs until the container has exited and all clients have been notified.
     func run(_ first: consuming MessageSocket) -> Int32 {
         addClient(first)
         do throws(LaunchFailure) {
@@ -103,7 +103,7 @@ final class Monitor {
             let ready = waitForEvents()
             for event in ready where event.token != Token.signals { handle(event) }
             log.flush()
-            // Last: what a process wrote and said before it ended has been read by then.
+            // Signals last, so that a process's output and messages are read before its exit is handled.
             if ready.contains(where: { $0.token == Token.signals }) { handleSignals() }
             killOverduePrograms()
             if let end { return finish(end) }
@@ -137,7 +137,7 @@ final class Monitor {
         withExtendedLifetime((pipes, group)) {}
         process = child.pid
         processDescriptor = SharedDescriptor(child.pidfd)
-        // Only the stage needs them; here they would only be memory, and somewhere else for secrets to be.
+        // Only the stage needs the files; here they would waste memory and keep another copy of the secrets.
         configuration.files = []
         try during("epoll") { () throws(Errno) in try events.add(first.descriptor, token: Token.stage) }
         stage = consume first
@@ -178,7 +178,7 @@ final class Monitor {
 
     private func handleSignals() {
         while let signal = try? signals.next() {
-            // Asked to end (the machine shuts down): the container is asked, its end is recorded as usual.
+            // On SIGTERM (machine shutdown), forward it to the container and record its exit as usual.
             if signal == SIGTERM, let processDescriptor { try? Signal.send(SIGTERM, to: processDescriptor.descriptor) }
         }
         reapChildren()
@@ -186,13 +186,13 @@ final class Monitor {
 
     private func reapChildren() {
         while let (pid, ended) = ChildProcess.reap() {
-            // Another process may have taken the place of the one that was made first.
+            // The stage may have reported a new pid that replaces the first one.
             if case .launching = phase { readStage() }
             if pid == process { end = ended } else { childHasEnded(pid, ended) }
         }
     }
 
-    // MARK: The stage's words
+    // MARK: Messages from the stage
 
     private func readStage() {
         guard let channel = stage.take() else { return }
@@ -225,7 +225,7 @@ final class Monitor {
         }
     }
 
-    /// Its socket has been closed: by the exec that succeeded, or by an end that its exit status explains.
+    /// The stage's socket closed, either on a successful exec or on an exit that its status will explain.
     private func stageEnded() {
         guard case .starting(let waiters) = phase, failure == nil else { return }
         phase = .running
@@ -245,7 +245,7 @@ final class Monitor {
                     supervisor: RecordedProcess(pid: own.pid, startTime: own.startTime),
                     process: RecordedProcess(pid: container.pid, startTime: container.startTime),
                     runFolder: configuration.runFolder, createdAt: Clock.wallTime)
-                // No container outlives the machine: a power cut may take its records.
+                // No fsync: containers do not survive a power failure, so their records need not either.
                 try File.replace(path, with: record.versionedBytes, isDurable: false)
                 return record
             }
@@ -259,7 +259,7 @@ final class Monitor {
         }
     }
 
-    // MARK: The end
+    // MARK: Exit
 
     private func finish(_ end: ProcessEnd) -> Int32 {
         endOthers()
@@ -268,7 +268,7 @@ final class Monitor {
         log.flush()
         let now = Clock.wallTime
         if case .starting(let waiters) = phase {
-            // Ended between its exec and the moment that this was noticed: it did start.
+            // The program exited before its exec was noticed, so it did start.
             if failure == nil { startedAt = now }
             for waiter in waiters { reply(failure.map(ControlReply.failed) ?? .done, to: waiter) }
         }
@@ -285,10 +285,10 @@ final class Monitor {
         } catch {
             isRecorded = false
         }
-        // Before anybody knows: whoever starts the container again has a supervisor that listens there.
+        // Remove the socket before announcing the exit: after a restart, a new supervisor listens at this path.
         try? File.remove(configuration.runFolder + "/" + Monitor.socketName)
         broadcast(.exited(record))
-        // Nobody waits for the disk.
+        // Sync last, so that no client waits for the disk.
         synchronizeLog()
         return isRecorded ? 0 : 1
     }
@@ -302,7 +302,8 @@ final class Monitor {
         }
     }
 
-    /// A pid namespace of its own ends with its first process; in another one the container's processes have to be looked for.
+    /// Kills remaining processes in a shared pid namespace. In a private one, the kernel does that when the first
+    /// process exits.
     private func endOthers() {
         if configuration.namespaces.process == .own { return }
         let groups = configuration.cgroups

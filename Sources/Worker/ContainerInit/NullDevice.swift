@@ -1,9 +1,9 @@
 import Glibc
 import LinuxSystem
 
-/// An open /dev/null of the container that is one: its path is the container's to change.
+/// An open /dev/null of the container, verified to be the null device, because the container can replace the path.
 ///
-/// What a program gets as its standard input, and what hides a file, would else be whatever a link in its place leads to
+/// Otherwise a program's standard input, and the mounts that mask files, could lead to the target of a planted symlink
 /// (CVE-2025-31133).
 final class NullDevice {
     let descriptor: OwnedDescriptor
@@ -14,21 +14,21 @@ final class NullDevice {
         self.descriptor = descriptor
     }
 
-    /// The one in a container that is being built.
+    /// Opens it in a container that is being set up.
     convenience init(in root: borrowing AnchoredFolder) throws(Errno) {
         try self.init(checking: try root.open("/dev/null", NullDevice.flags))
     }
 
-    /// The one of a container that was entered, whose root user may have replaced it. The caller is in the container's
-    /// cgroup, so that only the devices that the container may use can be opened.
+    /// Opens it in a container that the caller has entered, whose root user may have replaced it. The caller is in the
+    /// container's cgroup, so it can open only devices that the container may use.
     static func ofCurrentRoot() throws(Errno) -> NullDevice {
         try NullDevice(checking: try File.open("/dev/null", flags))
     }
 
-    /// A fifo in its place must not hold the caller up.
+    /// O_NONBLOCK, so that a FIFO in its place cannot block the caller.
     private static let flags = O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY
 
-    /// Becomes these streams. A null device never blocks, with or without O_NONBLOCK.
+    /// Duplicates it onto these descriptors. A null device never blocks, with or without O_NONBLOCK.
     func become(_ streams: [Int32]) throws(Errno) {
         for number in streams { try descriptor.duplicate(onto: number) }
     }

@@ -2,20 +2,20 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// A program that runs in the container beside its own, from its request to its end.
+/// An exec: an additional program in the container, from the request to its exit.
 final class Program {
     enum Purpose {
-        /// What it writes is part of the answer, which comes when it has ended.
+        /// The output is collected and returned in the reply after the exit.
         case answer(Collection)
         /// The daemon has its streams.
         case streams([SharedDescriptor])
-        /// Nobody has its terminal: what that shows is thrown away.
+        /// A terminal with no client; its output is discarded.
         case unseen
     }
 
-    /// What a program writes, up to a limit in bytes and in time.
+    /// Collects a program's output, with a size limit and a timeout.
     final class Collection {
-        /// nil: nothing has its other end any more.
+        /// Nil after EOF.
         private(set) var pipe: SharedDescriptor?
         let deadline: Instant?
         private let maximumBytes: Int
@@ -31,11 +31,11 @@ final class Program {
             maximumBytes = min(Int(request.outputBytesMax), LaunchProtocol.Limits.execOutputBytesMax)
         }
 
-        /// False when nothing is there, or nothing will come any more.
+        /// Returns false if no data is available, or at EOF.
         func read() -> Bool {
             guard let pipe, let read = try? pipe.descriptor.read(upTo: Limits.pipeReadBytes) else { return false }
             if read.isEmpty {
-                // Open it would be reported as ready again and again.
+                // Close the pipe, or epoll would report it as readable endlessly.
                 self.pipe = nil
                 return false
             }
@@ -48,17 +48,17 @@ final class Program {
 
     let waiter: Monitor.Waiter
     var purpose: Purpose
-    /// The process that enters the container for it.
+    /// The process that enters the container and forks the program.
     let helper: ForkedChild
-    /// Open until the program runs, or has said why it cannot.
+    /// Open until the program runs or has reported a failure.
     var channel: MessageSocket?
-    /// Its own process; 0 until the helper has made it.
+    /// The program's pid; 0 until the helper has forked it.
     var pid: Int32 = 0
     var descriptor: SharedDescriptor?
     var failure: LaunchFailure?
-    /// The daemon knows that it runs.
+    /// Whether the daemon has been told that the program runs.
     var isReported = false
-    /// The other end of a terminal that nobody is connected to.
+    /// The master side of a terminal with no client.
     var unseenTerminal: SharedDescriptor?
 
     init(

@@ -1,11 +1,11 @@
 import Glibc
 import LinuxSystem
 
-/// Who runs a program: what a script names in its first line, or the loader of a program with shared libraries.
+/// Finds a program's interpreter: a script's shebang, or the loader of a dynamically linked program.
 ///
-/// Where that is missing, the kernel says "no such file or directory" of the program, which is there.
+/// If the interpreter is missing, exec fails with "no such file or directory" although the program exists.
 enum ProgramInterpreter {
-    /// What the kernel's "no such file or directory" leaves open of a program; nil where it is the program that is missing.
+    /// Explains an ENOENT that a missing interpreter caused; nil if that is not the cause.
     static func absence(for program: String) -> String? {
         guard let file = try? File.open(program, O_RDONLY | O_NONBLOCK),
             let head = try? file.read(upTo: Limits.programHeadBytes), let interpreter = path(in: head),
@@ -18,7 +18,7 @@ enum ProgramInterpreter {
         return "it is run by \(interpreter), which is not there"
     }
 
-    /// Nil where a program's first bytes name none, or one that cannot be shown.
+    /// Nil if the program's first bytes name no interpreter, or an unprintable one.
     static func path(in head: [UInt8]) -> String? {
         let name = head.starts(with: Array("#!".utf8)) ? ofScript(head) : ofLoader(head)
         guard let name, let last = name.last, name.dropLast().allSatisfy(isShown),
@@ -29,7 +29,7 @@ enum ProgramInterpreter {
 
     private static func isShown(_ byte: UInt8) -> Bool { byte > 0x20 && byte != 0x7f }
 
-    /// As the kernel reads it: up to the first space.
+    /// Parses the shebang as the kernel does: up to the first space.
     private static func ofScript(_ head: [UInt8]) -> ArraySlice<UInt8> {
         func isSpace(_ byte: UInt8) -> Bool { byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") }
         let line = head.dropFirst(2).prefix { $0 != UInt8(ascii: "\n") }
@@ -39,7 +39,7 @@ enum ProgramInterpreter {
     /// PT_INTERP
     private static let loaderSegment = 3
 
-    /// Of an ELF program for little-endian processors.
+    /// The loader of a little-endian ELF program.
     private static func ofLoader(_ head: [UInt8]) -> ArraySlice<UInt8>? {
         guard head.count > 5, head.starts(with: [0x7f] + Array("ELF".utf8)), head[5] == 1 else { return nil }
         let isLong = head[4] == 2

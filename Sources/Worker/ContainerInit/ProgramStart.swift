@@ -2,26 +2,26 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// The last steps before a program runs, the same for a container's own and for an exec's.
+/// The last steps before exec, shared by the main program and execs.
 struct ProgramStart {
     var process: ProcessConfiguration
     /// Its standard streams that are pipes.
     var pipes: [Int32]
-    /// They are all one terminal.
+    /// Whether all standard streams are one terminal.
     var hasTerminal: Bool
-    /// An image may name a working directory that it does not have; whoever runs a program beside the container's own means one that is.
+    /// An image may name a working directory that it lacks. One requested for an exec must exist.
     var makesWorkingDirectory = true
 
     /// Everything up to the exec. Order matters: what needs a privilege comes before the step that gives it up.
     func confine() throws(LaunchFailure) {
         let user = try UserDatabase.ofCurrentRoot().resolve(process.user, additionalGroups: process.groups)
         // A program may open /dev/stdout, a link to its pipe, only if it owns the pipe.
-        // A refusal stops only that.
+        // A failure here breaks only that, so it is ignored.
         for descriptor in pipes { _ = fchown(descriptor, user.user, user.group) }
-        // A terminal's group is that of all terminals: who is in it may write to it.
+        // Keep the terminal's group, which all terminals share: its members may write to it.
         if hasTerminal { _ = fchown(0, user.user, .max) }
         try applyLimits()
-        // ENOSYS, EDQUOT or EPERM of a kernel that has no keyrings or is short of them leave the program without one.
+        // If the kernel lacks keyrings or has run out of them (ENOSYS, EDQUOT, EPERM), the program runs without one.
         try? CurrentProcess.joinNewKeyring()
         let capabilities = try during("capabilities") { () throws(Errno) in
             // "All" means all that the node has: a virtual machine or another runtime may have withheld some.
@@ -32,7 +32,8 @@ struct ProgramStart {
         }
         // Without no_new_privs the filter needs CAP_SYS_ADMIN; with it the filter comes last, so that it may forbid more.
         if !process.noNewPrivileges { try installFilter() }
-        // Root can enter folders that the user cannot, and the user those of a share that keeps root out (NFS: `root_squash`).
+        // Try as root, then as the user: root can enter directories that the user cannot, and the reverse on NFS with
+        // `root_squash`.
         let refusal = enterWorkingDirectory()
         if let refusal, refusal.errno != EACCES { throw refusal }
         try during("user", process.user) { () throws(Errno) in
@@ -44,12 +45,12 @@ struct ProgramStart {
             try during("no_new_privs") { () throws(Errno) in try CurrentProcess.setNoNewPrivileges() }
             try installFilter()
         }
-        // After the change of user, which would clear it: a container never outlives its supervisor.
+        // A container must not outlive its supervisor. Set after the user change, which would clear it.
         try during("prctl") { () throws(Errno) in try CurrentProcess.setParentDeathSignal(SIGKILL) }
         umask(0o022)
     }
 
-    /// The environment with HOME filled in, as the user database says, and TERM, where there is a terminal.
+    /// The environment with defaults for HOME (from the user database) and, with a terminal, TERM.
     func environment() -> [String] {
         var process = process
         if hasTerminal, !process.environment.contains(where: { $0.hasPrefix("TERM=") }) {
@@ -65,7 +66,7 @@ struct ProgramStart {
         try during("seccomp") { () throws(Errno) in try CurrentProcess.installSeccompFilter(process.seccompFilter) }
     }
 
-    /// - Returns: why it cannot be entered; nil if it has been.
+    /// - Returns: the failure; nil on success.
     private func enterWorkingDirectory() -> LaunchFailure? {
         let path = process.workingDirectory.isEmpty ? "/" : process.workingDirectory
         do throws(LaunchFailure) {
@@ -75,7 +76,7 @@ struct ProgramStart {
                     try File.createFolders(path)
                     if chdir(path) == -1 { throw Errno.current }
                 }
-                // A folder outside the root has no path: something would have led out (CVE-2024-21626).
+                // A directory outside the root has no absolute path, which would mean an escape (CVE-2024-21626).
                 var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
                 guard getcwd(&buffer, buffer.count) != nil, buffer[0] == CChar(UInt8(ascii: "/")) else {
                     throw .noSuchFile
@@ -100,7 +101,7 @@ struct ProgramStart {
 
     private static let defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-    /// Becomes the program; returns only to say why not.
+    /// Executes the program; returns only on failure.
     func execute(_ environment: [String]) -> LaunchFailure {
         guard let name = process.arguments.first, !name.isEmpty else {
             return LaunchFailure(stage: "exec", errno: EINVAL, reason: "no command specified")
@@ -112,7 +113,7 @@ struct ProgramStart {
         for folder in path.split(separator: ":", omittingEmptySubsequences: false) {
             let candidate = (folder.isEmpty ? "." : String(folder)) + "/" + name
             let error = attempt(candidate, environment)
-            // What is not there, or not for this user to run, may be there further on.
+            // If the file is missing or not executable for this user, try the next PATH entry.
             if error == .notDirectory || error == .noSuchFile && !File.exists(candidate) { continue }
             if error != .accessDenied { return failure(candidate, error) }
             refused = refused ?? failure(candidate, error)

@@ -1,18 +1,18 @@
 import Glibc
 import LinuxSystem
 
-/// What a program gets as its standard streams, from the supervisor's descriptors to its own 0, 1 and 2.
+/// Maps the supervisor's descriptors to a program's standard streams 0, 1 and 2.
 struct ProgramStreams {
-    /// Descriptors of the process that makes the stage; nil is the container's /dev/null, or its terminal.
+    /// Descriptor numbers in the supervisor; nil stands for the container's /dev/null or its terminal.
     var input: Int32?
     var output: Int32?
     var error: Int32?
 
     static let channel: Int32 = 3
-    /// Above all numbers that have a meaning.
+    /// Higher than all reserved descriptor numbers.
     private static let firstFree: Int32 = 16
 
-    /// Puts them where programs expect them, the channel behind them, and closes the rest.
+    /// Moves the streams to 0 to 2 and the channel to 3, and closes all other descriptors.
     func take(channel: borrowing MessageSocket) throws(Errno) {
         let wanted = [
             (input, Int32(0)), (output, 1), (error, 2), (channel.descriptor.number, ProgramStreams.channel),
@@ -31,16 +31,16 @@ struct ProgramStreams {
         CurrentProcess.resetSignals()
     }
 
-    /// The numbers of those that are pipes.
+    /// The numbers of the streams that are pipes.
     var pipes: [Int32] {
         [(input, Int32(0)), (output, 1), (error, 2)].compactMap { $0 == nil ? nil : $1 }
     }
 
-    /// Those that are none.
+    /// The numbers of the streams that are not pipes.
     var others: [Int32] { [0, 1, 2].filter { !pipes.contains($0) } }
 }
 
-/// The program's ends of its pipes, held until a child has them.
+/// The program's ends of its pipes, held until the child has inherited them.
 struct ProgramPipes {
     var input: SharedDescriptor?
     var output: SharedDescriptor?
@@ -53,7 +53,8 @@ struct ProgramPipes {
 }
 
 extension PseudoTerminal {
-    /// Makes it the three streams of this process, which leads its session, and what that session is interrupted from.
+    /// Makes the terminal the standard streams and controlling terminal of this process, which must be a session
+    /// leader.
     func becomeStreams() throws(Errno) {
         for number in Int32(0)...2 { try terminal.duplicate(onto: number) }
         try Terminal.control(by: terminal)

@@ -2,9 +2,9 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// The process that becomes the container's first: it builds the container around itself, waits, and becomes the program.
+/// The container's first process: it sets up the container, waits for `start`, and executes the program.
 ///
-/// Born in the container's new namespaces, single-threaded, with copies of the supervisor's descriptors.
+/// It is created in the container's new namespaces, single-threaded, with copies of the supervisor's descriptors.
 struct Stage: ~Copyable {
     private let configuration: LaunchConfiguration
     private let channel: StageChannel
@@ -13,7 +13,7 @@ struct Stage: ~Copyable {
     static func run(
         _ configuration: LaunchConfiguration, channel: borrowing MessageSocket, streams: ProgramStreams
     ) -> Never {
-        // A signal to process group 0 must not reach the supervisor: groups know no pid namespaces.
+        // A signal to process group 0 must not reach the supervisor: process groups span pid namespaces.
         guard (try? CurrentProcess.startSession()) != nil, (try? streams.take(channel: channel)) != nil else {
             _exit(LaunchFailure.runtimeFailed)
         }
@@ -23,17 +23,17 @@ struct Stage: ~Copyable {
         _exit(failure.exitCode)
     }
 
-    /// Returns only to say what failed.
+    /// Returns only on failure.
     private func perform() -> LaunchFailure {
         do throws(LaunchFailure) {
             CurrentProcess.setName("swarm-stage")
             try prepare(sharingMemoryWith: try joinNamespaces())
-            // The end of the stream means that the supervisor is gone: nobody would watch what would be started.
+            // EOF means that the supervisor is gone, and the program must not run unsupervised.
             guard channel.receive() == .start else { _exit(LaunchFailure.runtimeFailed) }
             let start = ProgramStart(process: configuration.process, pipes: streams.pipes, hasTerminal: hasTerminal)
             let environment = start.environment()
             try start.confine()
-            // Both have the program's user, capabilities and filter.
+            // The init process gets the same user, capabilities and seccomp filter as the program.
             if configuration.usesInit {
                 try during("fork init") { () throws(Errno) in
                     try Init.fork(for: configuration.process.arguments, hasTerminal: hasTerminal)
@@ -51,9 +51,9 @@ struct Stage: ~Copyable {
 
     // MARK: Namespaces
 
-    /// Enters those of other containers. The pid namespace last: pids mean something else afterwards.
+    /// Joins the namespaces of other containers. The pid namespace comes last, because it changes the meaning of pids.
     ///
-    /// - Returns: the mount namespace that goes with another's ipc namespace, for the /dev/shm in it.
+    /// - Returns: the mount namespace of the container whose ipc namespace was joined, for its /dev/shm.
     private func joinNamespaces() throws(LaunchFailure) -> SharedDescriptor? {
         let namespaces = configuration.namespaces
         try join(.network, "net", namespaces.network)
@@ -67,7 +67,7 @@ struct Stage: ~Copyable {
         try join(.hostname, "uts", namespaces.hostname)
         guard case .ofProcess = namespaces.process else { return memoryOwner }
         try join(.process, "pid", namespaces.process)
-        // Whoever is in there sees only this one, which has no descriptor of the supervisor's any more.
+        // The other container sees only the child, which holds none of the supervisor's descriptors.
         try during("fork") { () throws(Errno) in
             try ChildProcess.becomeSibling { pid in
                 try? channel.send(.entered(pid: pid))
@@ -87,12 +87,12 @@ struct Stage: ~Copyable {
         }
     }
 
-    /// By the node's /proc, which is still there: in a pid namespace of one's own the pid itself means nothing.
+    /// Uses the host's /proc, which is still mounted: in a new pid namespace the pid itself is meaningless.
     private func open(_ namespace: String, of pid: Int32) throws(Errno) -> OwnedDescriptor {
         try File.open("/proc/\(pid)/ns/\(namespace)", O_RDONLY)
     }
 
-    // MARK: Everything but the program
+    // MARK: Container setup
 
     private func prepare(sharingMemoryWith owner: SharedDescriptor?) throws(LaunchFailure) {
         umask(0)
@@ -113,7 +113,8 @@ struct Stage: ~Copyable {
         }
     }
 
-    /// Into the groups first, out of their names second: /proc/self/cgroup then says `/`. It was born in that of v2.
+    /// Enters the v1 cgroups before unsharing the cgroup namespace, so that /proc/self/cgroup shows `/`. The process
+    /// was created in its v2 cgroup.
     private func enterCgroups() throws(LaunchFailure) {
         for folder in configuration.cgroups.legacy { try GroupEntry.enter(legacy: folder.value) }
         try during("unshare cgroup namespace") { () throws(Errno) in try Namespaces.cgroup.unshare() }

@@ -24,12 +24,12 @@ enum StageDevices {
     ]
 
     static func build(_ root: borrowing AnchoredFolder, _ devices: [LaunchDevice]) throws(LaunchFailure) {
-        // A device that was asked for takes the place of the usual one, as all of the host's do in privileged containers.
+        // A requested device replaces the default one. Privileged containers request all host devices.
         let wanted = Set(devices.map(\.path))
         for (path, node) in usual where !wanted.contains(path) {
             try during("mknod", path) { () throws(Errno) in try root.createDevice(path, node) }
         }
-        // A folder and a device in it may both be asked for: of several devices at one place the first is made.
+        // A directory and a device in it may both be requested: the first device for a path wins.
         var made: Set<[Substring]> = []
         for device in devices where made.insert(device.path.split(separator: "/")).inserted {
             try during("mknod", device.path) { () throws(Errno) in try create(device, root) }
@@ -49,7 +49,7 @@ enum StageDevices {
         do throws(Errno) {
             try root.createDevice(device.path, node)
         } catch .exists {
-            // Outside of /dev it is there from the container's start before.
+            // A node outside /dev remains from the container's previous start.
             let found = try DeviceNode(try root.open(device.path, File.pathOnly | O_NOFOLLOW))
             guard (found.kind, found.major, found.minor) == (node.kind, node.major, node.minor) else { throw .exists }
         }

@@ -1,7 +1,7 @@
 import LaunchProtocol
 import LinuxSystem
 
-/// Names what is being done, so that the kernel's error number reaches the user with its place.
+/// Runs `body` and adds the step's name to any errno, so that the user sees what failed.
 func during<Result: ~Copyable>(
     _ stage: String, _ subject: String = "", _ body: () throws(Errno) -> Result
 ) throws(LaunchFailure) -> Result {
@@ -20,7 +20,7 @@ struct StageChannel: ~Copyable {
         self.socket = socket
     }
 
-    /// Where ``ProgramStreams/take(channel:)`` has put it.
+    /// The channel at the descriptor where ``ProgramStreams/take(channel:)`` has put it.
     static func ofThisProcess() -> StageChannel {
         StageChannel(MessageSocket(OwnedDescriptor(adopting: ProgramStreams.channel)))
     }
@@ -29,7 +29,7 @@ struct StageChannel: ~Copyable {
         try socket.send(message.versionedBytes, descriptors: descriptors)
     }
 
-    /// The next message; nil when the other end is gone or talks nonsense.
+    /// The next message; nil if the peer is gone or the message is malformed.
     func receive() -> StageMessage? {
         guard let message = try? socket.receive(maximumBytes: LaunchProtocol.Limits.messageBytesMax) else { return nil }
         return try? StageMessage(versionedBytes: message.bytes)

@@ -4,10 +4,11 @@ import LinuxSystem
 
 /// Builds the container's tree in the stage's own mount namespace and makes it the root.
 ///
-/// All of it is gone with the namespace's last process. Every path of the container is resolved in the container.
+/// All mounts disappear when the namespace's last process exits. Container paths are always resolved inside the
+/// container's root.
 struct StageMounts {
     let configuration: LaunchConfiguration
-    /// The mount namespace with the /dev/shm that this container has, too.
+    /// The mount namespace whose /dev/shm this container shares.
     let sharedMemoryOwner: SharedDescriptor?
 
     init(_ configuration: LaunchConfiguration, sharedMemoryOwner: SharedDescriptor?) {
@@ -15,7 +16,7 @@ struct StageMounts {
         self.sharedMemoryOwner = sharedMemoryOwner
     }
 
-    /// A bind's source, taken before the tree is cut off so that a shared one stays shared.
+    /// A bind source, cloned before the tree is made private so that a shared mount stays shared.
     final class PreparedBind {
         let mount: DetachedMount
         let isFolder: Bool
@@ -26,7 +27,7 @@ struct StageMounts {
         }
     }
 
-    /// What of the new root the program's streams are made of.
+    /// The devices of the new root that the program's streams need.
     struct Root {
         let nullDevice: NullDevice
         let terminal: StageTerminal?
@@ -113,13 +114,13 @@ struct StageMounts {
         try mount("mqueue", at: "/dev/mqueue", [("source", "mqueue")], closed, root)
     }
 
-    /// Of /sys and of the cgroups in it.
+    /// The mount attributes of /sys and the cgroups below it.
     private var systemAttributes: DetachedMount.Attributes {
         let closed: DetachedMount.Attributes = [.noSetUserID, .noDevices, .noExecution]
         return configuration.hasWritableSystem ? closed : closed.union(.readOnly)
     }
 
-    /// A copy of the /dev/shm that goes with another ipc namespace; nil where the container has its own.
+    /// A copy of the /dev/shm that belongs to a shared ipc namespace; nil if the container has its own.
     private func prepareSharedMemory() throws(LaunchFailure) -> PreparedBind? {
         if configuration.namespaces.interProcess == .own { return nil }
         return try during("share", "/dev/shm") { () throws(Errno) in
@@ -149,7 +150,7 @@ struct StageMounts {
 
     // MARK: Cgroups
 
-    /// Copies of the container's own groups: inside they are the roots of the trees.
+    /// Clones the container's cgroup directories, which appear as the hierarchy roots inside it.
     private func prepareCgroups() throws(LaunchFailure) -> [(name: String, bind: PreparedBind)] {
         var named = configuration.cgroups.legacy
         if let unified = configuration.cgroups.unified {
@@ -194,7 +195,7 @@ struct StageMounts {
 
     // MARK: Binds and tmpfs
 
-    /// One for each mount, nil where it is nothing of the node's tree.
+    /// One entry per mount; nil for tmpfs and image mounts.
     private func prepareBinds() throws(LaunchFailure) -> [PreparedBind?] {
         var binds: [PreparedBind?] = []
         for mount in configuration.mounts {
@@ -223,7 +224,7 @@ struct StageMounts {
         return binds
     }
 
-    /// - Parameter name: of the folder, for people.
+    /// - Parameter name: the directory's name in error messages.
     private func part(
         _ path: String, of folder: String, isReadOnly: Bool, named name: String
     ) throws(LaunchFailure) -> PreparedBind {
@@ -236,7 +237,7 @@ struct StageMounts {
         }
     }
 
-    /// Images are put together at places of the node that only this namespace sees.
+    /// Mounts images at host paths that only this namespace sees.
     private func prepareImages(_ binds: inout [PreparedBind?]) throws(LaunchFailure) {
         for (index, mount) in configuration.mounts.enumerated() {
             guard case .image(let layers, let path) = mount.kind else { continue }
@@ -246,7 +247,7 @@ struct StageMounts {
                 if mount.isReadOnly {
                     try MountTree.mountOverlay(lower: layers, at: place, allowsExecution: true)
                 } else {
-                    // For a build's command: what it writes there goes with it.
+                    // For a build command: its writes are discarded when it exits.
                     for name in ["upper", "work"] { try File.createFolders("\(place)-\(name)") }
                     try MountTree.mountOverlay(
                         lower: layers, upper: place + "-upper", work: place + "-work", at: place, isTransient: true)
@@ -275,7 +276,7 @@ struct StageMounts {
                 if settings.group != 0 { options.append(("gid", "\(settings.group)")) }
                 options += settings.options.map { ($0.key, $0.value) }
                 try during("mount", mount.target) { () throws(Errno) in
-                    // Looked up once: another container may change a volume that the path leads through.
+                    // Resolve only once: another container may change a volume that the path goes through.
                     let place = try root.createFolders(mount.target)
                     try refuseKernelFolder(place, nil, root)
                     let attributes = attributes(of: settings, isReadOnly: mount.isReadOnly)
@@ -299,7 +300,7 @@ struct StageMounts {
             }
         } catch {
             guard error.errno == ENOTDIR else { throw error }
-            // In the words that people look for.
+            // Docker's wording, which users search for.
             var failure = error
             failure.reason += ": Are you trying to mount a directory onto a file (or vice-versa)?"
             throw failure
@@ -322,9 +323,11 @@ struct StageMounts {
         return attributes
     }
 
-    /// /dev and /proc are the runtime's: a link of the image may lead a mount there that names another place.
+    /// Rejects mounts on /dev and in /proc, which belong to the runtime. An image symlink could redirect another target
+    /// there.
     ///
-    /// A bind may replace all of /proc by another procfs, whose files are masked afterwards, and the files that lxcfs has.
+    /// A bind may replace all of /proc with another procfs, whose files are masked afterwards, or the files that lxcfs
+    /// provides.
     private func refuseKernelFolder(
         _ place: borrowing OwnedDescriptor, _ bind: PreparedBind?, _ root: borrowing AnchoredFolder
     ) throws(Errno) {
@@ -344,7 +347,7 @@ struct StageMounts {
 
     // MARK: Files in memory
 
-    /// A tmpfs with the files' bytes under numbers, at a place of the node that only this namespace sees.
+    /// Writes the files under numbered names to a tmpfs, at a host path that only this namespace sees.
     private func prepareMemoryFiles() throws(LaunchFailure) -> [PreparedBind] {
         guard !configuration.files.isEmpty else { return [] }
         let place = configuration.stateFolder + "/files"

@@ -3,12 +3,12 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// Sets the container's kernel parameters, and hides and locks what would reach the node.
+/// Sets the container's sysctls, and masks or write-protects paths that expose the host.
 final class StageRestrictions {
     private let configuration: LaunchConfiguration
-    /// The container's null device, taken before anything could be mounted over it. It hides files.
+    /// The container's null device, opened before anything could be mounted over it. Used to mask files.
     private let nullDevice: NullDevice
-    /// Hides folders. One for all of them: a large machine has hundreds of such folders.
+    /// An empty tmpfs that masks directories. It is shared, because a large machine has hundreds of them.
     private var emptyFolder: SharedDescriptor?
 
     init(configuration: LaunchConfiguration, nullDevice: NullDevice) {
@@ -16,7 +16,7 @@ final class StageRestrictions {
         self.nullDevice = nullDevice
     }
 
-    /// Protects /proc and /sys themselves, before anything of the user's is mounted.
+    /// The first pass: protects /proc and /sys themselves, before any user mount.
     func apply(to kernel: borrowing KernelFolders) throws(LaunchFailure) {
         // Before /proc/sys becomes read-only.
         try setParameters(kernel)
@@ -32,13 +32,15 @@ final class StageRestrictions {
         }
     }
 
-    /// Such a folder is hidden with what is mounted there, by the second pass: nothing could be mounted in it afterwards.
+    /// A directory with a user mount below it is masked in the second pass, because nothing can be mounted in it
+    /// afterwards.
     private func hasMount(below path: String) -> Bool {
         let names = path.pathNames
         return configuration.mounts.contains { $0.target.pathNames.starts(with: names) }
     }
 
-    /// Protects what the paths lead to once everything is mounted: the node's /sys may be mounted over the container's.
+    /// The second pass, after all mounts: protects what the paths resolve to now. The host's /sys may be mounted over
+    /// the container's.
     func apply(to root: borrowing AnchoredFolder) throws(LaunchFailure) {
         for path in configuration.readOnlyPaths {
             try during("make read-only", path) { () throws(Errno) in
@@ -71,7 +73,7 @@ final class StageRestrictions {
         }
     }
 
-    /// Only what is to be protected may be missing: nil where this kernel has no such thing.
+    /// Opens a path to protect; nil if this kernel does not have it. Any other error is fatal.
     private static func find(_ path: String, _ root: borrowing AnchoredFolder) throws(Errno) -> OwnedDescriptor? {
         do throws(Errno) {
             return try root.openPath(path)

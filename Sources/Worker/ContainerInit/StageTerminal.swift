@@ -2,13 +2,14 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// The terminal of the container's program, one of the container's own devpts.
+/// The terminal of the container's program, from the container's own devpts.
 final class StageTerminal {
     let ends: PseudoTerminal
 
-    /// Opens it while nothing of the user's is mounted yet; nil where the program has none.
+    /// Opens the terminal; call before any user mount. Returns nil if the program has no terminal.
     ///
-    /// - Parameter isConsole: it becomes /dev/console. Not in a /dev of the node, where the mount may propagate to.
+    /// - Parameter isConsole: also mount it at /dev/console. False for a /dev bound from the host, to which the mount
+    ///   could propagate.
     init?(
         for streams: StandardStreams, in root: borrowing AnchoredFolder, isConsole: Bool
     ) throws(LaunchFailure) {

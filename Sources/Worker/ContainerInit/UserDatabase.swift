@@ -2,7 +2,7 @@ import Glibc
 package import LaunchProtocol
 import LinuxSystem
 
-/// Who a container's program runs as.
+/// The user and groups that a container's program runs as.
 package struct ResolvedUser: Equatable {
     package var user: UInt32
     package var group: UInt32
@@ -43,7 +43,7 @@ package struct UserDatabase {
         }
     }
 
-    /// The fields of each line. Lines may end as on Windows.
+    /// The fields of each line. Accepts CRLF line endings.
     private static func lines(_ text: String) -> [[Substring]] {
         text.split { $0 == "\n" || $0 == "\r\n" }.map { $0.split(separator: ":", omittingEmptySubsequences: false) }
     }
@@ -83,8 +83,8 @@ package struct UserDatabase {
             resolved.groups = groups.filter { $0.members.contains(name) }.map(\.number)
         }
         for group in additionalGroups { resolved.groups.append(try groupNumber(group[...])) }
-        // The primary group as well: a file that denies it something must not be open to whoever sheds only the group
-        // (CVE-2022-36109).
+        // Add the primary group to the supplementary groups, so that changing the gid cannot bypass a file's negative
+        // group permissions (CVE-2022-36109).
         resolved.groups.insert(resolved.group, at: 0)
         var seen: Set<UInt32> = []
         resolved.groups = resolved.groups.filter { seen.insert($0).inserted }
@@ -102,8 +102,8 @@ package struct UserDatabase {
         }
     }
 
-    /// A number that can be a user's or a group's: -1, as 4294967295, tells setresuid(2) to change nothing, and would
-    /// leave the program root.
+    /// Parses a valid uid or gid. 4294967295 (-1) tells setresuid(2) to change nothing, which would leave the program
+    /// running as root.
     private static func number(_ text: Substring) -> UInt32? {
         UInt32(text).flatMap { $0 <= UInt32(Int32.max) ? $0 : nil }
     }
@@ -116,7 +116,7 @@ package struct UserDatabase {
         LaunchFailure(stage: "unable to find \(what)", subject: String(name), errno: ENOENT, reason: reason)
     }
 
-    /// How a user or a group is given. What reads as a number is never looked up as a name: an image could name its root
+    /// A user or group, by number or name. Numeric text is never looked up as a name: an image could name its root user
     /// "1000".
     private enum Identifier {
         case number(UInt32)

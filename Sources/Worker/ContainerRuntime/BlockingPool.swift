@@ -2,7 +2,7 @@ package import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Threads for work that blocks (file systems, cgroups), so that Swift's own few threads never do.
+/// Threads for blocking work (file systems, cgroups), so that Swift's cooperative threads never block.
 package final class BlockingPool: Sendable {
     private let jobs = Mutex<[@Sendable () -> Void]>([])
     private let waiting: LinuxSystem.Semaphore
@@ -28,7 +28,7 @@ package final class BlockingPool: Sendable {
         }
     }
 
-    /// The same without waiting for it.
+    /// Submits work without waiting for it.
     func give(_ work: @escaping @Sendable () -> Void) {
         jobs.withLock { $0.append(work) }
         waiting.signal()

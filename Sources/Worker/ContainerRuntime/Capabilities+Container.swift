@@ -2,8 +2,8 @@ public import LinuxSystem
 public import Primitives
 
 extension Capabilities {
-    /// What a container gets that adds and drops these, by Docker's rule: `ALL` added leaves out what is dropped by name,
-    /// `ALL` dropped leaves what is added, and otherwise what is added wins.
+    /// Applies added and dropped capabilities by Docker's rule. Adding `ALL` gives all except those dropped by name,
+    /// dropping `ALL` gives only the added ones, and otherwise adding wins.
     public static func forContainer(adding: [String], dropping: [String]) throws(Failure) -> Capabilities {
         let added = try Wish(adding)
         let dropped = try Wish(dropping)

@@ -2,18 +2,19 @@ import LinuxSystem
 import Primitives
 
 extension Container {
-    /// The TCP ports at which programs of the container listen. Nobody connects to them: some programs serve a single client.
+    /// The TCP ports on which the container listens. Reads /proc instead of connecting, because some programs serve
+    /// only one client.
     ///
-    /// - Throws: ``Failure`` or `Errno` where it has ended.
+    /// - Throws: ``Failure`` or `Errno` if the container has exited.
     public func listeningPorts() throws -> Set<UInt16> {
         let pid = process.pid
         var ports: Set<UInt16> = []
         for table in ["tcp", "tcp6"] {
-            // Without IPv6 there is one table.
+            // Without IPv6, `tcp6` is missing.
             guard let text = try? File.readText("/proc/\(pid)/net/\(table)") else { continue }
             ports.formUnion(SocketTable.listeningPorts(in: text))
         }
-        // The number may be another process's by now.
+        // The pid may have been reused by now.
         guard process.isAlive else { throw Errno.noSuchProcess }
         return ports
     }
@@ -23,7 +24,7 @@ extension Container {
 public enum SocketTable {
     private static let listening = "0A"
 
-    /// A line: its number, `ADDRESS:PORT` of this side and of the other, the state, and more.
+    /// Each line has its number, the local and remote `ADDRESS:PORT`, the state, and further fields.
     public static func listeningPorts(in table: String) -> Set<UInt16> {
         var ports: Set<UInt16> = []
         for line in table.split(separator: "\n").dropFirst() {

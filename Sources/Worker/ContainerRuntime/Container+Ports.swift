@@ -3,9 +3,9 @@ public import LinuxSystem
 import Primitives
 
 extension Container {
-    /// Connects to a TCP port of the container as a program inside would, by its loopback: it need not be published.
+    /// Connects to a TCP port on the container's loopback interface, so the port need not be published.
     ///
-    /// - Throws: ``Failure`` `unavailable` where nothing listens there.
+    /// - Throws: ``Failure`` `unavailable` if nothing listens there.
     public func connect(toPort port: UInt16) async throws -> SharedDescriptor {
         let network = SharedDescriptor(try openNetworkNamespace())
         return try await OwnThread.run("container port") { [id] in

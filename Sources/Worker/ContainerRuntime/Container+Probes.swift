@@ -3,13 +3,14 @@ import LinuxSystem
 public import Primitives
 
 extension Container {
-    /// Says something to a TCP port of the container as a program inside would, which needs no program of the container's.
+    /// Sends a request to a TCP port from inside the container's network namespace, without running a program in the
+    /// container.
     ///
     /// - Parameters:
-    ///   - addresses: the container's own, for a program that does not listen at its loopback.
-    ///   - question: empty where it is enough that the port takes a connection.
-    /// - Returns: the beginning of the answer, with its first line; empty without a question.
-    /// - Throws: ``Failure``, for people.
+    ///   - addresses: the container's own addresses, for a program that does not listen on loopback.
+    ///   - question: the request; empty to test only that the port accepts a connection.
+    /// - Returns: the start of the response, including its first line; empty if the request is empty.
+    /// - Throws: ``Failure`` with a message for users.
     public func ask(
         port: UInt16, at addresses: [IPv4Address] = [], _ question: [UInt8] = [], within limit: Duration
     ) async throws -> [UInt8] {
@@ -31,7 +32,8 @@ extension Container {
 }
 
 private enum PortProbe {
-    /// To the first address at which somebody listens. That nobody does at the loopback tells most.
+    /// Connects to the first address that accepts. If none does, throws the first error: loopback's is the most
+    /// informative.
     static func socket(
         to port: UInt16, at addresses: [String], until deadline: Instant
     ) throws(Errno) -> OwnedDescriptor {

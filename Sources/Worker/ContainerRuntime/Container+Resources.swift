@@ -1,9 +1,9 @@
 public import LinuxSystem
 import Primitives
 
-/// What the container's cgroup does for its user.
+/// Operations on the container's cgroup.
 extension Container {
-    /// Stops all its processes where they are; they notice nothing when they go on.
+    /// Freezes all its processes, transparently to them.
     public func pause() async throws {
         try await runtime.pool.run { [paths] in
             do throws(Cgroup.Failure) {
@@ -28,9 +28,9 @@ extension Container {
         try await runtime.pool.run { [paths] in paths.cgroup.isFrozen }
     }
 
-    /// Changes limits while it runs; nil ones stay as they are, negative ones are lifted.
+    /// Changes the limits of a running container. Nil limits stay unchanged, negative ones are removed.
     ///
-    /// - Returns: the limits that this node's kernel does not know, by the names of `docker run`'s options.
+    /// - Returns: the limits that this node's kernel does not support, named as `docker run` options.
     @discardableResult
     public func update(_ limits: CgroupLimits) async throws -> [String] {
         try await runtime.pool.run { [paths] in
@@ -42,7 +42,7 @@ extension Container {
         }
     }
 
-    /// Whether the kernel has killed a process of it for lack of memory, since its start.
+    /// Whether the OOM killer has killed one of its processes since it started.
     public var hasRunOutOfMemory: Bool {
         get async {
             let kills = try? await runtime.pool.run { [paths] in paths.cgroup.outOfMemoryKills }

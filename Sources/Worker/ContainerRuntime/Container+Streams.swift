@@ -2,14 +2,14 @@ import LaunchProtocol
 public import LinuxSystem
 import Primitives
 
-/// What somebody sees of the container's own program, and tells it.
+/// Access to the standard streams of the container's program.
 extension Container {
-    /// Connects to the streams of the container's program, from now on; it may still wait for ``start()``.
+    /// Attaches to the program's streams, without earlier output. May be called before ``start()``.
     ///
-    /// - Returns: a stream socket that is the caller's. What comes out of it is the program's output: in Docker's frames (1 byte
-    ///   with the stream's number 1 or 2, 3 zeros, 4 bytes length, big-endian), or as it is where it has a terminal. The end
-    ///   comes when the container has ended and all that it wrote was read. What is written to it is the program's input,
-    ///   where `input`; shutdown(2) with SHUT_WR ends that.
+    /// - Returns: a stream socket owned by the caller. It yields the program's output in Docker's frames (1 byte with
+    ///   the stream number 1 or 2, 3 zeros, 4 bytes of big-endian length), or raw with a terminal. EOF follows once the
+    ///   container has exited and all output was read. If `input` is set, writes go to the program's input; shutdown(2)
+    ///   with SHUT_WR ends it.
     public func attach(input: Bool, output: Bool, error: Bool) async throws -> SharedDescriptor {
         let selection = StreamSelection(input: input, output: output, error: error)
         let answer = try await requestOfToday(.attach(selection), what: "attach to container \(id)")
@@ -20,13 +20,13 @@ extension Container {
         return socket
     }
 
-    /// Tells the container's terminal how many characters it shows.
+    /// Sets the size of the container's terminal.
     public func resize(columns: UInt16, rows: UInt16) async throws {
         _ = try await requestOfToday(
             .resize(TerminalSize(columns: columns, rows: rows)), what: "resize the terminal of container \(id)")
     }
 
-    /// Asks for what supervisors have not always known.
+    /// Sends a request that older supervisors may not support.
     func requestOfToday(_ request: ControlRequest, what: String) async throws -> SupervisorConnection.Answer {
         do {
             return try await connection.request(request, what: what)

@@ -5,13 +5,13 @@ public import Primitives
 import Synchronization
 import Telemetry
 
-/// What a node finds of a container after a restart.
+/// The state in which a restarted daemon finds a container.
 public enum FoundContainer: Sendable {
     /// Waits for ``Container/start()``.
     case created(Container)
     case running(Container)
     case exited(ExitRecord)
-    /// Its supervisor is gone and left no record: nothing is known of its end.
+    /// The supervisor is gone and left no exit record.
     case lost
 
     init(_ outcome: SupervisorConnection.Outcome) {
@@ -22,9 +22,9 @@ public enum FoundContainer: Sendable {
     }
 }
 
-/// A container that was created or found, until it has ended and is removed.
+/// A handle to a created or reconnected container, valid until the container is removed.
 ///
-/// Letting go of the value changes nothing about the container.
+/// Releasing the handle does not affect the container.
 public final class Container: Sendable {
     public let id: String
     /// Its first process, in the caller's pid namespace.
@@ -48,7 +48,7 @@ public final class Container: Sendable {
 
     public var pid: Int32 { process.pid }
 
-    /// When its program was started, as its supervisor noted it: the same for whoever finds it again.
+    /// The program's start time as recorded by the supervisor, so it is the same after a reconnect.
     public var startedAt: Timestamp? { started.withLock { $0 } }
 
     /// Its network namespace, to be wired before ``start()``; the descriptor keeps the namespace alive.
@@ -56,7 +56,7 @@ public final class Container: Sendable {
         let pid = process.pid
         return try ContainerRuntime.attempt("open the network of container \(id)") { () throws(Errno) in
             let namespace = try Namespaces.openNetwork(ofProcess: pid)
-            // The number may have gone to another process between the creation and now.
+            // The pid may have been reused since the container was created.
             guard process.isAlive else { throw .noSuchProcess }
             return namespace
         }
@@ -69,20 +69,21 @@ public final class Container: Sendable {
         runtime.figures.starts.note(Clock.now - begun)
         let answer = try? await connection.request(.status, what: "ask for the start of container \(id)")
         guard case .status(let status) = answer?.reply, let startedAt = status.startedAt else {
-            // It has ended by now. A time after its first lines would hide them from clients that ask for all since its start.
+            // The container has already exited. Use the time before the request: a later one would hide its first log
+            // lines from `since` queries.
             return started.withLock { $0 = time }
         }
         started.withLock { $0 = startedAt }
     }
 
-    /// Waits for the end. Any number of callers may wait; cancelling the task ends the waiting only.
+    /// Waits for the exit. Any number of callers may wait; cancelling the task ends only the wait.
     ///
-    /// Throws a ``Failure`` with code `dataLoss` when the supervisor was killed and nobody recorded the end.
+    /// Throws a ``Failure`` with code `dataLoss` if the supervisor was killed before it recorded the exit.
     public func wait() async throws -> ExitRecord {
         switch try await connection.outcome() {
         case .exited(let record): return record
         case .lost:
-            // A set-user-id program has lost the signal that it gets with its supervisor's end (prctl(2)).
+            // The program may still run: executing a setuid program clears the parent-death signal (prctl(2)).
             try await runtime.pool.run { [paths] in
                 paths.killContainer()
                 paths.noteLoss()
@@ -91,7 +92,7 @@ public final class Container: Sendable {
         }
     }
 
-    /// What of its output is not safely in its log; nil where all is. Waits for the end of its supervisor.
+    /// Describes output that did not safely reach the log; nil if none was lost. Waits for the supervisor to exit.
     public func logLoss() async throws -> String? {
         let lines = try await wait().lostLogLines
         if lines > 0 { return "\(lines) lines of its output could not be written to its log: is the disk full?" }
@@ -116,16 +117,17 @@ public final class Container: Sendable {
         _ = try await connection.request(.signal(number), what: "signal container \(id)")
     }
 
-    /// Asks it to end, and kills it when it has not after `grace`. An ended container is fine.
+    /// Sends the stop signal, and kills the container if it still runs after `grace`. Succeeds if it has already
+    /// exited.
     ///
-    /// - Parameter willKill: is called before it kills.
+    /// - Parameter willKill: called before the kill.
     @discardableResult
     public func stop(
         signal number: Int32 = Signal.terminate, grace: Duration, willKill: () async -> Void = {}
     ) async throws -> ExitRecord {
         if grace > .zero {
             try await ignoringEnd { try await self.signal(number) }
-            // What was paused hears of it only when it goes on.
+            // A paused container receives the signal only when it is unpaused.
             try await unpause()
             if let record = try await wait(upTo: grace) { return record }
         }
@@ -149,7 +151,7 @@ public final class Container: Sendable {
         return try await killPastSupervisor()
     }
 
-    /// Ends the container without its supervisor, and then the supervisor unless it records the end.
+    /// Kills the container without its supervisor's help, and then the supervisor unless it records the exit.
     private func killPastSupervisor() async throws -> ExitRecord {
         try await runtime.pool.run { [paths] in paths.killContainer() }
         if let record = try await wait(upTo: Limits.killTimeout) { return record }
@@ -167,15 +169,16 @@ public final class Container: Sendable {
         do {
             try await body()
         } catch let failure as Failure where [.failedPrecondition, .unavailable].contains(failure.code) {
-            // It has ended: its record says how.
+            // The container has exited; its record has the status.
         } catch let failure as LaunchFailure where failure.errno == ESRCH {
-            // Its process has ended, its record is being written.
+            // The process has exited, and its record is being written.
         }
     }
 
-    /// Runs another program in it, as confined as its own: for health checks.
+    /// Runs another program with the container's restrictions and collects its output, for health checks.
     ///
-    /// `timeout` zero is none; the program is killed then, and the result says so. Output beyond `outputBytesMax` is cut.
+    /// After `timeout` (zero means none) the program is killed, and the result says so. Output beyond `outputBytesMax`
+    /// is truncated.
     public func exec(
         _ arguments: [String], environment: [String] = [], user: String? = nil, workingDirectory: String? = nil,
         timeout: Duration, outputBytesMax: Int = LaunchProtocol.Limits.execOutputBytesMax
@@ -193,7 +196,7 @@ public final class Container: Sendable {
         return result
     }
 
-    /// Has the supervisor keep copies of descriptors (a namespace's sockets) for this daemon's next life.
+    /// Stores copies of descriptors (a namespace's sockets) in the supervisor, so that they survive a daemon restart.
     public func storeDescriptors(_ name: String, _ descriptors: [SharedDescriptor]) async throws {
         _ = try await connection.request(
             .storeDescriptors(name: name), what: "store descriptors in container \(id)",
@@ -208,18 +211,17 @@ public final class Container: Sendable {
         return answer.descriptors.map { SharedDescriptor(OwnedDescriptor(adopting: $0)) }
     }
 
-    /// Its output.
     public var log: ContainerLog {
         ContainerLog(path: paths.logPath, exitPath: paths.stateFolder + "/" + ExitRecord.fileName, pool: runtime.pool)
     }
 
-    /// Kills it if need be, and removes its cgroups and folders with log and records.
+    /// Kills the container if necessary, and removes its cgroups and directories, including log and records.
     public func remove() async throws {
         let begun = Clock.now
         do {
             try await kill()
         } catch let failure as Failure where failure.code == .dataLoss {
-            // No record, but no supervisor either: what is left is in the cgroup, and ends with it.
+            // Neither record nor supervisor: any remaining processes are killed when the cgroup is removed.
         }
         try await runtime.pool.run { [runtime, paths] in try runtime.removeAll(paths) }
         runtime.figures.removals.note(Clock.now - begun)

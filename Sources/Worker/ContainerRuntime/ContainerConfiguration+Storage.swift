@@ -2,7 +2,7 @@ import Glibc
 import LaunchProtocol
 
 extension ContainerConfiguration {
-    /// Whether a folder that the container keeps its data in has no data yet, so that its program may be about to set them up.
+    /// Whether a writable data mount is still empty, so that the program may be about to initialize it.
     public var hasEmptyStorage: Bool {
         mounts.contains { mount in
             if mount.isReadOnly { return false }
@@ -15,10 +15,10 @@ extension ContainerConfiguration {
         }
     }
 
-    /// Where programs have what need not be there when they start.
+    /// Directories for temporary files, which programs do not need to initialize.
     private static let foldersWithoutData: Set = ["/dev/shm", "/run", "/tmp", "/var/run", "/var/tmp"]
 
-    /// A file system of its own may have its `lost+found`. Of a large folder only the first entries are read.
+    /// Ignores the `lost+found` of a dedicated file system. Reads only the first entries of a large directory.
     private static func isEmptyFolder(_ path: String) -> Bool {
         guard let stream = opendir(path) else { return false }
         defer { closedir(stream) }

@@ -1,14 +1,14 @@
 public import LaunchProtocol
 public import LinuxSystem
 
-/// Everything that makes one container. Plain values: nothing is looked up in images or in the cluster.
+/// The complete definition of a container. Plain values: nothing is looked up in images or in the cluster.
 public struct ContainerConfiguration: Hashable, Sendable {
     /// Unique on the node; letters, digits, `.`, `_` and `-`.
     public var id: String
-    /// Read-only folders, the uppermost layer first.
+    /// Read-only directories, the uppermost layer first.
     public var layers: [String]
     public var rootIsReadOnly = false
-    /// What it writes outside of mounts is removed with its end: none of that has to reach a disk.
+    /// Writes outside mounts are discarded when the container exits, so they need not reach the disk.
     public var isTransient = false
     public var arguments: [String]
     /// `KEY=VALUE`; PATH and HOSTNAME are added where missing, HOME as the image's /etc/passwd says.
@@ -22,18 +22,19 @@ public struct ContainerConfiguration: Hashable, Sendable {
     public var mounts: [LaunchMount] = []
     /// Secrets and configs: only ever in memory.
     public var files: [MemoryFile] = []
-    /// Texts of the container's own files; nil leaves the image's.
+    /// The contents of /etc/hosts and /etc/resolv.conf; nil keeps the image's file.
     public var hostsFile: String?
     public var resolverFile: String?
     public var limits = CgroupLimits()
-    /// Where its cgroup is: from the root with a slash before it, else below the runtime's own group for containers.
+    /// The parent cgroup: absolute if it starts with a slash, otherwise relative to the runtime's cgroup for
+    /// containers.
     public var cgroupParent = ""
     public var resourceLimits: [ResourceLimit] = []
     public var capabilities = Capabilities.containerDefault
     public var noNewPrivileges = false
     /// A compiled filter, such as `SeccompProfile.containerDefault` gives; empty is unconfined.
     public var seccompFilter: [UInt8] = []
-    /// Nodes beside the usual ones; what may be done with them say the rules.
+    /// Device nodes in addition to the default ones; `deviceRules` controls access to them.
     public var devices: [LaunchDevice] = []
     public var deviceRules = DeviceRule.containerDefault
     public var sysctls: [String: String] = ContainerDefaults.sysctls
@@ -46,11 +47,11 @@ public struct ContainerConfiguration: Hashable, Sendable {
     public var usesInit = false
     /// Its standard streams are one terminal.
     public var terminal = false
-    /// How many characters that shows, where it is known at the start.
+    /// The initial terminal size, if known.
     public var terminalSize: TerminalSize?
-    /// Standard input is open though nobody writes to it (Docker's OpenStdin); otherwise it is /dev/null.
+    /// Keeps standard input open even without a client (Docker's OpenStdin); otherwise it is /dev/null.
     public var keepsInputOpen = false
-    /// Input ends when the first client that had it goes or closes its side (Docker's StdinOnce).
+    /// Closes standard input when the first client attached to it disconnects or closes its side (Docker's StdinOnce).
     public var endsInputWithClient = false
     public var namespaces = ContainerNamespaces()
     /// /sys and /sys/fs/cgroup can be written to, as with `--privileged`.
@@ -68,11 +69,11 @@ public struct ContainerConfiguration: Hashable, Sendable {
     }
 }
 
-/// What Docker gives a container that asks for nothing.
+/// Docker's defaults for a container.
 public enum ContainerDefaults {
     public static let path = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-    /// Ports below 1024 and ping need no privilege in a network of one's own.
+    /// In a private network namespace, ports below 1024 and ping need no privilege.
     public static let sysctls = [
         "net.ipv4.ip_unprivileged_port_start": "0",
         "net.ipv4.ping_group_range": "0 2147483647",
@@ -85,7 +86,8 @@ public enum ContainerDefaults {
             "/sys/firmware",
         ] + thermalFolders(in: "/sys/devices/system/cpu")
 
-    /// How often each processor was slowed down for its heat tells what others on the machine do (GHSA-6fw5-f8r9-fgfm).
+    /// Per-CPU thermal throttle counters are a side channel that reveals other activity on the machine
+    /// (GHSA-6fw5-f8r9-fgfm).
     static func thermalFolders(in folder: String) -> [String] {
         ((try? File.names(in: folder)) ?? []).map { "\(folder)/\($0)/thermal_throttle" }.filter(File.isDirectory)
     }

@@ -1,15 +1,16 @@
 public import LinuxSystem
 import Synchronization
 
-/// Tells again and again what containers use: one thread looks at all of them, through files that stay open between two looks.
+/// Samples the resource usage of containers: one thread reads all of them, through files that stay open between
+/// samples.
 public final class ContainerGauges: Sendable {
     public struct Reading: Sendable {
         public var cgroup: CgroupStatistics
-        /// But for the loopback; none where it shares the machine's network.
+        /// Excludes loopback; empty if the container uses the host's network.
         public var interfaces: [InterfaceCounters]
     }
 
-    /// Of one run: who starts again has new groups and another network.
+    /// Valid for one run: a restarted container has new cgroups and a new network namespace.
     fileprivate struct Gauge {
         let container: Container
         let cgroup: CgroupGauge
@@ -19,7 +20,7 @@ public final class ContainerGauges: Sendable {
     fileprivate struct State {
         /// By the container's id.
         var gauges: [String: Gauge] = [:]
-        /// Of the details that the last look has brought: all containers of a machine have the same.
+        /// The names of the memory counters in the last sample, reused because they are the same for all containers.
         var names: NamedCounts.Names?
     }
 
@@ -38,7 +39,7 @@ public final class ContainerGauges: Sendable {
         }
     }
 
-    /// Closes what is open for a container.
+    /// Closes the files kept open for a container.
     public func forget(_ id: String) { state.withLock { _ = $0.gauges.removeValue(forKey: id) } }
 
     fileprivate static func network(ofProcess process: String) -> FileIdentity? {
@@ -47,7 +48,7 @@ public final class ContainerGauges: Sendable {
 }
 
 extension ContainerGauges.State {
-    /// - Parameter machine: the machine's own network.
+    /// - Parameter machine: the host's network namespace.
     fileprivate mutating func read(_ container: Container, _ machine: FileIdentity?) -> ContainerGauges.Reading {
         let gauge = gauge(of: container, machine)
         let statistics = gauge.cgroup.read(like: names)
@@ -62,7 +63,7 @@ extension ContainerGauges.State {
         let own = ContainerGauges.network(ofProcess: "\(container.pid)")
         let gauge = ContainerGauges.Gauge(
             container: container, cgroup: CgroupGauge(container.paths.cgroup), hasOwnNetwork: own != machine)
-        // The others are opened for each look.
+        // Beyond the limit, files are reopened for each sample.
         if gauges.count < Limits.openGauges || gauges[container.id] != nil { gauges[container.id] = gauge }
         return gauge
     }

@@ -4,7 +4,7 @@ import LinuxSystem
 public import Primitives
 import Synchronization
 
-/// What a container wrote, read from its json-file log and the rotated files beside it.
+/// A container's output, read from its json-file log and the rotated files.
 public struct ContainerLog: Sendable {
     private let path: String
     private let exitPath: String
@@ -16,11 +16,11 @@ public struct ContainerLog: Sendable {
         self.pool = pool
     }
 
-    /// Files beside the log, which go with it: for whoever sends it on, and notes how far and with what.
+    /// Files stored and removed with the log, in which a log forwarder records its position and attributes.
     public var markPath: String { path + ".sent" }
     public var attributesPath: String { path + ".attributes" }
 
-    /// Bytes that the log at this path takes, its rotated files included. Blocks.
+    /// The size in bytes of the log at this path, including rotated files. Blocks.
     public static func size(at path: String) -> Int64 {
         var total: Int64 = 0
         var missing = 0
@@ -38,11 +38,12 @@ public struct ContainerLog: Sendable {
         return total
     }
 
-    /// The lines from the oldest on, read as they are asked for: memory stays bounded whatever the log's size.
+    /// The lines, oldest first. They are read on demand, so memory is bounded for any log size.
     ///
-    /// `tail`: only so many last lines. `since`: only lines at that time or later. `until`: only earlier ones. `follow`: goes on as lines
-    /// are written, until the container has ended, that time is over or the task is cancelled; a rotation neither loses nor repeats a
-    /// line. A container that is started again has ended, however soon: its next run is for another reader.
+    /// `tail`: only this many final lines. `since`: only lines at that time or later. `until`: only earlier ones.
+    /// `follow`: continue with new lines until the container exits, `until` passes or the task is cancelled; rotation
+    /// neither loses nor repeats a line. A restart, however quick, also ends the sequence: the next run needs a new
+    /// reader.
     public func entries(
         tail: Int? = nil, since: Timestamp? = nil, until: Timestamp? = nil, follow: Bool = false
     ) -> Entries {
@@ -67,7 +68,7 @@ public struct ContainerLog: Sendable {
         let until: Timestamp?
         let follow: Bool
 
-        /// Where the record of the end will be.
+        /// The directory of the exit record.
         fileprivate var folder: String { String(exitPath[..<(exitPath.lastIndex(of: "/") ?? exitPath.endIndex)]) }
 
         public func makeAsyncIterator() -> Iterator { Iterator(self) }
@@ -79,9 +80,9 @@ public struct ContainerLog: Sendable {
         private var batch: [LogEntry] = []
         private var position = 0
         private var hasEnded = false
-        /// Whether the container was there: then its folder's end is its own.
+        /// Whether the container's directory has been seen. If it then disappears, the container was removed.
         private var wasThere = false
-        /// Made before the last look found nothing; nil where there is none to wait for.
+        /// A change watch registered before the last empty read; nil if there is none.
         private var change: FolderChanges.Expectation?
         private var lastWait = Instant(nanoseconds: 0)
 
@@ -90,7 +91,7 @@ public struct ContainerLog: Sendable {
             reader = Reader(entries)
         }
 
-        /// Opens the log now, so that all of it is read though the container is removed meanwhile.
+        /// Opens the log now, so that it can be read completely even if the container is removed meanwhile.
         public mutating func open() async throws {
             wasThere = try await entries.pool.run { [reader, folder = entries.folder] in
                 reader.open()
@@ -98,12 +99,13 @@ public struct ContainerLog: Sendable {
             }
         }
 
-        /// Whether lines may be missing before the one that was returned last: they were rotated away before they were read.
+        /// Whether lines before the last returned one may have been lost to rotation.
         public func takeGap() -> Bool { reader.takeGap() }
 
         public mutating func next() async throws -> LogEntry? { try await next(onlyPast: !entries.follow) }
 
-        /// The next line that was there when the log was opened. ``next()`` goes on after the last one, where it is followed.
+        /// The next line that existed when the log was opened. When following, ``next()`` continues after the last of
+        /// these.
         public mutating func nextOfPast() async throws -> LogEntry? { try await next(onlyPast: true) }
 
         /// The next line and those that were read together with it.
@@ -117,11 +119,11 @@ public struct ContainerLog: Sendable {
         private enum Taken {
             case entry(LogEntry)
             case nothing
-            /// The rest is later than what is asked for.
+            /// The remaining lines are after `until`.
             case end
         }
 
-        /// Of what was read.
+        /// Takes the next matching line from the current batch.
         private mutating func take() -> Taken {
             while position < batch.count {
                 let entry = batch[position]
@@ -151,7 +153,7 @@ public struct ContainerLog: Sendable {
             }
         }
 
-        /// The record is written after the last line: one more look behind it finds them all.
+        /// The exit record is written after the last line, so one more read after seeing it finds all lines.
         private mutating func prepareWait() async throws {
             let isOver = entries.until.map { Clock.wallTime > $0 } ?? false
             let (expected, isRecorded, isThere) = try await entries.pool.run { [entries] in
@@ -170,13 +172,13 @@ public struct ContainerLog: Sendable {
             let left = entries.until.map { $0 - Clock.wallTime } ?? Limits.logWaitLimit
             await change.wait(upTo: max(.zero, min(left, Limits.logWaitLimit)))
             self.change = nil
-            // Who writes line after line is read from as often as if it were looked again and again.
+            // Rate-limit reads of a busy log to the polling interval.
             let early = lastWait + Limits.logPollInterval - Clock.now
             if early > .zero { try? await Task.sleep(for: early) }
             lastWait = Clock.now
         }
 
-        /// Of all logs that are followed here; nil where the kernel offers none.
+        /// Shared by all followed logs; nil if the kernel provides no change notifications.
         private static let changes = try? FolderChanges()
     }
 
@@ -189,10 +191,10 @@ public struct ContainerLog: Sendable {
             var cursor: LogCursor
             /// The container's run that is followed; nil until it has begun.
             var run: StateRecord?
-            /// When the next run began, whose lines are left out.
+            /// The start of the next run, whose lines are excluded.
             var end: Timestamp?
 
-            /// A run is recorded before its first line: whoever looks after reading lines misses no end.
+            /// A run is recorded before its first line, so checking after each read never misses a restart.
             mutating func lookForEnd(_ latest: StateRecord?) {
                 guard end == nil, let latest else { return }
                 if let run, run != latest { end = latest.createdAt }

@@ -2,21 +2,21 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
-/// Ending a container whose supervisor is gone or does not answer, by what is recorded of it. Blocks.
+/// Kills a container through its state record, if its supervisor is gone or unresponsive. Blocks.
 extension ContainerPaths {
-    /// Kills everything in the container; a supervisor that was stopped goes on and records the end.
+    /// Kills all processes in the container, and resumes a stopped supervisor so that it records the exit.
     func killContainer() {
         if let state = ContainerRecords.readState(stateFolder) {
-            // An error is ESRCH: it has ended.
+            // Errors are ESRCH: the process has already exited.
             try? ProcessIdentity(state.process).send(Signal.kill)
             try? ProcessIdentity(state.supervisor).send(Signal.proceed)
         }
         cgroup.killAll()
     }
 
-    /// Leaves an empty exit record where the supervisor could not write one: readers that follow the log wait for it.
+    /// Writes an empty exit record if the supervisor left none, because log followers wait for it.
     func noteLoss() {
-        // Without the folder there is no log either.
+        // If the directory is missing, so is the log.
         _ = try? File.open(stateFolder + "/" + ExitRecord.fileName, O_WRONLY | O_CREAT, mode: 0o600)
     }
 

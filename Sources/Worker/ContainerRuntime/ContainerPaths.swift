@@ -2,7 +2,7 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// Where one container's things are.
+/// The directories and cgroups of one container.
 struct ContainerPaths: Sendable {
     let id: String
     let stateFolder: String
@@ -26,16 +26,17 @@ struct ContainerPaths: Sendable {
         supervisors = parent.child("supervisors")
     }
 
-    /// In the container's folder, where its cgroup is not among the others.
+    /// A file in the container's directory that records a non-default cgroup parent.
     static let parentFile = "cgroup-parent"
 
-    /// Where containers are that run since before the daemon was given another parent, as by its package.
+    /// The parent of containers that were started before the daemon was configured with another one, for example by its
+    /// package.
     private static let usualParent = "swarm"
 
     var logPath: String { stateFolder + "/container-json.log" }
     var filesFolder: String { stateFolder + "/etc" }
 
-    /// An id is a folder's name in four places.
+    /// Validates an id, which is used as a directory name in four places.
     static func check(id: String) throws(Failure) {
         let isFit = id.utf8.allSatisfy { $0.isLetterOrDigit || "-_.".utf8.contains($0) }
         guard isFit, !id.isEmpty, id.utf8.count <= 128, !id.hasPrefix(".") else {
@@ -43,7 +44,7 @@ struct ContainerPaths: Sendable {
         }
     }
 
-    /// The cgroup folders as the supervisor is told them.
+    /// The cgroup directories to pass to the supervisor.
     var placement: CgroupPlacement {
         var legacy: [KeyValue] = []
         var memoryEvents: String?

@@ -4,12 +4,13 @@ import LinuxSystem
 public import Primitives
 
 extension ContainerRuntime {
-    /// Gives running containers that have mounted a socket of this machine the one that is there now.
+    /// Remounts a host socket in the running containers that have an earlier instance of it mounted.
     ///
-    /// A mount shows a file and no path: once the socket's process has started again, and made it anew, theirs leads nowhere.
+    /// A bind mount refers to an inode, not a path, so it goes stale when the socket's server restarts and recreates
+    /// the socket.
     ///
-    /// - Parameter path: of the socket.
-    /// - Returns: the containers that go without it, and why.
+    /// - Parameter path: the socket's path on the host.
+    /// - Returns: the containers for which this failed, with the errors.
     public func renewMounts(ofSocket path: String) async throws -> [(id: String, failure: Failure)] {
         let folders = try await list().map { (id: $0, state: try paths($0).stateFolder) }
         return try await OwnThread.run("mounted sockets") {
@@ -20,11 +21,11 @@ extension ContainerRuntime {
     }
 }
 
-/// For a thread that ends afterwards: it goes from one mount namespace to another.
+/// Must run on a disposable thread, because it switches mount namespaces.
 private func renew(
     _ path: String, in containers: [(id: String, state: String)]
 ) throws(Errno) -> [(id: String, failure: Failure)] {
-    // A thread that shares its root with others may not go to another namespace (setns(2)); this gives it one of its own.
+    // setns(2) fails for a thread that shares its root with others; unsharing gives it its own.
     try Namespaces.mount.unshare()
     let own = try File.open("/proc/thread-self/ns/mnt", O_RDONLY)
     let socket = try File.open(path, File.pathOnly)
@@ -55,17 +56,18 @@ private func replace(
     try mount.set(DetachedMount.Propagation.private, isRecursive: false)
     if former.isReadOnly { try mount.set(DetachedMount.Attributes.readOnly, isRecursive: false) }
     let namespace = try File.open("/proc/\(process.pid)/ns/mnt", O_RDONLY)
-    // The number may have gone to another process since the look at its mounts.
+    // The pid may have been reused since its mounts were read.
     guard process.isAlive else { throw .noSuchProcess }
     try Namespaces.mount.enter(namespace)
     defer { try? Namespaces.mount.enter(own) }
     let place = try File.open(former.mountPoint, File.pathOnly | O_NOFOLLOW)
     do throws(Errno) {
-        // Never without one: this process may be killed in between, and the next one would find no trace.
+        // Mount before unmounting: if this process were killed with no mount in place, the next daemon could not find
+        // the path.
         try mount.attach(beneath: place)
         try MountTree.detach(former.mountPoint)
     } catch .invalidArgument {
-        // An older kernel: above it.
+        // Older kernels cannot mount beneath: mount on top.
         try mount.attach(to: place)
     }
 }

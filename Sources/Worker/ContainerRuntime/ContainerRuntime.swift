@@ -4,11 +4,11 @@ public import LinuxSystem
 public import Primitives
 import Telemetry
 
-/// Where a node's containers live. No default: a node, a lab node and a test each have their own.
+/// The locations of a node's containers. No defaults: a node, a lab node and a test each have their own.
 public struct RuntimeSettings: Hashable, Sendable {
-    /// A folder for each container is made in it: `/var/lib/swarm/tasks`. Not on an overlay file system.
+    /// Holds a directory per container: `/var/lib/swarm/tasks`. Must not be on an overlay file system.
     public var stateFolder: String
-    /// A folder with the control socket for each container is made in it: `/run/swarm/tasks`.
+    /// Holds a directory with the control socket per container: `/run/swarm/tasks`.
     public var runFolder: String
     /// The cgroup, below the mount points, that holds all containers and their supervisors: `swarm`.
     public var cgroupParent: String
@@ -23,10 +23,10 @@ public struct RuntimeSettings: Hashable, Sendable {
     }
 }
 
-/// Starts containers and finds them again.
+/// Starts containers and reconnects to them.
 ///
-/// A container belongs to its supervisor, not to this process: it goes on when this process ends, and its log and exit
-/// are recorded in its folder.
+/// A container belongs to its supervisor, not to this process: it keeps running when this process exits, and its log
+/// and exit status are recorded in its directory.
 public final class ContainerRuntime: Sendable {
     let settings: RuntimeSettings
     let layout: CgroupLayout
@@ -82,7 +82,7 @@ public final class ContainerRuntime: Sendable {
         return ContainerPaths(id: id, settings: settings, layout: layout, cgroupParent: parent ?? "")
     }
 
-    /// Of one that may not have been made yet.
+    /// The paths of a container that may not exist yet.
     private func paths(of configuration: ContainerConfiguration) throws(Failure) -> ContainerPaths {
         try ContainerPaths.check(id: configuration.id)
         return ContainerPaths(
@@ -91,18 +91,18 @@ public final class ContainerRuntime: Sendable {
 
     // MARK: Creating
 
-    /// Makes the container's namespaces, mounts and cgroups; its program waits for ``Container/start()``.
+    /// Creates the container's namespaces, mounts and cgroups; its program waits for ``Container/start()``.
     ///
-    /// On failure nothing is left behind. A ``LaunchFailure`` says what of the container could not be made.
+    /// On failure nothing is left behind. A ``LaunchFailure`` names the step that failed.
     ///
-    /// - Parameter keepsContent: for a container that has ended and is started again: what it wrote stays, and its log; its old
-    ///   records go. That content is there after a failure, too.
+    /// - Parameter keepsContent: for restarting an exited container: keeps its writable layer and log, even on failure,
+    ///   and removes its old records.
     public func create(
         _ configuration: ContainerConfiguration, keepsContent: Bool = false
     ) async throws -> Container {
         let begun = Clock.now
         let paths = try paths(of: configuration)
-        // The texts may be secrets: they are in memory here and in the supervisor, never on a disk.
+        // This may contain secrets: they stay in memory here and in the supervisor, and never reach a disk.
         let launch = LaunchConfiguration(configuration, paths: paths)
         try check(launch)
         guard keepsContent || !File.exists(paths.stateFolder) else {
@@ -110,7 +110,7 @@ public final class ContainerRuntime: Sendable {
         }
         do {
             let connection = try await pool.run { [self] in
-                // Its counters go too: they would tell of the kills of its former life.
+                // This also resets the cgroup counters, which would report OOM kills of the previous run.
                 if keepsContent { try ContainerRuntime.removeTraces(of: paths) }
                 try makeFolders(configuration, paths)
                 try makeCgroups(configuration, paths)
@@ -136,12 +136,12 @@ public final class ContainerRuntime: Sendable {
         }
     }
 
-    /// The limits that this node's kernel does not know, by the names of `docker run`'s options: containers are without them.
+    /// The limits that this node's kernel does not support, named as `docker run` options. Containers run without them.
     public func missing(_ limits: CgroupLimits) async throws -> [String] {
         let group = Cgroup(layout: layout, path: settings.cgroupParent).child("containers")
         return try await pool.run {
             do throws(Cgroup.Failure) {
-                // A tree's root lacks most files.
+                // Check in a child cgroup: a hierarchy's root lacks most files.
                 return try group.visit { group.missing(limits) }
             } catch {
                 throw ContainerRuntime.failure("look for the node's limits", error)
@@ -149,7 +149,7 @@ public final class ContainerRuntime: Sendable {
         }
     }
 
-    /// Refuses what could never be started, whatever the image has, and names it as Docker's API does.
+    /// Rejects configurations that could not start with any image. Errors use the field names of Docker's API.
     public func check(_ configuration: ContainerConfiguration) throws(Failure) {
         let launch = LaunchConfiguration(configuration, paths: try paths(of: configuration))
         try check(launch)
@@ -168,7 +168,7 @@ public final class ContainerRuntime: Sendable {
                 "the \(what) \"\(wrong.prefix { $0 != "\0" }.prefix(40))…\" holds a zero byte or is longer than 128 KiB"
             )
         }
-        // Secrets and configs may be where a tmpfs may be.
+        // Targets of secrets and configs follow the same rules as tmpfs targets.
         for mount in launch.mounts + launch.files.map({ LaunchMount(.tmpfs(sizeBytes: 0, mode: 0), target: $0.target) })
         {
             guard mount.target.hasPrefix("/") else {
@@ -218,13 +218,13 @@ public final class ContainerRuntime: Sendable {
         }
     }
 
-    /// Starts the supervisor. It forks away at once, so what is waited for here is only its first process.
+    /// Starts the supervisor. It daemonizes at once, so this waits only for its initial process.
     private func spawn(_ launch: LaunchConfiguration, _ paths: ContainerPaths) throws(Failure) -> SupervisorConnection {
         try ContainerRuntime.attempt("start \(settings.initPath)") { () throws(Errno) in
             let configuration = try File.inMemory(named: "launch", launch.versionedBytes)
             let null = try File.open("/dev/null", O_RDWR)
             let pair = try MessageSocket.makePair()
-            // The id tells whoever looks at this machine's processes whose supervisor it is.
+            // The id argument identifies the supervisor in process listings.
             let pid = try ChildProcess.spawn(
                 program.descriptor, arguments: ["container-init", "monitor", paths.id], environment: [],
                 descriptors: [
@@ -236,9 +236,9 @@ public final class ContainerRuntime: Sendable {
         }
     }
 
-    // MARK: Finding again
+    // MARK: Reconnecting
 
-    /// The ids of all containers that have a folder, sorted: running, ended and broken ones.
+    /// The sorted ids of all containers that have a directory: running, exited and broken ones.
     public func list() async throws -> [String] {
         let folder = settings.stateFolder
         return try await pool.run {
@@ -248,9 +248,9 @@ public final class ContainerRuntime: Sendable {
         }
     }
 
-    /// What became of a container that another process, or an earlier one, created.
+    /// Finds the state of a container that another or an earlier process created.
     ///
-    /// - Throws: ``Failure`` `resourceExhausted` where it cannot be asked for lack of open files: it may run on.
+    /// - Throws: ``Failure`` `resourceExhausted` if file descriptors run out; the container may still be running.
     public func reconnect(_ id: String) async throws -> FoundContainer {
         let paths = try paths(id)
         if let record = try await pool.run({ ContainerRecords.readExit(paths.stateFolder) }) { return .exited(record) }
@@ -268,7 +268,7 @@ public final class ContainerRuntime: Sendable {
             }
         }
         guard let connection else {
-            // It may have ended between the two looks.
+            // It may have exited since the first check.
             let record = try await pool.run { ContainerRecords.readExit(paths.stateFolder) }
             if let record { return .exited(record) }
             try await pool.run {
@@ -287,7 +287,7 @@ public final class ContainerRuntime: Sendable {
         }
         guard case .status(let status) = answer.reply else { return .lost }
         guard let state = status.state else {
-            // Half made by a process that is gone: nobody knows what its network should be.
+            // Half created by a daemon that has exited: its network configuration is unknown.
             _ = try? await connection.request(.signal(Signal.kill), what: "kill container \(id)")
             return try await FoundContainer(connection.outcome())
         }
@@ -295,7 +295,8 @@ public final class ContainerRuntime: Sendable {
         return status.phase == .running ? .running(container) : .created(container)
     }
 
-    /// Kills what is left of a container and removes its cgroups and folders; one that is not there is fine.
+    /// Kills any remaining processes of a container and removes its cgroups and directories. Succeeds if it does not
+    /// exist.
     public func remove(_ id: String) async throws {
         let begun = Clock.now
         let paths = try paths(id)
@@ -312,8 +313,8 @@ public final class ContainerRuntime: Sendable {
         if isThere { figures.removals.note(Clock.now - begun) }
     }
 
-    /// Kills a container and its supervisor without asking the supervisor, for one that does not answer; what it left
-    /// stays. One that is not there is fine.
+    /// Kills a container and its unresponsive supervisor directly, keeping their files. Succeeds if the container does
+    /// not exist.
     public func kill(_ id: String) async throws {
         let paths = try paths(id)
         try await pool.run {
@@ -323,19 +324,19 @@ public final class ContainerRuntime: Sendable {
         }
     }
 
-    /// When a container was made, and how it ended; nil for what its folder does not say.
+    /// A container's creation time and exit record; each is nil if not recorded.
     public func records(of id: String) throws -> (createdAt: Timestamp?, exit: ExitRecord?) {
         let folder = try paths(id).stateFolder
         return (ContainerRecords.readState(folder)?.createdAt, ContainerRecords.readExit(folder))
     }
 
-    /// The parent of all containers' folders.
+    /// The parent of all container directories.
     public var folder: String { settings.stateFolder }
 
-    /// Where a container's log is, and in `etc` its own hosts, hostname and resolv.conf.
+    /// The directory with a container's log and, in `etc`, its hosts, hostname and resolv.conf.
     public func folder(of id: String) -> String { folder + "/" + id }
 
-    /// Whether a container has left something, such as a log.
+    /// Whether the container's directory, which holds its log, exists.
     public func hasFolder(of id: String) -> Bool { File.exists(folder(of: id)) }
 
     /// The log of a container, whether it runs or not.
@@ -344,7 +345,7 @@ public final class ContainerRuntime: Sendable {
         return ContainerLog(path: paths.logPath, exitPath: paths.stateFolder + "/" + ExitRecord.fileName, pool: pool)
     }
 
-    /// Removes what one life of a container leaves, except what it wrote. Its supervisor must have ended.
+    /// Removes the cgroups and records of a container's last run, but not its data. Its supervisor must have exited.
     private static func removeTraces(of paths: ContainerPaths) throws(Failure) {
         try removeCgroups(of: paths)
         try attempt("remove records of container \(paths.id)") { () throws(Errno) in

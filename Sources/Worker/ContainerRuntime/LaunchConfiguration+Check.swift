@@ -2,7 +2,7 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// What no image could make right, in the names that Docker's API has for it.
+/// Validation that is independent of the image. Errors use the field names of Docker's API.
 extension LaunchConfiguration {
     func checkFields() throws(Failure) {
         try checkNames()
@@ -59,7 +59,7 @@ extension LaunchConfiguration {
                 throw LaunchConfiguration.refuse(
                     "Ulimits", "\(limit.name): the soft limit must be less than or equal to the hard limit")
             }
-            // The kernel's own limit of the others is what a number can hold.
+            // Only `nofile` has a kernel maximum; the others accept any value.
             guard limit.name == "nofile", let text = try? File.readText("/proc/sys/fs/nr_open"),
                 let most = UInt64(text.filter { !$0.isWhitespace }), limit.hard > most
             else { continue }

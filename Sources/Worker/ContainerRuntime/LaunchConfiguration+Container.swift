@@ -3,7 +3,7 @@ import LinuxSystem
 import Primitives
 
 extension LaunchConfiguration {
-    /// What the supervisor is told, from what the caller asked for.
+    /// Builds the supervisor's configuration from the caller's.
     init(_ container: ContainerConfiguration, paths: ContainerPaths) {
         var process = ProcessConfiguration(arguments: container.arguments, environment: container.environment)
         func has(_ name: String) -> Bool { container.environment.contains { $0.hasPrefix(name + "=") } }
@@ -51,7 +51,7 @@ extension LaunchConfiguration {
             maximumFiles: container.logMaximumFiles)
     }
 
-    /// What everybody gets for a network of one's own is not for another's.
+    /// Omits the default network sysctls if the container shares another network namespace.
     private static func parameters(of container: ContainerConfiguration) -> [KeyValue] {
         let isOwn = container.namespaces.network == .own
         return container.sysctls.sorted { $0.key < $1.key }
@@ -59,7 +59,7 @@ extension LaunchConfiguration {
             .map { KeyValue($0.key, $0.value) }
     }
 
-    /// The files of /etc that are the container's own, by their names; a mount of the user's at the same place wins.
+    /// The generated files in /etc, by name. A user mount at the same path takes precedence.
     static func ownFileTexts(_ container: ContainerConfiguration) -> [KeyValue] {
         var texts: [KeyValue] = []
         if let hosts = container.hostsFile { texts.append(KeyValue("hosts", hosts)) }

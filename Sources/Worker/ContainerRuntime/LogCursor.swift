@@ -2,12 +2,12 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A place in a container's log, which may consist of several files and be rotated at any moment. Blocks.
+/// A position in a container's log, which may consist of several files and be rotated at any moment. Blocks.
 struct LogCursor {
     private let path: String
     /// Files still to be read, the oldest first; held open, so a rotation takes none of them away.
     private var files: [LogFile]
-    /// Where the last line ended that was there when the log was opened; nil where there was no log.
+    /// The end of the last complete line when the log was opened; nil if there was no log.
     private let past: (inode: UInt, end: Int)?
     private var rest: [UInt8] = []
     private var isSkipping = false
@@ -21,9 +21,10 @@ struct LogCursor {
         if let tail { skipTo(lastLines: tail) }
     }
 
-    /// Opens the files of a log, the newest first: while they are opened, rotations only move files to names that are still to come.
+    /// Opens the files of a log, newest first, so that a concurrent rotation only moves files to names that are still
+    /// to be opened.
     ///
-    /// - Parameter known: the inode of the file that is older than those wanted.
+    /// - Parameter known: stop before the file with this inode.
     private static func open(_ path: String, newerThan known: UInt? = nil) -> (newestFirst: [LogFile], isComplete: Bool)
     {
         var files: [LogFile] = []
@@ -38,7 +39,7 @@ struct LogCursor {
             isMissing = false
             if file.inode == known { return (files, true) }
             if let place = files.firstIndex(where: { $0.inode == file.inode }) {
-                // It has moved: files that were met after it are newer, or come once more.
+                // The file was rotated: files opened after it are newer, or will be opened again.
                 files.removeSubrange((place + 1)...)
             } else {
                 files.append(file)
@@ -66,7 +67,7 @@ struct LogCursor {
         while true {
             if files.isEmpty, !onlyPast { files = LogCursor.open(path).newestFirst.reversed() }
             guard !files.isEmpty else { return [] }
-            // Truncated instead of rotated, by a supervisor of an earlier release: it begins again.
+            // An older supervisor truncated the file instead of rotating it: restart at its beginning.
             if files[0].size < files[0].offset {
                 files[0].offset = 0
                 rest = []
@@ -96,12 +97,12 @@ struct LogCursor {
         if files.count == 1 {
             var status = stat()
             guard stat(path, &status) == 0, UInt(status.st_ino) != finished.inode else { return false }
-            // Rotated: what was written to it before is there now, and nothing more comes.
+            // The file was rotated and is now final: read any remaining bytes first.
             if finished.size > finished.offset { return true }
             let (next, isComplete) = LogCursor.open(path, newerThan: finished.inode)
             if next.isEmpty { return false }
             files += next.reversed()
-            // It was removed: so may others have been that came after it.
+            // The finished file was deleted, so later ones may have been deleted too.
             if !isComplete { hasGap = true }
         }
         files.removeFirst()
@@ -127,7 +128,7 @@ struct LogCursor {
         }
         rest += bytes[start...]
         if rest.count > Limits.logLineBytesMax {
-            // Nothing that our supervisor wrote.
+            // Longer than any line that a supervisor writes: skip it.
             rest = []
             isSkipping = true
         }

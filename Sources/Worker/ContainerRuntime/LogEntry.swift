@@ -41,7 +41,7 @@ extension LogEntry {
     }
 }
 
-/// As much of JSON as a flat object of strings has.
+/// A minimal JSON scanner for flat objects of strings.
 private struct JSONScanner {
     private var rest: ArraySlice<UInt8>
 

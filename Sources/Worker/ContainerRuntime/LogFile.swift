@@ -5,12 +5,12 @@ import LinuxSystem
 struct LogFile {
     let descriptor: SharedDescriptor
     let inode: UInt
-    /// How far it is read.
+    /// The read position.
     var offset = 0
 
     private static let blockBytes = 32 << 10
 
-    /// Nil where it cannot be opened.
+    /// Nil if the file cannot be opened.
     init?(_ path: String) {
         var status = stat()
         guard let file = try? File.open(path, O_RDONLY), fstat(file.number, &status) == 0 else { return nil }
@@ -23,12 +23,12 @@ struct LogFile {
         return fstat(descriptor.descriptor.number, &status) == 0 ? Int(status.st_size) : 0
     }
 
-    /// Less than its size while a line is half written.
+    /// Less than `size` while a line is partially written.
     var endOfLastLine: Int {
         lastNewline(before: size) { true }.map { $0 + 1 } ?? 0
     }
 
-    /// Where the last `count` lines before `end` begin; takes those that it has from `count`.
+    /// The offset at which the last `count` lines before `end` begin. Subtracts the lines found from `count`.
     func start(ofLast count: inout Int, before end: Int) -> Int {
         if count == 0 { return end }
         // The newline at the very end closes the last line, it does not begin another.
@@ -42,7 +42,7 @@ struct LogFile {
         return newline.map { $0 + 1 } ?? 0
     }
 
-    /// The offset of the last newline for which `isWanted`, which is asked from the end on.
+    /// Scans backwards and returns the offset of the first newline for which `isWanted` returns true.
     private func lastNewline(before end: Int, isWanted: () -> Bool) -> Int? {
         var end = end
         while end > 0 {

@@ -4,7 +4,7 @@ public import LinuxSystem
 import Primitives
 import Synchronization
 
-/// A program to run in a running container beside its own.
+/// An additional program to run in a running container.
 public struct ProgramRequest: Hashable, Sendable {
     public var arguments: [String]
     /// `KEY=VALUE`, added to the container's.
@@ -12,12 +12,12 @@ public struct ProgramRequest: Hashable, Sendable {
     /// nil: the container's.
     public var user: String?
     public var workingDirectory: String?
-    /// It has all capabilities that the node has. The container's filter of system calls stays, as with Docker.
+    /// Grants all capabilities that the node has. The container's seccomp filter still applies, as in Docker.
     public var isPrivileged = false
-    /// Its streams are a terminal of its own.
+    /// Gives the program its own terminal.
     public var terminal = false
     public var terminalSize: TerminalSize?
-    /// Which streams the caller wants; the others are /dev/null. With none of them it runs on when this process ends.
+    /// The streams that the caller wants; the others are /dev/null. With none, the program outlives this process.
     public var input = false
     public var output = false
     public var error = false
@@ -27,12 +27,13 @@ public struct ProgramRequest: Hashable, Sendable {
     }
 }
 
-/// A program that ``Container/run(_:)`` has started. Letting go of the value changes nothing about it.
+/// A program that ``Container/run(_:)`` has started. Releasing the handle does not affect it.
 public final class RunningProgram: Sendable {
-    /// Ends of the program's streams that are the caller's alone; they block until the caller sets them otherwise.
+    /// The caller's ends of the program's streams, initially in blocking mode.
     public enum Streams: Sendable {
         case none
-        /// The terminal's other end, for both ways. It says EIO when nothing in the container has the terminal open any more.
+        /// The terminal's master side, for reading and writing. Reads fail with EIO once the container has closed the
+        /// terminal.
         case terminal(SharedDescriptor)
         case pipes(input: SharedDescriptor?, output: SharedDescriptor?, error: SharedDescriptor?)
     }
@@ -44,7 +45,7 @@ public final class RunningProgram: Sendable {
 
     private struct State {
         var streams: Streams
-        /// Whoever has it ends it, and is not to be kept from that.
+        /// Weak, so that the terminal closes when its owner releases it.
         weak var terminal: SharedDescriptor?
     }
 
@@ -56,7 +57,8 @@ public final class RunningProgram: Sendable {
         self.state = Mutex(state)
     }
 
-    /// Its streams, for the first who asks: a stream ends when that one lets go of it, so nothing is kept here. Later: none.
+    /// Hands the streams to the first caller; later calls return `.none`. No reference is kept, so releasing a stream
+    /// closes it.
     public var streams: Streams {
         state.withLock { state in
             defer { state.streams = .none }
@@ -64,7 +66,7 @@ public final class RunningProgram: Sendable {
         }
     }
 
-    /// Tells its terminal how many characters it shows; nothing happens where none is connected.
+    /// Sets the terminal's size; does nothing if no terminal is connected.
     public func resize(columns: UInt16, rows: UInt16) throws {
         guard let terminal = state.withLock({ $0.terminal }) else { return }
         try ContainerRuntime.attempt("resize the terminal of program \(pid)") { () throws(Errno) in
@@ -72,7 +74,7 @@ public final class RunningProgram: Sendable {
         }
     }
 
-    /// Waits for its end: the exit code, or 128 and the signal's number. Any number of callers may wait.
+    /// Waits for the exit and returns the exit code, or 128 plus the signal number. Any number of callers may wait.
     public func wait() async throws -> Int32 {
         guard let exitCode = try await end.value() else {
             throw Failure(.dataLoss, "the supervisor of program \(pid)'s container ended before the program did")
@@ -82,7 +84,7 @@ public final class RunningProgram: Sendable {
 }
 
 extension Container {
-    /// Runs another program in it, as confined as its own, with streams of its own.
+    /// Runs another program with the container's restrictions and its own streams.
     ///
     /// Returns when the program runs. A ``LaunchFailure`` (its `exitCode` is Docker's 126 or 127) says why it could not be run.
     public func run(_ program: ProgramRequest) async throws -> RunningProgram {

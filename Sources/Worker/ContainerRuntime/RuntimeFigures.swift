@@ -1,6 +1,6 @@
 public import Telemetry
 
-/// What is counted of containers, for whoever looks.
+/// The runtime's metrics.
 public final class RuntimeFigures: Sendable {
     let creations = Histogram(.latency)
     let starts = Histogram(.latency)
@@ -8,7 +8,7 @@ public final class RuntimeFigures: Sendable {
     private let healthChecks = Counter()
     private let failedHealthChecks = Counter()
 
-    /// Health checks are decided on by those who run containers.
+    /// Counts a health check. The runtime's callers evaluate the checks and report them here.
     public func noteHealthCheck(hasFailed: Bool) {
         healthChecks.add()
         if hasFailed { failedHealthChecks.add() }

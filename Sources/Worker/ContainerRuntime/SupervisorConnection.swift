@@ -6,18 +6,18 @@ import Synchronization
 
 /// The daemon's end of one supervisor's control socket: requests, their answers, and how the container ended.
 final class SupervisorConnection: Sendable {
-    /// What came back, with descriptors that the caller owns.
+    /// A reply, with descriptors that the caller owns.
     struct Answer: Sendable {
         var reply: ControlReply
         var descriptors: [Int32]
-        /// Of a program that was started: the exit code that it will have.
+        /// For a started program: its future exit code.
         var end: ProgramEnd?
     }
 
-    /// nil: the supervisor ended before it said so.
+    /// Nil if the supervisor exited before reporting the exit code.
     typealias ProgramEnd = Announcement<Int32?>
 
-    /// How it turned out, once the supervisor is gone.
+    /// The container's final outcome.
     enum Outcome: Sendable {
         case exited(ExitRecord)
         /// The supervisor ended without a record: it was killed, or the disk was full.
@@ -33,7 +33,7 @@ final class SupervisorConnection: Sendable {
     private struct State {
         var nextNumber: UInt32 = 1
         var pending: [UInt32: Pending] = [:]
-        /// A word of the supervisor that nobody waited for yet.
+        /// An unsolicited message that arrived before any caller waited for it.
         var early: ControlReply?
         /// Programs that run, by the number of the request that started them.
         var programs: [UInt32: ProgramEnd] = [:]
@@ -45,7 +45,7 @@ final class SupervisorConnection: Sendable {
     private let stateFolder: String
     private let state = Mutex(State())
     private let announcedOutcome = Announcement<Outcome>()
-    /// What went wrong after the container's end; nil once the supervisor has gone without such a word.
+    /// A failure reported after the container's exit; nil once the supervisor has exited without one.
     private let lastFault = Announcement<LaunchFailure?>()
 
     init(_ socket: consuming MessageSocket, id: String, stateFolder: String) {
@@ -90,13 +90,13 @@ final class SupervisorConnection: Sendable {
             try socket.send(message, descriptors: descriptors, waits: false)
         } catch {
             let failure = Failure(.unavailable, "cannot \(what): the supervisor of container \(id) says \(error)")
-            // Its end may have been noticed first, and the caller been told.
+            // The reactor may have noticed the supervisor's exit first and already resumed the caller.
             state.withLock { $0.pending.removeValue(forKey: number) }?.continuation.resume(throwing: failure)
         }
         state.withLock { $0.wake }?()
     }
 
-    /// Waits for the supervisor's first word: created, or why not.
+    /// Waits for the supervisor's first message: `created`, or a failure.
     func firstWord(timeout: Duration) async throws -> ControlReply {
         let what = "create the container"
         return try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Answer, any Error>) in
@@ -114,7 +114,7 @@ final class SupervisorConnection: Sendable {
     /// Waits for the end; throws only when the waiting task is cancelled.
     func outcome() async throws -> Outcome { try await announcedOutcome.value() }
 
-    /// Waits until the supervisor has gone, or says what it could not do after the container's end.
+    /// Waits until the supervisor exits, or reports a failure after the container's exit.
     func faultAfterEnd() async throws -> LaunchFailure? { try await lastFault.value() }
 
     private func hasEnded(_ what: String) -> Failure {
@@ -137,7 +137,7 @@ final class SupervisorConnection: Sendable {
         }
     }
 
-    /// Takes one message; false when there will be no more.
+    /// Reads one message; returns false once the connection is closed.
     func read() -> Bool {
         let message: MessageSocket.Message?
         do throws(Errno) {
@@ -178,7 +178,7 @@ final class SupervisorConnection: Sendable {
         return true
     }
 
-    /// The supervisor is gone: its record says how, or nothing does.
+    /// The supervisor is gone: resolves the outcome from its exit record, if there is one, and fails pending requests.
     func ended() {
         let record = ContainerRecords.readExit(stateFolder)
         announcedOutcome.announce(record.map(Outcome.exited) ?? .lost)
@@ -192,7 +192,7 @@ final class SupervisorConnection: Sendable {
     }
 }
 
-/// The records that a supervisor leaves in a container's folder.
+/// The records that a supervisor writes to a container's directory.
 enum ContainerRecords {
     static func readExit(_ folder: String) -> ExitRecord? {
         read(folder + "/" + ExitRecord.fileName).flatMap { try? ExitRecord(versionedBytes: $0) }

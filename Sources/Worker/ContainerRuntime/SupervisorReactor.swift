@@ -7,11 +7,11 @@ import Synchronization
 final class SupervisorReactor: Sendable {
     private struct Registry {
         var connections: [UInt64: SupervisorConnection] = [:]
-        /// Those that were asked for something: the others wait for no answer.
+        /// Connections that may have pending requests.
         var asked: Set<UInt64> = []
         var nextToken: UInt64 = 1
 
-        /// Those that still owe an answer.
+        /// The connections that still have pending requests.
         mutating func waiting() -> [SupervisorConnection] {
             asked = asked.filter { connections[$0]?.hasDeadline == true }
             return asked.compactMap { connections[$0] }
@@ -19,7 +19,7 @@ final class SupervisorReactor: Sendable {
     }
 
     private static let wakeToken: UInt64 = 0
-    /// How exactly the deadlines of requests are kept.
+    /// The resolution of request deadlines.
     private static let deadlineStepMilliseconds: Int32 = 100
 
     private let events: EventQueue
