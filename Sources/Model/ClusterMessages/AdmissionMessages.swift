@@ -1,20 +1,21 @@
 public import ClusterModel
 public import Primitives
 
-/// How a machine asks for its certificate.
+/// A machine's request to join the cluster and get a certificate.
 ///
-/// The connection's own certificate, signed by itself, carries the key that the new certificate is for: the handshake has proven that the
-/// joiner holds it. A member that comes back presents its certificate, which may have expired: it keeps its id.
+/// The connection's self-signed certificate carries the key to certify: the handshake has proven that the joiner holds
+/// it. A returning member presents its existing certificate, which may have expired, and keeps its id.
 public struct AdmissionRequest: StructMessage {
-    /// Of the join token; decides the role.
+    /// The secret of the join token; determines the role.
     public var tokenSecret: String
-    /// In a place of its own: the compiler (6.3.1) breaks the stack where a struct of many fields is an argument of an async function.
+    /// Boxed, because the compiler (6.3.1) corrupts the stack when a struct with many fields is an argument of an async
+    /// function.
     public var machine: Shared<NodeDescription>?
     /// `HOST:PORT` of the joiner's own listener.
     public var advertisedAddress: String
-    /// Of a member that comes back: it was a manager, and has lost its log.
+    /// Set by a returning manager that has lost its log.
     public var hasLostLog: Bool
-    /// Of a new member.
+    /// Applies to new members only.
     public var availability: NodeAvailability
     public var labels: [String: String]
 
@@ -42,11 +43,12 @@ public struct AdmissionRequest: StructMessage {
     }
 }
 
-/// How a member asks for a new certificate: its own says who asks, the state which role the new one is for. The key stays the same.
+/// A member's request for a new certificate. Its current certificate identifies it, and the cluster state determines
+/// the role. The key stays the same.
 public struct RenewalRequest: StructMessage {
     /// `HOST:PORT` of the node's own listener.
     public var advertisedAddress: String
-    /// As ``Registration/lineage``.
+    /// See ``Registration/lineage``.
     public var lineage: UInt64?
 
     public init(advertisedAddress: String, lineage: UInt64? = nil) {
@@ -62,17 +64,17 @@ public struct RenewalRequest: StructMessage {
     }
 }
 
-/// What a member needs to take part.
+/// The credentials and settings that an admitted node needs.
 public struct Admission: StructMessage {
     /// PEM.
     public var certificate: String
-    /// PEM: roots, and intermediates that lead from an earlier root to a newer one.
+    /// PEM: the roots, and the intermediates that chain an earlier root to a newer one.
     public var rootCertificates: [String]
     public var managers: [ManagerStatus]
-    /// For a manager, else 0.
+    /// 0 for a worker.
     public var raftID: UInt64
     public var dataPathPort: UInt16
-    /// The node has the labels of the request; earlier managers do not read them.
+    /// Whether the labels of the request were applied. Older managers ignore them.
     public var gaveLabels: Bool
 
     public init(
@@ -99,7 +101,7 @@ public struct Admission: StructMessage {
     }
 }
 
-/// The answer to both requests.
+/// The response to an ``AdmissionRequest`` or a ``RenewalRequest``.
 public enum AdmissionAnswer: ChoiceMessage {
     case admission(Admission)
     /// `HOST:PORT` of the leader; empty while none is known.

@@ -1,18 +1,18 @@
 public import ClusterModel
 public import Primitives
 
-/// What an agent's session begins with.
+/// The first message of an agent's session.
 public struct Registration: StructMessage {
     public var machine: NodeDescription
-    /// Random, of this session: two machines with one identity are told apart by it.
+    /// Random bytes of this session, used to distinguish two machines with the same identity.
     public var mark: [UInt8]
-    /// Marks of the sessions that this agent had or may have had before it, the newest last.
+    /// Marks of the sessions that this agent had or may have had before, newest last.
     public var earlierMarks: [[UInt8]]
-    /// ``Cluster/lineage`` as the node's own manager knows it; nil where it has none.
+    /// ``Cluster/lineage`` according to the node's own manager; nil if the node runs none.
     public var lineage: UInt64?
-    /// The largest packet that leaves the machine whole for other nodes, bytes; 0: not known.
+    /// The largest packet that reaches other nodes unfragmented, in bytes; 0 if unknown.
     public var underlayMTU: UInt32
-    /// Whether the agent answers assignments that want it.
+    /// Whether the agent acknowledges assignments that ask for it (``AssignmentMessage/wantsAnswer``).
     public var answers: Bool
 
     public init(
@@ -40,9 +40,9 @@ public struct Registration: StructMessage {
 }
 
 public struct AgentHeartbeat: StructMessage {
-    /// Of tasks whose managers want to know it, each time that there is something new.
+    /// New resource usage samples of the tasks for which the managers have requested them.
     public var usage: [TaskUsage]
-    /// Volumes of the node that later tasks may want; nil where they are as the session has told before.
+    /// The node's volumes that future tasks may use; nil if unchanged since the last report of this session.
     public var volumes: [NodeVolume]?
 
     public init(usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil) {
@@ -77,16 +77,17 @@ public struct TaskReport: StructMessage {
     }
 }
 
-/// What an agent tells its manager.
+/// A message from an agent to its manager.
 public indirect enum AgentMessage: ChoiceMessage {
     /// The first message of a session.
     case registration(Registration)
     case heartbeat(AgentHeartbeat)
     case statuses([TaskReport])
-    /// To assignments that want one: names, virtual IPs and published ports of the node lead where these and those before them say.
+    /// Acknowledges assignments: the node's DNS names, virtual IPs and published ports reflect all messages up to
+    /// `sequence`.
     case answer(sequence: UInt64)
-    /// The machine goes down: the node is down at once, and its tasks end. An earlier manager ends the session instead, and finds the node
-    /// down when heartbeats stay away.
+    /// The machine is shutting down: the node is marked down at once, and its tasks stop. An older manager closes the
+    /// session instead, and marks the node down after missed heartbeats.
     case farewell
 
     public func writeCase(to coder: inout MessageCoder) {
@@ -119,13 +120,14 @@ public indirect enum AgentMessage: ChoiceMessage {
 
 /// Why a manager ends a session.
 public struct SessionEnd: StructMessage, Hashable {
-    /// `HOST:PORT` where the agent goes instead; empty if not known.
+    /// `HOST:PORT` that the agent should connect to instead; empty if unknown.
     public var leaderAddress: String
-    /// For people.
+    /// Human-readable reason.
     public var message: String
-    /// Another machine with this node's identity is alive: this one stays outside.
+    /// Another machine with this node's identity is alive, so this one is fenced off.
     public var isFenced: Bool
-    /// The node is a manager that goes on from another state than this one, of the same cluster once: it keeps its own.
+    /// The node is a manager whose state has diverged from this one (same cluster, different lineage). It keeps its own
+    /// state.
     public var isParted: Bool
 
     public init(leaderAddress: String = "", message: String, isFenced: Bool = false, isParted: Bool = false) {
@@ -145,11 +147,11 @@ public struct SessionEnd: StructMessage, Hashable {
     }
 }
 
-/// What a manager tells an agent.
+/// A message from a manager to an agent.
 public indirect enum ManagerMessage: ChoiceMessage {
     case assignments(AssignmentMessage)
     case end(SessionEnd)
-    /// To each heartbeat: an agent that gets none looks for another manager.
+    /// Sent for each heartbeat. An agent that receives none tries another manager.
     case heartbeatAnswer
 
     public func writeCase(to coder: inout MessageCoder) {

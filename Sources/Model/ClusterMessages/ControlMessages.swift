@@ -1,12 +1,14 @@
 public import ClusterModel
 public import Primitives
 
-/// The node that asks leaves on purpose: it is down at once, not after missed heartbeats, and takes no part in Raft.
+/// Announces that the calling node leaves the cluster. It is marked down at once, not after missed heartbeats, and is
+/// removed from Raft.
 public struct LeaveRequest: StructMessage {
-    /// As ``Registration/mark``: a copy of the node does not know the marks of its sessions.
+    /// See ``Registration/mark``. A clone of the node does not know the marks of its sessions.
     public var mark: [UInt8]
     public var earlierMarks: [[UInt8]]
-    /// The node was admitted and has not joined after all: it comes off the list, too. Earlier managers leave it there as down.
+    /// The node was admitted but failed to join, so it is also removed from the node list. Older managers keep it
+    /// listed as down.
     public var takesBack: Bool
 
     public init(mark: [UInt8], earlierMarks: [[UInt8]], takesBack: Bool = false) {
@@ -25,13 +27,13 @@ public struct LeaveRequest: StructMessage {
 }
 
 public struct LeaveAnswer: StructMessage {
-    /// Asked again until it has: a manager leaves Raft first.
+    /// Whether the node has left. The caller retries until it has, because a manager must leave Raft first.
     public var isGone: Bool
-    /// `HOST:PORT` of the leader, empty while none is known, where another manager is to be asked.
+    /// Set if the caller must ask another manager: `HOST:PORT` of the leader, or empty if no leader is known.
     public var leader: String?
-    /// Another machine with this node's identity is alive: the node stays.
+    /// Another machine with this node's identity is alive, so the node stays in the cluster.
     public var isCopy: Bool
-    /// With ``isGone``: it is not on the list any more.
+    /// Together with ``isGone``: the node was also removed from the node list.
     public var isTakenBack: Bool
 
     public init(isGone: Bool = false, leader: String? = nil, isCopy: Bool = false, isTakenBack: Bool = false) {
@@ -53,9 +55,9 @@ public struct LeaveAnswer: StructMessage {
     }
 }
 
-/// Where nodes find an image that one of them lacks.
+/// Tells a node where it can fetch an image that it lacks.
 public struct ImageLocation: StructMessage {
-    /// A node that may have it, and `HOST:PORT` where it answers.
+    /// A node that may have the image, and its `HOST:PORT`.
     public struct Holder: StructMessage {
         public var node: NodeID
         public var address: String
@@ -73,9 +75,9 @@ public struct ImageLocation: StructMessage {
         }
     }
 
-    /// `sha256:…` that the name means.
+    /// The `sha256:…` digest that the name resolves to.
     public var digest: String
-    /// It is of a repository that was pushed to the cluster: no registry needs to have it.
+    /// Whether the repository was pushed to the cluster, so the image may not exist in any registry.
     public var isOfCluster: Bool
     public var holders: [Holder]
 
@@ -94,7 +96,7 @@ public struct ImageLocation: StructMessage {
     }
 }
 
-/// Raft ids of the managers that the leader hears, its own among them.
+/// Raft ids of the managers that the leader is in contact with, including its own.
 public struct ActiveManagers: StructMessage {
     public var members: [UInt64]
 
@@ -107,11 +109,11 @@ public struct ActiveManagers: StructMessage {
     }
 }
 
-/// A part of a manifest, a configuration or a layer of an image that the node has as a whole.
+/// Requests a byte range of a manifest, configuration or layer of an image that the node has completely.
 public struct BlobRequest: StructMessage {
     public var digest: String
     public var offset: Int64
-    /// At most 4 MiB are sent; 0 asks whether it is there.
+    /// At most 4 MiB are sent. 0 only checks whether the blob exists.
     public var count: UInt32
 
     public init(digest: String, offset: Int64, count: UInt32) {

@@ -2,22 +2,22 @@ public import Primitives
 
 public enum LinkLane: UInt8, FieldEnum, Hashable {
     case unspecified = 0
-    /// Everything of Raft's but heartbeats, in order.
+    /// All Raft messages except heartbeats, in order.
     case messages = 1
-    /// On a link of its own, so that a large append never delays one.
+    /// Heartbeats have their own link, so that a large append never delays them.
     case heartbeats = 2
-    /// Changes for the leader, and what became of them, in any order.
+    /// Proposals for the leader and their results, in any order.
     case proposals = 3
-    /// The caller says where it is, and goes.
+    /// The caller announces its address and disconnects.
     case introduction = 4
 }
 
-/// The first frame of a link's caller.
+/// The first frame that the caller sends on a link.
 public struct LinkHello: StructMessage, Hashable {
     public var lane: LinkLane
-    /// Raft id of the caller; 0: it says nothing of itself.
+    /// Raft id of the caller; 0 if it does not announce itself.
     public var member: UInt64
-    /// `HOST:PORT` where the caller is found from now on.
+    /// The caller's current `HOST:PORT`.
     public var address: String
 
     public init(lane: LinkLane, member: UInt64 = 0, address: String = "") {

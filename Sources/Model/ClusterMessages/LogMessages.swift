@@ -5,7 +5,7 @@ public struct LogsRequest: StructMessage {
     public var tasks: [TaskID]
     public var stdout: Bool
     public var stderr: Bool
-    /// Keep sending until the tasks end or the caller goes.
+    /// Keep streaming until the tasks exit or the caller disconnects.
     public var follow: Bool
     /// Number of last lines of each task; nil: all.
     public var tail: UInt64?
@@ -69,9 +69,9 @@ public struct LogFrame: StructMessage {
 }
 
 public struct LogFrames: StructMessage {
-    /// Of all tasks together in the order of time, until the past is over.
+    /// Frames of all tasks, merged in time order until ``isPastOver``.
     public var frames: [LogFrame]
-    /// Where the log is followed: what comes after this is new.
+    /// When following a log: the backlog is complete, and later frames are live output.
     public var isPastOver: Bool
 
     public init(_ frames: [LogFrame] = [], isPastOver: Bool = false) {

@@ -2,7 +2,7 @@ public import ClusterModel
 public import Consensus
 public import Primitives
 
-/// What a snapshot begins with.
+/// The first record of a snapshot.
 public struct SnapshotHeader: StructMessage, Hashable {
     public var formatVersion: UInt32
     public var index: UInt64
@@ -31,11 +31,11 @@ public struct SnapshotHeader: StructMessage, Hashable {
     }
 }
 
-/// Records of a snapshot, each after its length: first the header, then objects sorted by kind and id, last the trailer.
+/// A length-prefixed snapshot record. The header comes first, then the objects sorted by kind and id, then the trailer.
 private enum SnapshotRecord: ChoiceMessage {
     case header(SnapshotHeader)
     case objects([ClusterObject])
-    /// Without it the snapshot is cut short.
+    /// A snapshot without a trailer is truncated.
     case trailer(objectCount: UInt64)
 
     func writeCase(to coder: inout MessageCoder) {
@@ -59,12 +59,12 @@ private enum SnapshotRecord: ChoiceMessage {
         }
     }
 
-    /// Bytes of a record's length, big-endian.
+    /// Size of the big-endian length prefix.
     static let lengthBytes = 4
 
     func append(to bytes: inout [UInt8]) {
         let start = bytes.count
-        // Moved out and in again, so that the bytes before are not copied.
+        // Swap the buffer out and back, so that its existing bytes are not copied.
         var whole: [UInt8] = []
         swap(&whole, &bytes)
         whole.append(contentsOf: repeatElement(0, count: SnapshotRecord.lengthBytes))
@@ -77,7 +77,7 @@ private enum SnapshotRecord: ChoiceMessage {
     }
 }
 
-/// Writes a snapshot of the store as a series of byte chunks, so that it is never in memory whole.
+/// Encodes a snapshot of the store as a series of chunks, so that it is never in memory as a whole.
 ///
 /// Call ``header(_:)``, ``append(_:)`` for each object in the order of kind and id, ``finish()``; each returns bytes to be written, possibly
 /// none.
@@ -95,7 +95,7 @@ public struct SnapshotEncoder: Sendable {
 
     public mutating func append(_ object: ClusterObject) -> [UInt8] {
         objectCount += 1
-        // The last object goes beyond the end.
+        // Leave room for the last object, which overshoots the batch size.
         if pending.isEmpty { pending.reserveCapacity(MessageLimits.snapshotBatchBytes * 5 / 4) }
         SnapshotRecord.objects([object]).append(to: &pending)
         return pending.count >= MessageLimits.snapshotBatchBytes ? flush() : []
@@ -112,12 +112,12 @@ public struct SnapshotEncoder: Sendable {
     }
 }
 
-/// A snapshot's pieces, each encoded when it is asked for: no more of it is in memory than one.
+/// The chunks of a snapshot, encoded lazily so that only one is in memory at a time.
 public struct SnapshotPieces<Objects: Sequence<ClusterObject>>: Sequence {
     private let header: SnapshotHeader
     private let objects: Objects
 
-    /// - Parameter objects: in the order of kind and id.
+    /// - Parameter objects: sorted by kind and id.
     public init(_ header: SnapshotHeader, objects: Objects) {
         self.header = header
         self.objects = objects
@@ -163,9 +163,9 @@ public struct SnapshotDecoder: Sendable {
 
     public init() {}
 
-    /// What the bytes complete, in order.
+    /// Consumes the bytes and returns the elements that they complete, in order.
     ///
-    /// - Throws: ``MessageError`` for a newer format (naming both versions), damage, or bytes after the end.
+    /// - Throws: ``MessageError`` for a newer format (naming both versions), corrupt data, or bytes after the trailer.
     public mutating func append(_ bytes: some Sequence<UInt8>) throws(MessageError) -> [Element] {
         pending.append(contentsOf: bytes)
         var elements: [Element] = []
@@ -179,7 +179,7 @@ public struct SnapshotDecoder: Sendable {
 
     /// Call after the last chunk.
     ///
-    /// - Throws: ``MessageError`` where the snapshot is cut short.
+    /// - Throws: ``MessageError`` if the snapshot is truncated.
     public func finish() throws(MessageError) {
         guard phase == .ended, pending.isEmpty else {
             throw MessageError("snapshot", "cut short after \(objectCount) objects")

@@ -2,15 +2,16 @@ public import ClusterModel
 public import Primitives
 
 extension Transaction {
-    /// The bytes of a log entry: the format's version, then the message. Equal transactions have equal bytes, whatever the order in which
-    /// their dictionaries were filled. Durations are kept to the nanosecond.
+    /// Encodes a log entry: the format version, then the message. Equal transactions give equal bytes, regardless of
+    /// dictionary insertion order. Durations keep nanosecond precision.
     ///
-    /// - Parameter format: the state's, where that is known: no older program has to read what is written to it.
+    /// - Parameter format: the format of the state, if known. Programs too old for that format never have to read this
+    ///   entry.
     public func encoded(for format: UInt8 = 1) -> [UInt8] {
         let context = TransactionContext(
             sharesSpecs: format >= MessageLimits.sharedSpecFormatVersion && hasTasks)
         var bytes = serialized(after: [0], context: context)
-        // The oldest format that can say it: a manager that reads less of it would come to another state.
+        // Use the oldest format that can express the transaction. A manager that ignored part of it would diverge.
         let isCounted = earlierAttempt != nil || countsAsRemoval && !predatesRemovalCount
         let least =
             context.sharesSpecs
@@ -20,14 +21,14 @@ extension Transaction {
         return bytes
     }
 
-    /// - Throws: ``MessageError`` for a newer format (naming both versions), damage, or a field that is not what it should be.
+    /// - Throws: ``MessageError`` for a newer format (naming both versions), corrupt data, or an invalid field.
     public init(encoded bytes: [UInt8]) throws(MessageError) {
         let version = try formatVersion(of: bytes, newest: MessageLimits.transactionFormatVersion, what: "transaction")
         self = try Transaction(serialized: bytes, from: 1, name: "transaction")
         predatesRemovalCount = version == MessageLimits.plainTransactionFormatVersion && countsAsRemoval
     }
 
-    /// Whether it makes or changes any task.
+    /// Whether the transaction creates or updates any task.
     private var hasTasks: Bool {
         changes.contains { change in
             switch change {

@@ -1,20 +1,21 @@
 import Primitives
 
-/// Beside whose tasks a service wants its own.
+/// Placement of a service's tasks relative to the tasks of other services.
 ///
-/// Said by labels of the service, which every client passes on as they are: names with commas between them.
+/// Configured with service labels, which every client passes through unchanged. Each value is a comma-separated list of
+/// service names.
 public enum Affinity: String, Hashable, Sendable, CaseIterable {
-    /// Only on nodes with a task of each.
+    /// Only on nodes that run a task of each listed service.
     case with
-    /// Apart from these: neither comes to a node that has a task of the other.
+    /// Never on the same node as the listed services; applies in both directions.
     case without
-    /// Rather on such nodes, between those that are equally good otherwise.
+    /// A preference that breaks ties between otherwise equal nodes.
     case preferWith = "prefer-with"
     case preferWithout = "prefer-without"
 
     public static let labelPrefix = "swarm.affinity."
 
-    /// Written out: it is looked up in each service.
+    /// Literals avoid building a string, because the label is looked up for every service.
     public var label: String {
         switch self {
         case .with: "swarm.affinity.with"
@@ -24,7 +25,7 @@ public enum Affinity: String, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// The services as they are named.
+    /// The service names listed in this label, unresolved.
     public func names(in labels: [String: String]) -> [String] {
         guard let text = labels[label] else { return [] }
         return text.split(separator: ",").map { String($0.stripped) }.filter { !$0.isEmpty }
@@ -32,7 +33,7 @@ public enum Affinity: String, Hashable, Sendable, CaseIterable {
 }
 
 extension ServiceSpec {
-    /// What a name that the service gives another one stands for: a service of its own stack before others.
+    /// The services that `name` may refer to, by priority: a service of the same stack comes first.
     public func namesakes(of name: String) -> [String] {
         task.stack.isEmpty ? [name] : ["\(task.stack)_\(name)", name]
     }

@@ -1,6 +1,7 @@
 public import Primitives
 
-/// One thing that a manager tells a node: a task to run, what the task needs, or where others are. In a box, as ``ClusterObject`` is.
+/// One item that a manager sends to a node: a task to run, a dependency of a task, or the location of an endpoint or
+/// peer. Boxed, like ``ClusterObject``.
 public indirect enum AssignmentItem: Hashable, Sendable {
     case task(ClusterTask)
     case secret(Secret)
@@ -50,7 +51,7 @@ extension AssignmentItem: ChoiceMessage {
     }
 }
 
-/// Which item. Items are sent in this order: what a task needs is there before the task.
+/// Identifies an item. Items are sent in this order, so a task's dependencies arrive before the task.
 public enum AssignmentKey: Hashable, Comparable, Sendable {
     case secret(SecretID)
     case config(ConfigID)
@@ -92,42 +93,43 @@ extension AssignmentKey: ChoiceMessage {
     }
 }
 
-/// What a node is to be, as the state says.
+/// The role that the cluster state assigns to a node.
 public enum WantedRole: Hashable, Sendable {
     case worker
-    /// - Parameter raftID: the member of Raft that it is to be; 0: one that is named where it asks for its certificate; nil: the
-    ///   one that it is, as managers of before say that know of no other.
+    /// - Parameter raftID: the Raft id that the node should have. 0 means that the id is assigned when the node
+    ///   requests its certificate. Nil, sent by older managers, means its current id.
     case manager(raftID: UInt64?)
 }
 
-/// What changed for a node since the last message of the session; the first of a session is complete.
+/// The changes for a node since the previous message of the session. A session starts with a complete set.
 public struct AssignmentMessage: Hashable, Sendable {
     public enum Kind: UInt8, FieldEnum, Hashable, Sendable {
-        /// All there is: what is not in here goes.
+        /// The full set: the node drops every item that is not in it.
         case complete = 0
-        /// Changes to what the node holds.
+        /// Changes to the node's current set.
         case incremental = 1
     }
 
     public var kind: Kind
-    /// Counts the session's messages from 1; a gap means that one was lost and the session starts anew.
+    /// Numbers the messages of a session from 1. A gap means a lost message, and restarts the session.
     public var sequence: UInt64
-    /// False while further parts of a complete set follow: a set is taken over whole.
+    /// False while more parts of a complete set follow. The set is applied only as a whole.
     public var isLast: Bool
     public var updates: [AssignmentItem]
     public var removals: [AssignmentKey]
-    /// `HOST:PORT` of every manager, for when this one is lost.
+    /// `HOST:PORT` of every manager, for failover.
     public var managers: [String]
-    /// Which nodes these are; empty where an earlier leader does not say.
+    /// Node ids of the managers; empty if the leader is too old to send them.
     public var managerNodes: [NodeID]
-    /// Whose certificates count no more: in a session's first message all that are known, then those that came since.
+    /// Nodes whose certificates are revoked: all known ones in the first message of a session, then only new ones.
     public var removedNodes: [NodeID]
     public var heartbeatPeriod: Duration
-    /// What the node is to be; nil: as it is.
+    /// The role that the node should have; nil means no change.
     public var role: WantedRole?
-    /// ``Authority/trustDigest``; empty: what the node holds is right.
+    /// ``Authority/trustDigest``; empty if the node's certificates are up to date.
     public var trustDigest: [UInt8]
-    /// Whether the agent is to say when names, virtual IPs and published ports of its node lead where this and all before say.
+    /// Whether the agent must acknowledge once its DNS names, virtual IPs and published ports reflect this and all
+    /// earlier messages.
     public var wantsAnswer: Bool
 
     public init(
@@ -158,7 +160,7 @@ extension AssignmentMessage: StructMessage {
         try coder.field(1, "kind", &kind)
         try coder.field(2, "sequence", &sequence)
         try coder.field(3, "is_last", &isLast)
-        // What kinds of later versions are for is not done here.
+        // Skip item kinds added by later versions.
         var (knownUpdates, knownRemovals) = (updates.map { IfKnown($0) }, removals.map { IfKnown($0) })
         try coder.list(4, "updates", &knownUpdates)
         try coder.list(5, "removals", &knownRemovals)
@@ -186,7 +188,7 @@ extension AssignmentMessage: StructMessage {
     }
 }
 
-/// A task's address in a network, and the names by which it is found there.
+/// A task's address and DNS names in a network.
 public struct NetworkEndpoint: Hashable, Sendable {
     public var network: NetworkID
     public var task: TaskID
@@ -195,20 +197,20 @@ public struct NetworkEndpoint: Hashable, Sendable {
     public var serviceName: String
     public var taskName: String
     public var aliases: [String]
-    /// Whether the names lead here; an endpoint that does not serve still has its address and MAC.
+    /// Whether the names resolve to this endpoint. An endpoint that is not serving keeps its address and MAC.
     public var isServing: Bool
     /// Ports published through the ingress network.
     public var ports: [PortConfig]
-    /// Where the service's name and aliases lead to; empty: to the address.
+    /// The addresses that the service's name and aliases resolve to; if empty, they resolve to ``address``.
     public var virtualIPs: [IPv4Address]
-    /// Of the container alone, beside the task's name: they lead here while it runs, serving or not. Empty where it does not run. One
-    /// that is not ready has `tasks.SERVICE` among them.
+    /// Names of this container alone, in addition to the task name. They resolve while it runs, serving or not; empty
+    /// if it is not running. Includes `tasks.SERVICE` if the task is not ready.
     public var ownNames: [String]
-    /// That the service belongs to; empty without.
+    /// The service's stack; empty if none.
     public var stack: String
-    /// ``ServiceSpec/keepsClientAddress``: the ports lead here from this endpoint's node alone.
+    /// ``ServiceSpec/keepsClientAddress``: only this endpoint's own node forwards the ports to it.
     public var keepsClientAddress: Bool
-    /// Whether its node is down, as the managers see it: it may only have lost them.
+    /// Whether the managers consider its node down. The node may only have lost contact with them.
     public var isLost: Bool
 
     public init(
@@ -256,15 +258,15 @@ extension NetworkEndpoint: StructMessage {
     }
 }
 
-/// A service's names in a network, whatever tasks it has, and its virtual IPs there.
+/// A service's names and virtual IPs in a network, independent of its tasks.
 public struct ServiceEndpoint: Hashable, Sendable {
     public var network: NetworkID
     public var service: ServiceID
-    /// Where the names lead to; empty: to those of its tasks that serve, or nowhere.
+    /// The addresses that the names resolve to; if empty, they resolve to the serving tasks, if any.
     public var virtualIPs: [IPv4Address]
     public var name: String
     public var aliases: [String]
-    /// That the service belongs to; empty without.
+    /// The service's stack; empty if none.
     public var stack: String
 
     public init(
@@ -299,7 +301,7 @@ public struct OverlayPeer: Hashable, Sendable {
     public var node: NodeID
     /// X25519 public key, 32 bytes.
     public var key: [UInt8]
-    /// `ADDRESS:PORT` of its datagrams.
+    /// `ADDRESS:PORT` for overlay datagrams.
     public var endpoint: String
 
     public init(node: NodeID, key: [UInt8], endpoint: String) {

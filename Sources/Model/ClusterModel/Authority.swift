@@ -2,12 +2,12 @@ public import Primitives
 
 /// The cluster's certificate authority, PEM.
 public struct Authority: Hashable, Sendable {
-    /// Of the newest root: what signs.
+    /// The newest root, which signs certificates.
     public var rootCertificate: String
     public var signingKey: String
     /// Trusted until every node has a certificate of the newest root; oldest first.
     public var earlier: [EarlierRoot]
-    /// SHA-256 of all that nodes are to trust and to present; empty until the first rotation.
+    /// SHA-256 over everything that nodes must trust and present; empty until the first rotation.
     public var trustDigest: [UInt8]
 
     public init(
@@ -19,13 +19,13 @@ public struct Authority: Hashable, Sendable {
         self.trustDigest = trustDigest
     }
 
-    /// Whether nodes are on their way to the newest root.
+    /// Whether nodes are still migrating to the newest root.
     public var isRotating: Bool { !earlier.isEmpty }
 
-    /// The root that all nodes trust, those that were away included: join tokens pin it.
+    /// The root that all nodes trust, including those that were offline. Join tokens pin it.
     public var commonRoot: String { earlier.first?.certificate ?? rootCertificate }
 
-    /// What nodes hold: the newest root first, then the earlier ones, then what leads from them to the newest.
+    /// The trust bundle of a node: the newest root, the earlier roots, then the cross-signed certificates.
     public var trusted: [String] { [rootCertificate] + earlier.map(\.certificate) + earlier.map(\.crossSigned) }
 }
 
@@ -45,7 +45,7 @@ public struct EarlierRoot: Hashable, Sendable {
     public var certificate: String
     /// Kept to sign the key of each newer root.
     public var signingKey: String
-    /// The newest root's key, signed by this root: whoever knows this root alone follows it to the newest.
+    /// The newest root's key, signed by this root, so that a node that trusts only this root can verify the newest.
     public var crossSigned: String
 
     public init(certificate: String, signingKey: String, crossSigned: String) {
@@ -65,16 +65,16 @@ extension EarlierRoot: StructMessage {
     }
 }
 
-/// Of the certificate that a node presents; it comes with its registration.
+/// Describes the certificate that a node presents. Sent with its registration.
 public struct CertificateInfo: Hashable, Sendable {
     /// DER of the issuer's name.
     public var issuerSubject: [UInt8]
     /// DER of the issuer's public key (SubjectPublicKeyInfo).
     public var issuerPublicKey: [UInt8]
-    /// As ``Authority/trustDigest``, of what the node holds.
+    /// The node's current ``Authority/trustDigest``.
     public var trustDigest: [UInt8]
     public var expiresAt: Timestamp
-    /// Of the key that the certificate is for, as the leader has seen it; empty where it has not yet.
+    /// Digest of the certified key, as observed by the leader; empty until then.
     public var keyDigest: [UInt8]
 
     public init(

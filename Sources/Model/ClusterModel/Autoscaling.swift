@@ -1,8 +1,8 @@
 public import Primitives
 
-/// How many replicas a service has, as far as that follows from what its tasks use.
+/// Derives a service's replica count from the resource usage of its tasks.
 ///
-/// Said by labels of the service, which every client passes on as they are.
+/// Configured with service labels, which every client passes through unchanged.
 public struct AutoscaleRule: Hashable, Sendable {
     public enum Label: String, Hashable, Sendable, CaseIterable {
         case minimum = "min"
@@ -11,7 +11,7 @@ public struct AutoscaleRule: Hashable, Sendable {
         case memory
         case downAfter = "down-after"
 
-        /// Written out: it is looked up for each task of a node.
+        /// Literals avoid building a string, because the label is looked up for every task of a node.
         public var name: String {
             switch self {
             case .minimum: "swarm.autoscale.min"
@@ -23,25 +23,25 @@ public struct AutoscaleRule: Hashable, Sendable {
         }
     }
 
-    /// Why labels are no rule.
+    /// The reason why the labels are not a valid rule.
     public struct Fault: Error, Hashable, Sendable {
-        /// The one that is wrong; nil where it is all of them.
+        /// The invalid label; nil if the error concerns the labels as a whole.
         public var label: Label?
         public var text: String
     }
 
     public static let labelPrefix = "swarm.autoscale."
-    /// What tasks use may be so much above or below what they are to, as a share of that, and nothing is done.
+    /// Relative deviation from the target usage within which no scaling happens.
     public static let tolerance = 0.1
 
     public var replicas: ClosedRange<UInt64>
-    /// What a task is to use, in the mean; nil: it is not looked at.
+    /// Target average usage per task; nil ignores the metric.
     public var nanoCPUs: Int64?
     public var memoryBytes: Int64?
-    /// Replicas go once there were too many of them for so long.
+    /// Replicas are removed only after there have been too many for this long.
     public var downAfter: Duration
 
-    /// - Parameter task: whose limits, else reservations, shares are of.
+    /// - Parameter task: percentages refer to its limits, or to its reservations if it has no limits.
     /// - Returns: nil for a service without such labels.
     public init?(labels: [String: String], task: TaskSpec) throws(Fault) {
         let own = labels.filter { $0.key.hasPrefix(AutoscaleRule.labelPrefix) }
@@ -83,7 +83,7 @@ public struct AutoscaleRule: Hashable, Sendable {
     }
 }
 
-/// What tasks use, and how people write it.
+/// A resource that autoscaling measures, and the parsing of its target.
 private enum Metric {
     case cpu, memory
 
@@ -96,7 +96,7 @@ private enum Metric {
         self == .cpu ? Int64(decimal: text, times: 1_000_000_000) : Int64(dockerSize: text)
     }
 
-    /// `70%` of what a task may use, or an amount for each.
+    /// Parses a percentage such as `70%` of the task's limit or reservation, or an absolute amount per task.
     func target(_ text: String?, _ task: TaskSpec) throws(AutoscaleRule.Fault) -> Int64? {
         guard let text else { return nil }
         let limit = self == .cpu ? task.limits.nanoCPUs : task.limits.memoryBytes
@@ -129,12 +129,12 @@ private enum Metric {
     }
 }
 
-/// What autoscaling has made of a service's number of replicas.
+/// The latest change that autoscaling made to a service's replica count.
 public struct AutoscaleStatus: Hashable, Sendable {
-    /// The number that people have given last. Who says it again, as an unchanged file does, asks for nothing new.
+    /// The count that a user last requested. Repeating it, as an unchanged compose file does, is not a new request.
     public var asked: UInt64
     public var changedAt: Timestamp
-    /// What was done and why, for people.
+    /// Human-readable description of the change and its reason.
     public var message: String
 
     public init(asked: UInt64, changedAt: Timestamp, message: String) {
@@ -154,12 +154,12 @@ extension AutoscaleStatus: StructMessage {
     }
 }
 
-/// What a task has used of late, as its agent says.
+/// A task's recent resource usage, as reported by its agent.
 public struct TaskUsage: Hashable, Sendable {
     public var task: TaskID
-    /// Billionths of a processor, in the mean.
+    /// Average usage in billionths of a CPU.
     public var nanoCPUs: Int64
-    /// Without what the kernel could take back at once.
+    /// Excludes memory that the kernel can reclaim immediately.
     public var memoryBytes: Int64
 
     public init(task: TaskID, nanoCPUs: Int64, memoryBytes: Int64) {
@@ -180,15 +180,16 @@ extension TaskUsage: StructMessage {
 }
 
 extension ServiceSpec {
-    /// Whether its number of replicas follows from what its tasks use.
+    /// Whether the replica count is derived from the resource usage of the tasks.
     public var isAutoscaled: Bool { mode.kind == .replicated && labels[AutoscaleRule.Label.maximum.name] != nil }
 
-    /// What was stored was checked before.
+    /// Ignores errors, because stored specs have been validated.
     public var autoscaling: AutoscaleRule? {
         isAutoscaled ? try? AutoscaleRule(labels: labels, task: task) : nil
     }
 
-    /// A former spec with the number of replicas that autoscaling has chosen since. A service that was stopped begins again.
+    /// Returns this earlier spec with the replica count that autoscaling has chosen since. A service that was scaled to
+    /// zero starts again.
     public func keepingReplicas(of present: ServiceSpec) -> ServiceSpec {
         guard isAutoscaled, present.isAutoscaled, case .replicated(let count) = present.mode, count > 0 else {
             return self

@@ -1,9 +1,10 @@
-/// Where a container's cgroup is to be, as `--cgroup-parent` says it.
+/// The location of a container's cgroup, as given by `--cgroup-parent`.
 public struct CgroupParent: Hashable, Sendable {
-    /// From the root of the node's cgroups where it begins with a slash, else from the group of the daemon's containers.
+    /// Relative to the node's cgroup root if it starts with a slash, otherwise to the cgroup of the daemon's
+    /// containers.
     public let path: String
 
-    /// `/batch`, `batch`, or the name of a slice of systemd's, `work-batch.slice`; nil for a text that is none.
+    /// Parses `/batch`, `batch`, or a systemd slice name such as `work-batch.slice`; nil if invalid.
     public init?(_ text: String) {
         let names = text.split(separator: "/")
         let isPath = names.allSatisfy { name in
@@ -21,8 +22,8 @@ public struct CgroupParent: Hashable, Sendable {
         path = slices.joined() + "/" + CgroupParent.ownGroup
     }
 
-    /// Group of all containers in a slice. systemd turns off the controllers of a slice that none of its units needs, and the limits of the
-    /// groups in it with them. The kernel refuses that while a group in the slice hands these controllers down (cgroup-v2.rst, "Top-down
-    /// Constraint").
+    /// The cgroup that holds all containers in a slice. systemd disables the controllers that none of a slice's units
+    /// needs, which drops the limits of the cgroups inside. The kernel rejects that while a child cgroup enables these
+    /// controllers for its own children (cgroup-v2.rst, "Top-down Constraint").
     private static let ownGroup = "swarm"
 }

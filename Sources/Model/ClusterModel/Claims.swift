@@ -1,7 +1,7 @@
 public import Primitives
 
 extension PortConfig {
-    /// Whether it is what was asked for, with any number where none was given.
+    /// Whether this port fulfills the request. Any published port matches if none was requested.
     public func isChoice(for asked: PortConfig) -> Bool {
         var asked = asked
         if publishedPort == 0 { return false }
@@ -9,12 +9,13 @@ extension PortConfig {
         return self == asked
     }
 
-    /// The same of all ports of a service, in their order.
+    /// Whether all ports of a service fulfill their requests, compared in order.
     public static func isChoice(_ ports: [PortConfig], for asked: [PortConfig]) -> Bool {
         ports.count == asked.count && zip(ports, asked).allSatisfy { $0.isChoice(for: $1) }
     }
 
-    /// Whether two services cannot have both. Host ports may be equal: the tasks run on different nodes then.
+    /// Whether two services cannot have both ports. Host-mode ports may be equal, because their tasks then run on
+    /// different nodes.
     public func conflicts(with other: PortConfig) -> Bool {
         publishedPort == other.publishedPort && publishedPort != 0 && `protocol` == other.protocol
             && (mode == .ingress || other.mode == .ingress)
@@ -22,14 +23,14 @@ extension PortConfig {
 }
 
 extension Service {
-    /// Whether its ports are what its spec asks for.
+    /// Whether the allocated ports match the spec.
     public var hasChosenPorts: Bool { PortConfig.isChoice(ports, for: spec.ports) }
 
-    /// Ports that no other service can get: those that it has, or asks for while they are still to be chosen.
+    /// Ports unavailable to other services: the allocated ones, or the requested ones while allocation is pending.
     public var claimedPorts: [PortConfig] { hasChosenPorts ? ports : spec.ports }
 }
 
 extension Network {
-    /// What no other network can overlap; nil while the managers have not chosen it, and once the network is removed.
+    /// The subnet that no other network may overlap; nil until it is chosen, and after the network is removed.
     public var claimedSubnet: IPv4Network? { isRemoved ? nil : allocation?.subnet ?? spec.subnet }
 }

@@ -1,10 +1,11 @@
-/// Whose address a service's tasks see where a client calls a port that is published on all nodes.
+/// Selects the source address that tasks see for connections to a port published on all nodes.
 ///
-/// Said by a label, which every client passes on as it is.
+/// Configured with a label, which every client passes through unchanged.
 public enum ClientAddress {
     public static let label = "swarm.ports.client-address"
-    /// The client's: only nodes with a task answer, and each leads to its own tasks alone. Without the label all nodes answer, and a
-    /// task sees the address of the node that was asked, unless it runs there.
+    /// Preserves the client's address: only nodes with a task accept connections, and each forwards only to its own
+    /// tasks. Without the label all nodes accept, and a task sees the address of the accepting node, unless it runs on
+    /// that node.
     public static let keep = "keep"
 }
 

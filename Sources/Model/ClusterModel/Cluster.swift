@@ -7,21 +7,21 @@ public struct Cluster: Hashable, Sendable {
     public var spec: ClusterSpec
     public var authority: Authority
     public var tokens: JoinTokens
-    /// Networks are cut from these.
+    /// Subnets of networks are allocated from these pools.
     public var addressPools: [IPv4Network]
-    /// Prefix length of a network cut from a pool.
+    /// Prefix length of a subnet allocated from a pool.
     public var subnetPrefixLength: UInt8
     public var dataPathPort: UInt16
-    /// Oldest first; kept by the store.
+    /// Oldest first; maintained by the store.
     public var revocations: [Revocation]
-    /// Under which managers lock their keys; nil where a restarted manager needs nobody to unlock it.
+    /// The key that encrypts the managers' keys (autolock); nil if a restarted manager needs no unlocking.
     public var unlockKey: UnlockKey?
-    /// Another one since each time that one manager went on alone: where more than that one went on, there are two states of one
-    /// cluster, and none must take orders from the other's managers.
+    /// Changes whenever a single manager continues the cluster alone. If other managers continued as well, the cluster
+    /// has two diverged states, and neither may obey the managers of the other.
     public var lineage: UInt64
-    /// Accounts at registries, one at each, ordered by these.
+    /// Registry accounts, one per registry, sorted by registry.
     public var logins: [RegistryLogin]
-    /// Pushed to the cluster itself, the last one last.
+    /// Images pushed to the cluster itself, most recent last.
     public var images: [ClusterImage]
 
     public init(
@@ -75,8 +75,8 @@ extension Cluster: StructMessage {
     }
 }
 
-/// The key that only the operator has: managers wrap their own keys with it, so that what they keep on disk is of no use
-/// to whoever takes the disk.
+/// The key that only the operator has. Managers wrap their own keys with it, so that the data on a stolen disk is
+/// unreadable.
 public struct UnlockKey: Hashable, Sendable {
     public static let byteCount = 32
 
@@ -93,7 +93,7 @@ public struct UnlockKey: Hashable, Sendable {
     }
 }
 
-/// Whose certificate counts no more although it has not expired.
+/// An identity whose certificate is no longer accepted, although it has not expired.
 public enum Revocation: Hashable, Sendable {
     /// A node that was removed.
     case node(NodeID)
@@ -120,13 +120,14 @@ extension Revocation: ChoiceMessage {
 
 public struct ClusterSpec: Hashable, Sendable {
     public var labels: [String: String]
-    /// Ended tasks kept for each slot.
+    /// Number of terminated tasks kept per slot.
     public var taskHistoryLimit: UInt64
     public var heartbeatPeriod: Duration
-    /// What users may ask for: below it nodes are down when they are late, above it one that died counts for hours.
+    /// The allowed range. With a shorter period, slow nodes are marked down; with a longer one, a dead node goes
+    /// unnoticed for hours.
     public static let heartbeatPeriods: ClosedRange<Duration> = .milliseconds(100) ... .seconds(3600)
     public var certificateValidity: Duration
-    /// Counts the rotations of the root that people asked for.
+    /// Counts the root rotations that users have requested.
     public var forceRotate: UInt64
 
     public init(
@@ -153,7 +154,7 @@ extension ClusterSpec: StructMessage {
     }
 }
 
-/// The secrets by which a machine asks for a certificate of a role.
+/// The secrets with which a machine requests a worker or manager certificate.
 public struct JoinTokens: Hashable, Sendable {
     public var workerSecret: String
     public var managerSecret: String

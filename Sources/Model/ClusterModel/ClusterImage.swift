@@ -1,6 +1,6 @@
 public import Primitives
 
-/// An image that was pushed to the cluster itself: what a name without a registry means on all of its nodes.
+/// An image that was pushed to the cluster itself. Its name, which has no registry, resolves to it on all nodes.
 public struct ClusterImage: Hashable, Sendable {
     /// `web`, `team/web`.
     public var repository: String
@@ -16,8 +16,8 @@ public struct ClusterImage: Hashable, Sendable {
         self.platform = platform
     }
 
-    /// Whether it is a signature or the like, or a list of these: registries' clients give them tags that begin with the digest of what they
-    /// are about, `sha256-…`.
+    /// Whether this is a signature or similar artifact, or a list of them. Registry clients tag these with the digest
+    /// of their subject, `sha256-…`.
     public var isAboutAnother: Bool {
         let digits = tag.utf8.dropFirst("sha256-".utf8.count).prefix(64)
         return tag.hasPrefix("sha256-") && digits.count == 64
@@ -36,16 +36,16 @@ extension ClusterImage: StructMessage {
     }
 }
 
-/// An image's name without a registry in it: Docker Hub's, or the cluster's own.
+/// An image name without a registry host, which refers to Docker Hub or to the cluster itself.
 public struct HostlessImageName: Hashable, Sendable {
     /// `web`, `team/web`; Docker's `library/` is left out.
     public var repository: String
-    /// `latest` where none is given.
+    /// Defaults to `latest`.
     public var tag: String
-    /// `sha256:…`, which then decides what is meant.
+    /// `sha256:…`; takes precedence over the tag.
     public var digest: String?
 
-    /// Nil for a name that begins with a registry's host, also with Docker Hub's.
+    /// Nil if the name starts with a registry host, including Docker Hub's.
     public init?(_ text: String) {
         guard RegistryLogin.registry(ofImage: text) == RegistryLogin.hub else { return nil }
         var rest = text[...]
@@ -66,21 +66,21 @@ public struct HostlessImageName: Hashable, Sendable {
 }
 
 extension Cluster {
-    /// What a name means that has a tag alone, if it was pushed here.
+    /// Resolves a name without a digest to an image that was pushed to the cluster.
     public func image(named text: String) -> ClusterImage? {
         guard let name = HostlessImageName(text), name.digest == nil else { return nil }
         return images.first { $0.repository == name.repository && $0.tag == name.tag }
     }
 
-    /// Whether anything of a repository was pushed here.
+    /// Whether any image of the repository was pushed to the cluster.
     public func hasImages(of repository: String) -> Bool { images.contains { $0.repository == repository } }
 
-    /// Takes the place of the one with the same name.
+    /// Adds the image, replacing one with the same name.
     ///
     /// - Parameters:
-    ///   - limit: above it the oldest names go that are not the last of a repository which is in use.
-    ///   - isUsed: says that of a repository.
-    /// - Returns: false where there is no room.
+    ///   - limit: above this count the oldest names are evicted, except for the newest name of each repository in use.
+    ///   - isUsed: tells whether a repository is in use.
+    /// - Returns: false if there is no room.
     public mutating func keep(_ image: ClusterImage, limit: Int, isUsed: (String) -> Bool) -> Bool {
         images.removeAll { $0.repository == image.repository && $0.tag == image.tag }
         images.append(image)
@@ -98,7 +98,7 @@ extension Cluster {
 }
 
 extension ContainerSpec {
-    /// The names of its own image and of those that it mounts.
+    /// The names of the container's image and of the images that it mounts.
     public var imageNames: [String] {
         [image]
             + mounts.compactMap { mount in

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// Any object of the store, in a box: objects are handed on in many places, and a copy is then one count of references.
+/// Any object of the store. Boxed, because objects are passed around a lot and a copy then costs a single retain.
 public indirect enum ClusterObject: Hashable, Sendable {
     case cluster(Cluster)
     case node(Node)
@@ -97,7 +97,7 @@ extension ClusterObject: ChoiceMessage {
     }
 }
 
-/// Which object of the store.
+/// Identifies an object of the store.
 public enum ObjectKey: Hashable, Sendable {
     case cluster(ClusterID)
     case node(NodeID)

@@ -1,7 +1,8 @@
 extension ClusterTask {
-    /// With Docker's placeholders in its mounts filled in, so that each task may have a volume of its own: `data-{{.Task.Slot}}`.
+    /// Returns the task with Docker's placeholders expanded in its mounts, so that each task can have its own volume:
+    /// `data-{{.Task.Slot}}`.
     ///
-    /// - Parameter node: where it runs.
+    /// - Parameter node: the node that runs the task.
     public func withOwnMounts(on node: NodeNames) -> ClusterTask {
         var task = self
         for index in spec.container.mounts.indices {
@@ -12,7 +13,7 @@ extension ClusterTask {
 }
 
 extension Mount {
-    /// Changes its texts that may have placeholders.
+    /// Transforms all strings of the mount that may contain placeholders.
     mutating func fill(_ text: (String) -> String) {
         target = text(target)
         switch source {

@@ -1,26 +1,27 @@
 public import Primitives
 
 extension ClusterTask {
-    /// By which `docker stack` and `swarmctl stack` mark what they make.
+    /// The label that `docker stack` and `swarmctl stack` put on the objects they create.
     public static let stackLabel = "com.docker.stack.namespace"
 
-    /// The stack that its service belongs to; empty without.
+    /// The stack of the task's service; empty if none.
     public var stack: String { spec.stack }
 
-    /// By which its container alone is called, beside the task's name. Programs that announce themselves to others say one of these.
+    /// Names of this container alone, in addition to the task name. Programs that announce themselves to peers use one
+    /// of these.
     ///
-    /// - Parameter node: where it runs.
+    /// - Parameter node: the node that runs the task.
     public func ownNames(on node: NodeNames) -> [String] {
         let id = status.container.map { String($0.containerID.prefix(12)) } ?? ""
         let name = expanded(spec.container.hostname, on: node)
         return [id, name].filter { !$0.isEmpty }
     }
 
-    /// A text of the service's with Docker's placeholders filled in, as hostname, environment and mounts have them.
+    /// Expands Docker's placeholders in a string of the spec, such as the hostname, a variable or a mount.
     public func expanded(_ text: String, on node: NodeNames) -> String {
         guard text.mayBeTemplate else { return text }
         return text.fillingPlaceholders { action in
-            // Its other labels stand in the text already: ``ServiceSpec/taskWithLabels``.
+            // Other service labels have already been substituted by ``ServiceSpec/taskWithLabels``.
             if let label = action.serviceLabel { return label == ClusterTask.stackLabel ? spec.stack : nil }
             return action.field.map { value(of: $0, on: node) } ?? action.constant
         }
@@ -41,15 +42,15 @@ extension ClusterTask {
     }
 }
 
-/// What a task's texts may say of its node.
+/// The node properties available to a task's placeholders.
 public struct NodeNames: Hashable, Sendable {
     public var id: NodeID
     public var hostname: String
     public var os: String
-    /// The kernel's name of it, as Docker tells it here.
+    /// The kernel's name for the architecture, which Docker also uses in placeholders.
     public var architecture: String
 
-    /// - Parameter description: nil where the node has not told yet.
+    /// - Parameter description: nil if the node has not reported one yet.
     public init(_ id: NodeID, _ description: NodeDescription?) {
         self.id = id
         hostname = description?.hostname ?? ""
@@ -59,6 +60,6 @@ public struct NodeNames: Hashable, Sendable {
 }
 
 extension TaskSpec {
-    /// Of the stack that its service belongs to; empty without.
+    /// The stack of the service; empty if none.
     public var stack: String { container.labels[ClusterTask.stackLabel] ?? "" }
 }

@@ -2,7 +2,8 @@ public import Primitives
 
 /// One run of a service's container on one node. Never run twice, never moved: it is replaced.
 public struct ClusterTask: Sendable {
-    /// What a task says. Leaders look through thousands at a time: a copy of one is one count of references, not one a field.
+    /// The task's data. Boxed, because the leader scans thousands of tasks at a time: a copy costs one retain instead
+    /// of one per field.
     public struct Fields: Hashable, Sendable {
         public var id: TaskID
         public var meta: Meta
@@ -37,7 +38,7 @@ public struct ClusterTask: Sendable {
 
     @usableFromInline var box: Box
 
-    /// Changes several fields at once: others keep theirs, so that each change by itself copies all of them.
+    /// Changes several fields at once. The box is immutable, so each separate change copies all fields.
     @inlinable public mutating func change(_ body: (inout Fields) -> Void) {
         var fields = box.fields
         body(&fields)
@@ -75,12 +76,13 @@ public struct ClusterTask: Sendable {
         get { box.fields.serviceName }
         set { change { $0.serviceName = newValue } }
     }
-    /// The service's `taskVersion` that it was made for.
+    /// The service's `taskVersion` that this task was created for.
     @inlinable public var serviceVersion: UInt64 {
         get { box.fields.serviceVersion }
         set { change { $0.serviceVersion = newValue } }
     }
-    /// ``spec``, which tasks of a service have alike: most of what a task is takes memory and copies once.
+    /// The storage of ``spec``, shared between the tasks of a service. It is most of a task's data, and is held only
+    /// once.
     @inlinable public var sharedSpec: Shared<TaskSpec> {
         get { box.fields.sharedSpec }
         set { change { $0.sharedSpec = newValue } }
@@ -89,7 +91,7 @@ public struct ClusterTask: Sendable {
         get { box.fields.endpointMode }
         set { change { $0.endpointMode = newValue } }
     }
-    /// The service's published ports when the task was made.
+    /// The service's published ports when the task was created.
     @inlinable public var ports: [PortConfig] {
         get { box.fields.ports }
         set { change { $0.ports = newValue } }
@@ -108,53 +110,53 @@ public struct ClusterTask: Sendable {
         get { box.fields.status }
         set { change { $0.status = newValue } }
     }
-    /// Not to be started before this; a restart's delay.
+    /// Earliest start time; implements the restart delay.
     @inlinable public var notBefore: Timestamp? {
         get { box.fields.notBefore }
         set { change { $0.notBefore = newValue } }
     }
-    /// What it has of its node's, as its spec reserves it; ordered by kind.
+    /// Generic resources of the node assigned to this task, as reserved by its spec; sorted by kind.
     @inlinable public var genericResources: [GenericResource] {
         get { box.fields.genericResources }
         set { change { $0.genericResources = newValue } }
     }
-    /// Where the scheduler puts it if it can.
+    /// The node that the scheduler chooses if possible.
     @inlinable public var preferredNode: NodeID? {
         get { box.fields.preferredNode }
         set { change { $0.preferredNode = newValue } }
     }
-    /// It goes on until another one of its slot serves elsewhere.
+    /// The task keeps running until another task of its slot is serving elsewhere.
     @inlinable public var awaitsSuccessor: Bool {
         get { box.fields.awaitsSuccessor }
         set { change { $0.awaitsSuccessor = newValue } }
     }
-    /// Told to its agent alone, never stored: it stops the task when it has heard of no manager for so long.
+    /// The agent stops the task after this long without contact to a manager. Sent to the agent only, never stored.
     @inlinable public var stopsAfter: Duration? {
         get { box.fields.stopsAfter }
         set { change { $0.stopsAfter = newValue } }
     }
-    /// Likewise: the managers want to know what it uses.
+    /// Whether the managers want the task's resource usage. Sent to the agent only, never stored.
     @inlinable public var reportsUsage: Bool {
         get { box.fields.reportsUsage }
         set { change { $0.reportsUsage = newValue } }
     }
-    /// Likewise: the cluster's accounts at the registries of its images.
+    /// The cluster's accounts at the registries of the task's images. Sent to the agent only, never stored.
     @inlinable public var logins: [RegistryLogin] {
         get { box.fields.logins }
         set { change { $0.logins = newValue } }
     }
-    /// It is to run to its end; `serviceVersion` is its run.
+    /// Whether the task runs to completion; `serviceVersion` then identifies the job's run.
     @inlinable public var isOfJob: Bool {
         get { box.fields.isOfJob }
         set { change { $0.isOfJob = newValue } }
     }
-    /// Told to its agent alone, never stored: ``ServiceSpec/handsOnVolumes``.
+    /// See ``ServiceSpec/handsOnVolumes``. Sent to the agent only, never stored.
     @inlinable public var handsOnVolumes: Bool {
         get { box.fields.handsOnVolumes }
         set { change { $0.handsOnVolumes = newValue } }
     }
 
-    /// - Parameter sharedSpec: the spec where others have it, too; then `spec` is not asked for.
+    /// - Parameter sharedSpec: a spec shared with other tasks. If given, `spec` is not evaluated.
     public init(
         id: TaskID, meta: Meta = Meta(), serviceID: ServiceID, slot: UInt64, nodeID: NodeID? = nil, name: String,
         serviceName: String, serviceVersion: UInt64, spec: @autoclosure () -> TaskSpec,
@@ -181,10 +183,10 @@ public struct ClusterTask: Sendable {
         set { sharedSpec.value = newValue }
     }
 
-    /// The slot as people know it: as in Docker, services count from 1 and jobs from 0.
+    /// The slot number shown to users. As in Docker, services count from 1 and jobs from 0.
     public var shownSlot: UInt64 { ClusterTask.shown(slot: slot, ofJob: isOfJob) }
 
-    /// What people call the slot in `SERVICE.SLOT`: in a global service it is the node's id.
+    /// The slot part of `SERVICE.SLOT`; the node id in a global service.
     public var slotName: String { slot == 0 ? nodeID?.description ?? "" : String(shownSlot) }
 
     public static func shown(slot: UInt64, ofJob isOfJob: Bool) -> UInt64 { isOfJob && slot > 0 ? slot - 1 : slot }
@@ -250,8 +252,8 @@ extension ClusterTask.Fields: StructMessage {
 }
 
 extension ClusterTask {
-    /// It is prepared while the task before it in its slot runs on, and starts once that has ended. Agents of every version treat this desired
-    /// state like `ready`.
+    /// Whether the task is prepared while its predecessor in the slot still runs, and starts after that one has exited.
+    /// Agents of every version treat this desired state like `ready`.
     public var awaitsPredecessor: Bool { desiredState == .preparing }
 }
 
@@ -261,12 +263,12 @@ extension ClusterTask: Hashable {
     public func hash(into hasher: inout Hasher) { hasher.combine(box.fields) }
 }
 
-/// What debuggers and failed tests show.
+/// Shows the fields instead of the box in debuggers and test failures.
 extension ClusterTask: CustomReflectable {
     public var customMirror: Mirror { Mirror(reflecting: box.fields) }
 }
 
-/// The life of a task. It only moves forward, in this order; the numbers are SwarmKit's.
+/// The lifecycle of a task. It only moves forward, in this order; the numbers are SwarmKit's.
 public enum TaskState: UInt16, FieldEnum, Hashable, Comparable, Sendable, CaseIterable {
     case new = 0
     case pending = 64
@@ -291,16 +293,17 @@ public enum TaskState: UInt16, FieldEnum, Hashable, Comparable, Sendable, CaseIt
     public var name: String { String(describing: self) }
 }
 
-/// What was last observed of a task.
+/// The last observed status of a task.
 public struct TaskStatus: Hashable, Sendable {
     public var state: TaskState
     public var timestamp: Timestamp
-    /// What is being done, for people.
+    /// Human-readable description of the current activity.
     public var message: String
-    /// Why it failed or waits; empty where nothing is wrong.
+    /// Why the task failed or is waiting; empty if nothing is wrong.
     public var error: String
     public var container: ContainerStatus?
-    /// The task takes traffic: running, healthy and ready where it has a check and a probe, and not being drained.
+    /// Whether the task takes traffic: it is running, passes its health check and readiness probe (if any), and is not
+    /// being drained.
     public var isServing: Bool
 
     public init(
@@ -340,12 +343,12 @@ public struct ContainerStatus: Hashable, Sendable {
     /// 64 hexadecimal digits.
     public var containerID: String
     public var pid: Int32
-    /// Set once it ended: 0 to 255, 128 + n after signal n.
+    /// Set after exit: 0 to 255, or 128 + n for signal n.
     public var exitCode: Int32?
     public var health: HealthState
-    /// Nil where nobody asks: it does not run, or takes clients once it does.
+    /// Nil if readiness is not probed: the container is not running, or takes traffic as soon as it runs.
     public var isReady: Bool?
-    /// Since when it runs, where the status's time is that of a later change of its readiness. Written by managers.
+    /// The start time, set if the status timestamp is that of a later readiness change. Written by managers.
     public var runningSince: Timestamp?
 
     public init(
@@ -373,11 +376,12 @@ extension ContainerStatus: StructMessage {
 }
 
 extension TaskStatus {
-    /// Since when the task is in its state, for people. ``timestamp`` also moves when a running one takes clients, or no more.
+    /// When the task entered its state, for display. Unlike this, ``timestamp`` also changes when a running task starts
+    /// or stops serving.
     public var stateSince: Timestamp { (state == .running ? container?.runningSince : nil) ?? timestamp }
 }
 
-/// A task's place in a network.
+/// A task's address and aliases in a network.
 public struct NetworkAttachment: Hashable, Sendable {
     public var network: NetworkID
     public var address: IPv4Address

@@ -13,16 +13,16 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         case engineLabel(String)
     }
 
-    /// What is asked of the key's value on the node; of a label that it does not have, the value is empty.
+    /// The condition on the node's value for the key. A missing label has the empty value.
     ///
-    /// Compared without case, as Docker does; for `node.ip` an address or a CIDR network.
+    /// Comparison is case-insensitive, as in Docker. For `node.ip` the value is an address or a CIDR network.
     public enum Condition: Hashable, Sendable {
         case equal(String)
         case notEqual(String)
-        /// One of these; there is one at least.
+        /// Matches any of the values; the list is never empty.
         case among([String])
         case notAmong([String])
-        /// The label is there, whatever its value.
+        /// The label exists, with any value.
         case exists
         case notExists
     }
@@ -35,15 +35,15 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         self.condition = condition
     }
 
-    /// Parses Docker's notation, `KEY==VALUE` and `KEY!=VALUE`, and what it has not: `KEY in (A, B)`, `KEY notin (A, B)`,
-    /// `KEY exists` and `KEY notexists`.
+    /// Parses Docker's `KEY==VALUE` and `KEY!=VALUE`, and the extensions `KEY in (A, B)`, `KEY notin (A, B)`, `KEY
+    /// exists` and `KEY notexists`.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the expression, what is wrong with it, and where.
     public init(parsing text: String) throws(Failure) {
         self = try ConstraintText(text).constraint()
     }
 
-    /// As it is parsed.
+    /// The notation that ``init(parsing:)`` accepts.
     public var description: String {
         switch condition {
         case .equal(let value): "\(key)==\(value)"
@@ -55,7 +55,7 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// What the node's value is compared with.
+    /// The operands that the node's value is compared with.
     var values: [String] {
         switch condition {
         case .equal(let value), .notEqual(let value): [value]
@@ -64,7 +64,7 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Whether Docker has the operator, too.
+    /// Whether Docker supports the operator too.
     var isComparison: Bool {
         switch condition {
         case .equal, .notEqual: true
@@ -72,7 +72,6 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Whether the node satisfies the condition.
     public func isSatisfied(by node: Node) -> Bool {
         switch condition {
         case .equal(let value): matches(value, node)
@@ -108,7 +107,7 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Nil where the node's text is no address.
+    /// Whether the address `text` equals or lies within `value`; nil if `text` is not an IP address.
     private static func isAddress(_ text: String, _ value: String) -> Bool? {
         switch IPAddress(text) {
         case .v4(let address)?:
@@ -224,7 +223,7 @@ extension Constraint.Key: CustomStringConvertible {
         }
     }
 
-    /// Nil for what nodes do not have.
+    /// Nil for an unknown key.
     init?(named name: String) {
         switch name.lowercased() {
         case "node.id": self = .nodeID

@@ -1,6 +1,6 @@
 import Primitives
 
-/// A constraint as people write it.
+/// Parser for the text form of a constraint.
 struct ConstraintText {
     private let text: String
 
@@ -21,7 +21,8 @@ struct ConstraintText {
         return Constraint(key: key, text[range] == "==" ? .equal(String(value)) : .notEqual(String(value)))
     }
 
-    /// Nil where the second word is none of the operators that Docker does not have, or belongs to a label's name, before one of Docker's.
+    /// Parses the operators `in`, `notin`, `exists` and `notexists`. Returns nil if the second word is none of them, or
+    /// is part of a label name that precedes `==` or `!=`.
     private func worded() throws(Failure) -> Constraint? {
         let start = text.firstIndex { !$0.isWhitespace } ?? text.endIndex
         let name = text[start...].prefix { !$0.isWhitespace }
@@ -74,7 +75,7 @@ struct ConstraintText {
         return key
     }
 
-    /// - Parameter position: told as the character's number.
+    /// - Parameter position: reported as a 1-based character number.
     private func fault(_ what: String, at position: String.Index) -> Failure {
         let number = text.distance(from: text.startIndex, to: position) + 1
         return Failure(.invalidArgument, "constraint \"\(text)\" \(what) (character \(number))")

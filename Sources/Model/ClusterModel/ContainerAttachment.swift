@@ -1,20 +1,20 @@
 public import Primitives
 
-/// A plain container's place in one of the cluster's attachable networks: wanted by its node, given by the managers.
+/// A plain container's attachment to an attachable cluster network: requested by its node, granted by the managers.
 public struct ContainerAttachment: Hashable, Sendable {
     public enum Outcome: Hashable, Sendable {
         /// The managers have not decided yet.
         case waiting
         case given(IPv4Address)
-        /// What is against it, for people.
+        /// Holds a human-readable reason.
         case refused(String)
     }
 
     public var container: TaskID
     public var network: NetworkID
-    /// By which the network's containers find it; the first is its own, and its address's.
+    /// The container's DNS names in the network. The first is its own name, also used for reverse lookups.
     public var names: [String]
-    /// The address that it is to have, or has had; nil is any.
+    /// The requested or previous address; nil means any.
     public var asked: IPv4Address?
     public var outcome: Outcome
 
@@ -60,10 +60,10 @@ extension ContainerAttachment: StructMessage {
 }
 
 extension Network {
-    /// Why no plain container may be in it; nil where one may.
+    /// The reason why plain containers cannot attach; nil if they can.
     public var refusalOfContainers: Failure? {
         if spec.isAttachable, !spec.isIngress { return nil }
-        // Docker's clients show this text, and people look for it.
+        // Docker clients show this text, and users search for it.
         return Failure(
             .permissionDenied,
             "Could not attach to network \(spec.name): network \(spec.name) not manually attachable: create it with --attachable"
@@ -72,7 +72,8 @@ extension Network {
 }
 
 extension Node {
-    /// Takes over which places its plain containers want now. Addresses that were given stay, unless another one is asked for.
+    /// Replaces the attachments that the node's plain containers request. Allocated addresses are kept unless a
+    /// different one is requested.
     public mutating func want(_ wanted: [ContainerAttachment]) {
         attachments = wanted.sorted { ($0.container, $0.network) < ($1.container, $1.network) }.map { wish in
             guard var known = attachments.first(where: { $0.isSamePlace(as: wish) }), let address = known.address,

@@ -1,14 +1,14 @@
 public import Primitives
 
-/// A program that is run in a container beside its own, once.
+/// A command that runs once in a container, alongside its main process.
 public struct ContainerHook: Hashable, Sendable {
     public var command: [String]
     /// `KEY=VALUE`, added to the container's.
     public var environment: [String]
-    /// Empty: the container's.
+    /// Empty means the container's.
     public var user: String
     public var workingDirectory: String
-    /// It has all capabilities of the node.
+    /// Grants the hook all capabilities of the node.
     public var isPrivileged: Bool
 
     public init(

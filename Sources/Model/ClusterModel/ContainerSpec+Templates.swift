@@ -1,6 +1,6 @@
 public import Primitives
 
-/// What Docker's placeholders name.
+/// The fields that Docker's placeholders can refer to.
 enum TaskField: String, CaseIterable {
     case serviceID = ".Service.ID"
     case serviceName = ".Service.Name"
@@ -16,27 +16,29 @@ enum TaskField: String, CaseIterable {
 extension TemplateAction {
     var field: TaskField? { TaskField(rawValue: name) }
 
-    /// The name that an action begins with, where that is clearly meant for Docker: `.Node.ID`, but also `.Task.Slott`.
+    /// Returns the path that an action starts with, if it is clearly meant for Docker: `.Node.ID`, but also
+    /// `.Task.Slott`.
     ///
-    /// - Parameter body: what stands behind the braces.
+    /// - Parameter body: the text after the opening braces.
     fileprivate static func path(in body: Substring) -> Substring? {
         var rest = body.drop { $0.isWhitespace || $0 == "-" }
         if rest.hasPrefix("index ") { rest = rest.dropFirst("index ".count).drop(while: \.isWhitespace) }
         let path = rest.prefix { $0.isLetter || $0.isNumber || $0 == "." || $0 == "_" }
         if [".Service.", ".Node.", ".Task."].contains(where: { path.hasPrefix($0) }) { return path }
-        // Other programs have names without a dot.
+        // Templates of other programs also have names without a leading dot, so accept only exact field names.
         return TaskField(rawValue: ".\(path)") == nil ? nil : path
     }
 
-    /// Whether it is clearly meant for Docker, which refuses it.
+    /// Whether the action is clearly meant for Docker, but Docker would reject it.
     fileprivate var isMistaken: Bool {
         guard field == nil, serviceLabel == nil, let path = TemplateAction.path(in: body) else { return false }
-        // The last two are no texts, but Go's functions take them.
+        // The last two are not strings, but Go's template functions accept them.
         let isKnown = TaskField(rawValue: String(path)) != nil || [".Service.Labels", ".Node.Platform"].contains(path)
         return !isKnown || !TemplateAction.mayFollow(body[path.endIndex...]) || body.first == "-"
     }
 
-    /// Whether Go reads on behind a name: a sign of its own may touch it, and behind a blank comes anything but a bare word.
+    /// Whether Go's parser accepts `rest` after a name: template punctuation directly, or anything except a bare word
+    /// after whitespace.
     private static func mayFollow(_ rest: Substring) -> Bool {
         guard let first = rest.first else { return true }
         guard first.isWhitespace else { return "|,:()".contains(first) }
@@ -44,21 +46,21 @@ extension TemplateAction {
         return !next.isLetter && next != "'"
     }
 
-    /// What stands behind it may never be looked at, or be about something else.
+    /// Whether the action opens a block, whose content may never be evaluated or may have a different context.
     fileprivate var isBlock: Bool {
         ["if", "range", "with", "define", "block"].contains(body.prefix(while: \.isLetter))
     }
 }
 
 extension ContainerSpec {
-    /// Changes all texts that may have Docker's placeholders.
+    /// Transforms all strings that may contain Docker's placeholders.
     fileprivate mutating func changeTemplates(_ change: (String) -> String) {
         hostname = change(hostname)
         environment = environment.map(change)
         for index in mounts.indices { mounts[index].fill(change) }
     }
 
-    /// The texts in which something stands in double braces.
+    /// The strings that contain double braces.
     public var templates: [String] {
         var (copy, templates) = (self, [String]())
         copy.changeTemplates { text in
@@ -68,14 +70,15 @@ extension ContainerSpec {
         return templates
     }
 
-    /// Whether a text asks for the task's slot.
+    /// Whether any template refers to the task's slot.
     public var namesSlot: Bool {
         templates.contains { TemplateAction.all(in: $0).contains { $0.field == .taskSlot } }
     }
 
-    /// What Docker refuses in a text, as far as it is clearly meant for Docker: other things in braces may be for the program.
+    /// Finds template errors that Docker would reject. Only checks actions clearly meant for Docker, because other text
+    /// in braces may be meant for the program.
     ///
-    /// - Returns: for people; nil where nothing is wrong.
+    /// - Returns: a human-readable error; nil if there is none.
     public static func fault(inTemplate text: String) -> String? {
         let actions = TemplateAction.all(in: text)
         for action in actions {
@@ -96,24 +99,25 @@ extension ContainerSpec {
 }
 
 extension ServiceSpec {
-    /// ``task`` as a new task has it: where a text asks for a label of the service, which tasks do not know, it says the label.
+    /// ``task`` as given to new tasks, with service label placeholders substituted, because tasks do not know the
+    /// service's labels.
     public var taskWithLabels: Shared<TaskSpec> {
         func asks(_ text: String) -> Bool { TemplateAction.all(in: text).contains { $0.serviceLabel != nil } }
         guard task.container.templates.contains(where: asks) else { return sharedTask }
         var spec = task
         spec.container.changeTemplates { text in
             text.fillingPlaceholders { action in
-                // Nothing in a label is taken for a placeholder.
+                // Escape the label value, so that it is not expanded as a placeholder.
                 action.serviceLabel.map { TemplateAction.saying(labels[$0] ?? "") }
             }
         }
         return Shared(spec)
     }
 
-    /// What the labels in its texts take of each task, at the most.
+    /// Upper bound on the bytes that substituted labels add to each task.
     public var bytesOfLabelsInTask: Int {
         let names = task.container.templates.flatMap { TemplateAction.all(in: $0).compactMap(\.serviceLabel) }
-        // With a backslash before each character.
+        // In the worst case every character is escaped with a backslash.
         return names.reduce(0) { $0 + 2 * (labels[$1]?.utf8.count ?? 0) }
     }
 }

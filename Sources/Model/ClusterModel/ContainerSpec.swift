@@ -1,6 +1,6 @@
 public import Primitives
 
-/// What runs in a task's container. An empty text or list and a nil mean: as the image says.
+/// The configuration of a task's container. An empty string, an empty list or nil selects the image's default.
 public struct ContainerSpec: Hashable, Sendable {
     /// As the user wrote it, then `@sha256:…` once it is pinned.
     public var image: String
@@ -36,11 +36,11 @@ public struct ContainerSpec: Hashable, Sendable {
     public var hosts: [String]
     public var dns: DNSConfig
     public var oomScoreAdjustment: Int
-    /// For pulling the image; no part of what runs, and never shown.
+    /// Credentials for pulling the image. They do not affect what runs, and are never shown.
     public var registryAuth: RegistryAuth?
-    /// Run one after the other once its program has started; one that fails ends the task.
+    /// Run in order after the main process has started. A failing hook ends the task.
     public var startHooks: [ContainerHook] = []
-    /// Run one after the other before its program is told to end.
+    /// Run in order before the main process gets the stop signal.
     public var stopHooks: [ContainerHook] = []
     private var ownHost = OwnHost.usual
     private var ownReadiness = OwnReadiness.none
@@ -76,13 +76,12 @@ public struct ContainerSpec: Hashable, Sendable {
         registryAuth = nil
     }
 
-    /// Most of a cluster's many tasks have nothing of their own: that takes no more than a reference.
+    /// Boxed, because most tasks have default host settings, which then cost only one reference.
     private indirect enum OwnHost: Hashable, Sendable {
         case usual
         case settings(HostSettings)
     }
 
-    /// What it has of its node.
     public var host: HostSettings {
         get { if case .settings(let host) = ownHost { host } else { HostSettings() } }
         set { ownHost = newValue == HostSettings() ? .usual : .settings(newValue) }
@@ -95,7 +94,7 @@ public struct ContainerSpec: Hashable, Sendable {
         case probed(Readiness)
     }
 
-    /// Nil: it takes clients once it runs.
+    /// Nil if the container takes traffic as soon as it runs.
     public var readiness: Readiness? {
         get { if case .probed(let readiness) = ownReadiness { readiness } else { nil } }
         set { ownReadiness = newValue.map { .probed($0) } ?? .none }
@@ -157,7 +156,7 @@ public struct RegistryAuth: Hashable, Sendable, CustomStringConvertible {
         self.password = password
     }
 
-    /// Without the password: logs and errors print values.
+    /// Omits the password, because logs and errors print values.
     public var description: String { "\(username) at a registry" }
 }
 
@@ -194,7 +193,7 @@ extension Ulimit: StructMessage {
     }
 }
 
-/// How a container's health is asked for. A zero duration or count means Docker's default.
+/// A container's health check. A zero duration or count means Docker's default.
 public struct Healthcheck: Hashable, Sendable {
     /// `["CMD", …]`, `["CMD-SHELL", line]`, `["NONE"]`, or empty for the image's own.
     public var test: [String]
@@ -216,7 +215,7 @@ public struct Healthcheck: Hashable, Sendable {
         self.retries = retries
     }
 
-    /// The check where the image has one too: each part that this one leaves open is the image's.
+    /// Merges with the image's health check: each unset field takes the image's value.
     public func completed(by image: Healthcheck) -> Healthcheck {
         Healthcheck(
             test: test.isEmpty ? image.test : test, interval: interval == .zero ? image.interval : interval,
@@ -262,16 +261,17 @@ extension DNSConfig: StructMessage {
     }
 }
 
-/// Something of the node's that appears in the container's tree.
+/// A mount in the container's file system.
 public struct Mount: Hashable, Sendable {
     public enum Source: Hashable, Sendable {
-        /// A path of the node. `createsSource` makes a missing folder.
+        /// A path on the node. `createsSource` creates a missing directory.
         case bind(path: String, propagation: BindPropagation, createsSource: Bool)
-        /// A named volume; an empty name is an anonymous one that ends with the task. One that exists stays what it is.
+        /// A named volume, or with an empty name an anonymous one that is removed with the task. An existing volume
+        /// keeps its definition.
         case volume(name: String, copiesImageContent: Bool, definition: VolumeDefinition = VolumeDefinition())
-        /// Memory, at most so many bytes (0: half of the machine's).
+        /// A tmpfs of at most `sizeBytes` (0 means half of the machine's memory).
         case tmpfs(sizeBytes: Int64, mode: UInt32)
-        /// The files of another image, for reading.
+        /// The files of another image, read-only.
         case image(String)
     }
 
@@ -279,9 +279,9 @@ public struct Mount: Hashable, Sendable {
     /// An absolute path in the container.
     public var target: String
     public var readOnly: Bool
-    /// What of a volume or an image is mounted, as a path in it; empty: all.
+    /// The path within the volume or image to mount; empty mounts all of it.
     public var subpath: String
-    /// Of a bind.
+    /// Applies to bind mounts only.
     public var recursion: BindRecursion
 
     public init(
@@ -300,7 +300,7 @@ extension Mount: StructMessage {
     public static let blank = Mount(source: .image(""), target: "")
 
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
-        // The kind of source that came last has a number behind other fields.
+        // The image source is not part of the choice, because its field number comes after other fields.
         var earlier: StoredSource?
         var image: String?
         if case .image(let reference) = source { image = reference } else { earlier = StoredSource(source, recursion) }
@@ -323,7 +323,7 @@ extension Mount: StructMessage {
         }
     }
 
-    /// A source with what belongs to binds alone.
+    /// A source together with the recursion mode, which is stored with binds only.
     private struct StoredSource: Choice {
         var source: Source
         var recursion: BindRecursion
@@ -400,15 +400,16 @@ extension Mount: StructMessage {
     }
 }
 
-/// What becomes of the mounts below a bind's folder. The cases are the values of `bind-recursive`.
+/// The treatment of submounts of a bind mount. The cases are the values of `bind-recursive`.
 public enum BindRecursion: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
-    /// The container has them, and they are read-only if the bind is.
+    /// Submounts are included, and are read-only if the bind is.
     case enabled = 0
-    /// The container does not have them.
+    /// Submounts are not included.
     case disabled = 1
-    /// They stay writable where the bind is read-only.
+    /// Submounts stay writable even if the bind is read-only.
     case writable = 2
-    /// As ``enabled``. Docker refuses a kernel that cannot make them read-only; every kernel that swarmd runs on can.
+    /// Same as ``enabled``. Docker fails on a kernel that cannot make submounts read-only; every kernel that swarmd
+    /// supports can.
     case readonly = 3
 }
 

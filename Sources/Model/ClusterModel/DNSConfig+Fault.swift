@@ -1,7 +1,8 @@
 import Primitives
 
 extension DNSConfig {
-    /// What of it is none, for people; nil where all of it is right. Each text becomes a part of a line in the container's resolv.conf(5).
+    /// A human-readable error for the first invalid entry; nil if all are valid. Each entry becomes part of a line in
+    /// the container's resolv.conf(5).
     public var fault: String? {
         if let server = nameservers.first(where: { IPv4Address($0) == nil && IPv6Address($0) == nil }) {
             return "DNS server \(quoted(server)) is not an IP address"
@@ -15,10 +16,10 @@ extension DNSConfig {
         return nil
     }
 
-    /// With what does not show written out.
+    /// Quotes the text and escapes unprintable characters.
     private func quoted(_ text: String) -> String { text.debugDescription }
 
-    /// One text may hold several, as the line does; `.` alone means none.
+    /// One entry may hold several domains, like the `search` line. `.` alone means none.
     private static func isDomains(_ text: String) -> Bool {
         isList(text) { word in
             if word == "." { return true }

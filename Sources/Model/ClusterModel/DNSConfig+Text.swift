@@ -1,5 +1,6 @@
 extension DNSConfig {
-    /// The resolv.conf of a container without networks of its own: the node's, with the user's lines in place of its.
+    /// The resolv.conf of a container without its own networks: the node's file, with the user's settings replacing the
+    /// matching lines.
     public func text(over node: String) -> String {
         let own: [(name: String, values: [String], isOneLine: Bool)] = [
             ("nameserver", nameservers, false), ("search", search, true), ("options", options, true),

@@ -1,17 +1,17 @@
 import Primitives
 
-/// What becomes of a service's tasks whose node and the managers do not hear each other.
+/// Controls what happens to a service's tasks when their node loses contact with the managers.
 ///
-/// Said by labels of the service, which every client passes on as they are: durations, `5m`.
+/// Configured with service labels, which every client passes through unchanged. The values are durations such as `5m`.
 public enum Disconnect: String, Hashable, Sendable, CaseIterable {
     /// How long the managers wait for a node that is down before they replace its tasks.
     case replaceAfter = "replace-after"
-    /// How long its tasks run on there; without it, until the managers are back.
+    /// How long the tasks keep running on the disconnected node; by default until the managers are reachable again.
     case stopAfter = "stop-after"
 
     public static let labelPrefix = "swarm.disconnect."
 
-    /// Written out: it is looked up for each task of a node.
+    /// Literals avoid building a string, because the label is looked up for every task of a node.
     public var label: String {
         switch self {
         case .replaceAfter: "swarm.disconnect.replace-after"

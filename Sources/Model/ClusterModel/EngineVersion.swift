@@ -1,10 +1,10 @@
-/// A version of the programs, as each node tells its own: `0.3.0`.
+/// The software version that each node reports, such as `0.3.0`.
 public struct EngineVersion: Hashable, Sendable, Comparable, CustomStringConvertible {
     public var major: UInt32
     public var minor: UInt32
     public var patch: UInt32
 
-    /// Of this code. It is raised with each change of what can be stored.
+    /// The version of this build. Raised whenever the set of storable features changes.
     public static let current = EngineVersion(0, 3, 0)
 
     public init(_ major: UInt32, _ minor: UInt32, _ patch: UInt32) {

@@ -1,10 +1,10 @@
 public import Primitives
 
-/// Something that nodes have and tasks take, of a kind that people name: `gpu`, `ssd`.
+/// A user-defined resource that nodes offer and tasks reserve, such as `gpu` or `ssd`.
 public struct GenericResource: Hashable, Sendable {
     public enum Amount: Hashable, Sendable {
         case count(Int64)
-        /// Single ones, each by its name: `GPU-5e1f`.
+        /// Individually named units, such as `GPU-5e1f`.
         case named([String])
     }
 
@@ -23,9 +23,9 @@ public struct GenericResource: Hashable, Sendable {
         }
     }
 
-    /// Reads `gpu=2`, or `gpu=GPU-5e1f` once for each that has a name, as Docker does.
+    /// Parses `gpu=2`, or one `gpu=GPU-5e1f` per named unit, as Docker does.
     ///
-    /// - Returns: a kind each, ordered by it.
+    /// - Returns: one resource per kind, sorted by kind.
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the text.
     public static func parse(_ texts: [String]) throws(Failure) -> [GenericResource] {
         var found: [GenericResource] = []
@@ -50,7 +50,7 @@ public struct GenericResource: Hashable, Sendable {
         return found.sorted { $0.kind < $1.kind }
     }
 
-    /// What is wrong with it, for people: containers are told of it by their environment.
+    /// A human-readable error; nil if valid. Kind and names must fit into an environment variable of the container.
     public var fault: String? {
         guard !kind.isEmpty, !kind.contains(where: { $0.isWhitespace || "=,\0".contains($0) }) else {
             return "\"\(kind)\" is not a kind of resource: it must not contain spaces, = or ,"
@@ -65,13 +65,14 @@ public struct GenericResource: Hashable, Sendable {
         }
     }
 
-    /// Those of its names that are devices' paths: who has them gets these.
+    /// The names that are device paths. A task that is assigned such a unit gets the device.
     public var devices: [HostDevice] {
         guard case .named(let names) = amount else { return [] }
         return names.filter { $0.hasPrefix("/dev/") }.map { HostDevice(path: $0, target: $0) }
     }
 
-    /// As containers find what they have, in Docker's words: `DOCKER_RESOURCE_GPU=GPU-5e1f,GPU-77aa`, or the number.
+    /// The variable that tells a container its resources, as in Docker: `DOCKER_RESOURCE_GPU=GPU-5e1f,GPU-77aa`, or a
+    /// count.
     public var environmentVariable: String {
         let value =
             switch amount {

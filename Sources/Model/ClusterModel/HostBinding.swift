@@ -1,18 +1,18 @@
 public import Primitives
 
-/// Where on its host a published port answers.
+/// The host address that a published port is bound to.
 public enum HostBinding: Hashable, Comparable, Sendable {
-    /// At all addresses.
+    /// All IPv4 and IPv6 addresses.
     case everywhere
-    /// At this one; 0.0.0.0 is all of IPv4.
+    /// One IPv4 address, or all of them for 0.0.0.0.
     case ipv4(IPv4Address)
-    /// At this one; `::` is all of IPv6.
+    /// One IPv6 address, or all of them for `::`.
     case ipv6(IPv6Address)
 
     public static let allIPv4 = HostBinding.ipv4(IPv4Address(value: 0))
     public static let allIPv6 = HostBinding.ipv6(IPv6Address(value: 0))
 
-    /// nil where the text is no address; without one it is everywhere.
+    /// Nil if the text is not an IP address. A nil or empty text means ``everywhere``.
     public init?(_ text: String?) {
         if let address = IPv4Address(text ?? "") {
             self = .ipv4(address)
@@ -25,7 +25,7 @@ public enum HostBinding: Hashable, Comparable, Sendable {
         }
     }
 
-    /// nil is everywhere.
+    /// Nil for ``everywhere``.
     public var text: String? {
         switch self {
         case .everywhere: nil
@@ -34,20 +34,20 @@ public enum HostBinding: Hashable, Comparable, Sendable {
         }
     }
 
-    /// With a port, for people: `0.0.0.0:80`, `[::1]:80`.
+    /// The address with a port, for display: `0.0.0.0:80`, `[::1]:80`.
     public func place(_ port: UInt16) -> String {
         if case .ipv6(let address) = self { "[\(address)]:\(port)" } else { "\(text ?? "0.0.0.0"):\(port)" }
     }
 
-    /// Whether it has all addresses of IPv4, of IPv6, or of both.
+    /// Whether this is a wildcard for IPv4, IPv6 or both.
     public var isWide: Bool { [.everywhere, .allIPv4, .allIPv6].contains(self) }
 
-    /// The one address of IPv4 that it is; nil where it is all of them, or none.
+    /// The specific IPv4 address; nil for a wildcard or an IPv6 address.
     public var ipv4Address: IPv4Address? {
         if case .ipv4(let address) = self, !isWide { address } else { nil }
     }
 
-    /// Whether all addresses of the other are in it.
+    /// Whether this binding includes all addresses of the other.
     public func covers(_ other: HostBinding) -> Bool {
         switch (self, other) {
         case (.everywhere, _): true
@@ -56,11 +56,11 @@ public enum HostBinding: Hashable, Comparable, Sendable {
         }
     }
 
-    /// Whether a port at one of both would be in the other's way.
+    /// Whether the same port would conflict on the two bindings.
     public func overlaps(_ other: HostBinding) -> Bool { covers(other) || other.covers(self) }
 }
 
 extension PortConfig {
-    /// nil where its host address is none.
+    /// Nil if the host address is invalid.
     public var binding: HostBinding? { HostBinding(hostAddress) }
 }

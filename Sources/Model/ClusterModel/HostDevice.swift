@@ -1,17 +1,17 @@
 public import Primitives
 
-/// What may be done with a device.
+/// Access rights to a device.
 public struct DeviceAccess: OptionSet, Hashable, Sendable, CustomStringConvertible {
     public let rawValue: UInt8
     public init(rawValue: UInt8) { self.rawValue = rawValue }
 
     public static let read = DeviceAccess(rawValue: 1)
     public static let write = DeviceAccess(rawValue: 2)
-    /// Its node may be made.
+    /// Allows mknod(2).
     public static let makeNode = DeviceAccess(rawValue: 4)
     public static let all: DeviceAccess = [.read, .write, .makeNode]
 
-    /// nil for anything but letters of `rwm`.
+    /// Nil unless the text consists of the letters `rwm`.
     public init?(_ text: String) {
         guard !text.isEmpty else { return nil }
         self = []
@@ -33,7 +33,7 @@ public struct DeviceAccess: OptionSet, Hashable, Sendable, CustomStringConvertib
 extension DeviceAccess: StoredAs {
     public var stored: UInt32 { UInt32(rawValue) }
 
-    /// - Throws: ``MessageError`` for an unknown bit: less would be allowed than was asked for.
+    /// - Throws: ``MessageError`` for an unknown bit, because ignoring it would grant less than was requested.
     public init(stored: UInt32) throws(MessageError) {
         guard stored & ~UInt32(DeviceAccess.all.rawValue) == 0 else {
             throw MessageError("", "\(stored) has unknown bits")
@@ -42,11 +42,11 @@ extension DeviceAccess: StoredAs {
     }
 }
 
-/// A device of the node that a container has, or all below a folder.
+/// A device of the node, or a directory of devices, that is passed to a container.
 public struct HostDevice: Hashable, Sendable {
-    /// On the node.
+    /// Path on the node.
     public var path: String
-    /// In the container.
+    /// Path in the container.
     public var target: String
     public var access: DeviceAccess
 
@@ -67,7 +67,7 @@ extension HostDevice: StructMessage {
     }
 }
 
-/// Devices that a container may use by their numbers, whoever makes their nodes: `c 13:* rwm`.
+/// A device cgroup rule such as `c 13:* rwm`. It allows devices by number, regardless of who creates the device files.
 public struct DevicePermission: Hashable, Sendable, CustomStringConvertible {
     public enum Kind: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
         case any = 0
@@ -84,7 +84,7 @@ public struct DevicePermission: Hashable, Sendable, CustomStringConvertible {
     }
 
     public var kind: Kind
-    /// nil: every one.
+    /// Nil matches any number.
     public var major: UInt32?
     public var minor: UInt32?
     public var access: DeviceAccess
@@ -96,7 +96,7 @@ public struct DevicePermission: Hashable, Sendable, CustomStringConvertible {
         self.access = access
     }
 
-    /// nil for a text that is none.
+    /// Nil if the text is not a valid rule.
     public init?(_ text: String) {
         let fields = text.split(separator: " ").map(String.init)
         guard fields.count == 3, let kind = Kind.allCases.first(where: { $0.letter == fields[0] }),

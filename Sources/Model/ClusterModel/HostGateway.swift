@@ -1,4 +1,4 @@
-/// What stands in place of an address in ``ContainerSpec/hosts`` for the node's own, as its containers reach it.
+/// A placeholder address in ``ContainerSpec/hosts`` for the address at which containers reach their node.
 public enum HostGateway {
     public static let name = "host-gateway"
 }
@@ -6,7 +6,7 @@ public enum HostGateway {
 extension ContainerSpec {
     public var namesHostGateway: Bool { hosts.contains(where: Self.isOfHostGateway) }
 
-    /// With the node's address in its lines of /etc/hosts.
+    /// Returns the spec with the placeholder replaced by the node's address in the /etc/hosts lines.
     public func withHostGateway(_ address: String) -> ContainerSpec {
         guard namesHostGateway else { return self }
         var result = self

@@ -1,65 +1,65 @@
 public import Primitives
 
-/// What a container has of its node beyond what every one has, and how much of it: the part of Docker's `HostConfig` that the
-/// containers of services have, too.
+/// A container's extra access to its node, and further resource limits: the part of Docker's `HostConfig` that service
+/// containers support too.
 public struct HostSettings: Hashable, Sendable {
-    /// With whom it shares memory, semaphores and message queues.
+    /// The IPC namespace: shared memory, semaphores and message queues.
     public enum InterProcess: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
-        /// With nobody.
+        /// A private namespace.
         case own = 0
-        /// With the node's programs; /dev/shm is theirs.
+        /// The node's namespace and /dev/shm.
         case host = 1
-        /// With nobody, and there is no /dev/shm.
+        /// A private namespace without /dev/shm.
         case none = 2
     }
 
-    /// Which system calls its programs may make.
+    /// The seccomp profile.
     public enum SystemCalls: Hashable, Sendable {
-        /// Those of Docker's profile; all where the container is privileged.
+        /// Docker's default profile; unconfined if the container is privileged.
         case usual
         case all
-        /// Those of a profile, in Docker's JSON.
+        /// A custom profile in Docker's JSON format.
         case profile(String)
     }
 
-    /// All capabilities and devices of the node, and kernel parameters that can be written.
+    /// Grants all capabilities and devices of the node, and makes kernel parameters writable.
     public var isPrivileged = false
     public var devices: [HostDevice] = []
     public var devicePermissions: [DevicePermission] = []
-    /// It sees the node's processes.
+    /// Uses the node's PID namespace.
     public var sharesProcesses = false
-    /// The node's name is its own.
+    /// Uses the node's UTS namespace.
     public var sharesHostname = false
     public var interProcess = InterProcess.own
-    /// Of /dev/shm; 0 is the usual size.
+    /// Size of /dev/shm; 0 means the default.
     public var sharedMemoryBytes: Int64 = 0
     public var systemCalls = SystemCalls.usual
-    /// What of /proc and /sys it does not see; nil is the usual.
+    /// Paths in /proc and /sys that are hidden from the container; nil means the default set.
     public var maskedPaths: [String]?
     public var readOnlyPaths: [String]?
 
-    // Limits; 0 and an empty text are none.
+    // Limits. 0 or an empty string means no limit.
 
-    /// Weight against others where processors are busy; 1024 is the usual.
+    /// Relative CPU weight under contention; the default is 1024.
     public var cpuShares: Int64 = 0
-    /// In place of `ResourceLimits.nanoCPUs`: processor time in each period, in microseconds; -1 is without limit.
+    /// CPU time per period in microseconds, an alternative to `ResourceLimits.nanoCPUs`; -1 is unlimited.
     public var cpuQuota: Int64 = 0
     public var cpuPeriod: Int64 = 0
-    /// Processor time that it may use by real-time scheduling in each period, in microseconds.
+    /// Real-time CPU time per period, in microseconds.
     public var realtimeRuntime: Int64 = 0
     public var realtimePeriod: Int64 = 0
-    /// `0-3,5`.
+    /// A cpuset list such as `0-3,5`.
     public var cpus = ""
     public var memoryNodes = ""
-    /// How readily its memory goes to swap, 0 to 100; nil as the node has it.
+    /// 0 to 100; nil uses the node's setting.
     public var swappiness: Int64?
-    /// Its programs wait for memory instead of being ended for it.
+    /// Disables the OOM killer: processes wait for memory instead.
     public var survivesOutOfMemory = false
-    /// Weight against others where a disk is busy, 10 to 1000.
+    /// Relative block I/O weight, 10 to 1000.
     public var blockWeight: UInt32 = 0
-    /// Ordered by kind.
+    /// Sorted by kind.
     public var blockLimits: [BlockLimit] = []
-    /// A ``CgroupParent``; empty is the daemon's own.
+    /// A ``CgroupParent``; empty means the daemon's default.
     public var cgroupParent = ""
 
     public init() {}
@@ -103,7 +103,7 @@ extension HostSettings: StructMessage {
 extension HostSettings.SystemCalls: ChoiceMessage {
     public func writeCase(to coder: inout MessageCoder) {
         switch self {
-        // Left out by the settings.
+        // `HostSettings.fields` omits this case.
         case .usual: break
         case .all: coder.write(1, true)
         case .profile(let text): coder.write(2, text)
@@ -121,10 +121,10 @@ extension HostSettings.SystemCalls: ChoiceMessage {
     }
 }
 
-/// What a container may use of one block device of its node.
+/// A container's I/O limit on one block device of the node.
 public struct BlockLimit: Hashable, Sendable {
     public enum Kind: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
-        /// Against others, 10 to 1000.
+        /// Relative weight, 10 to 1000.
         case weight = 0
         case readBytes = 1
         case writtenBytes = 2
@@ -135,7 +135,7 @@ public struct BlockLimit: Hashable, Sendable {
     public var kind: Kind
     /// `/dev/sda`.
     public var path: String
-    /// In a second, but for a weight.
+    /// A rate per second, except for a weight.
     public var value: UInt64
 
     public init(_ kind: Kind, path: String, value: UInt64) {

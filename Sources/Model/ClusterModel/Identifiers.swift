@@ -16,7 +16,7 @@ public typealias SecretID = Identifier<SecretTag>
 public typealias ConfigID = Identifier<ConfigTag>
 public typealias ClusterID = Identifier<ClusterTag>
 
-/// What the store keeps about every object beside its content.
+/// Metadata that the store keeps for every object.
 public struct Meta: Hashable, Sendable {
     /// Raft index of the last change of any field; the version that a transaction is checked against.
     public var version: UInt64

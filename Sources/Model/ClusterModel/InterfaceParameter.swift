@@ -1,15 +1,15 @@
 /// A kernel parameter of one network interface, such as `net.ipv4.conf.eth0.arp_ignore`. It exists as long as the interface does.
 public struct InterfaceParameter: Hashable, Sendable {
     public var interface: String
-    /// Below /proc/sys.
+    /// Relative to /proc/sys.
     public var path: String
     public var value: String
 
-    /// Folders that every network namespace has from the start.
+    /// Interface directories that exist in every network namespace from the start.
     private static let constant: Set<String> = ["all", "default", "lo"]
 
-    /// - Parameter name: as sysctl(8) has it: its dots are slashes, its slashes dots.
-    /// - Returns: nil for a parameter that belongs to no interface, or to one that is always there.
+    /// - Parameter name: in sysctl(8) notation, in which dots and slashes are swapped relative to the path.
+    /// - Returns: nil if the parameter belongs to no interface, or to one that always exists.
     public init?(name: String, value: String) {
         let path = String(name.map { $0 == "." ? "/" : $0 == "/" ? "." : $0 })
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
@@ -26,7 +26,7 @@ public struct InterfaceParameter: Hashable, Sendable {
         self.value = value
     }
 
-    /// Kernel parameters that exist before the interfaces.
+    /// The kernel parameters that can be set before the interfaces exist.
     public static func others(in parameters: [String: String]) -> [String: String] {
         parameters.filter { InterfaceParameter(name: $0.key, value: $0.value) == nil }
     }
@@ -34,15 +34,15 @@ public struct InterfaceParameter: Hashable, Sendable {
     /// Stands for the interface's name in Docker's option `com.docker.network.endpoint.sysctls`.
     public static let placeholder = "IFNAME"
 
-    /// Reads that option's value: `net.ipv4.conf.IFNAME.log_martians=1,net.ipv4.conf.IFNAME.arp_ignore=1`.
+    /// Parses that option's value: `net.ipv4.conf.IFNAME.log_martians=1,net.ipv4.conf.IFNAME.arp_ignore=1`.
     ///
-    /// - Returns: nil where a part of it is something else.
+    /// - Returns: nil if any entry does not have this form.
     public static func list(_ text: String, interface: String) -> [InterfaceParameter]? {
         var found: [InterfaceParameter] = []
         for part in text.split(separator: ",") {
             let pair = part.split(separator: "=", maxSplits: 1).map(String.init)
             guard pair.count == 2, let parameter = InterfaceParameter(name: pair[0], value: pair[1]),
-                // `docker run --network` sends it in lower case.
+                // `docker run --network` sends the placeholder in lower case.
                 parameter.interface.uppercased() == placeholder
             else { return nil }
             let path = parameter.path.split(separator: "/").enumerated().map { $0 == 3 ? interface : String($1) }
@@ -54,7 +54,7 @@ public struct InterfaceParameter: Hashable, Sendable {
 }
 
 extension ContainerSpec {
-    /// Those of its kernel parameters that can be set only once its interfaces are there, sorted by name.
+    /// The sysctls that can be set only after the interfaces exist, sorted by name.
     public var interfaceParameters: [InterfaceParameter] {
         sysctls.sorted { $0.key < $1.key }.compactMap { InterfaceParameter(name: $0.key, value: $0.value) }
     }

@@ -1,25 +1,27 @@
 public enum ModelLimits {
-    /// Files of one container's log: nodes refuse more.
+    /// Maximum number of log files per container; nodes reject more.
     public static let logFiles: UInt32 = 100
-    /// Volumes that managers know of each node, and replicas whose tasks stay with their volumes: both are part of one object.
+    /// Maximum volumes that managers store per node, and maximum replicas of a service whose tasks stay with their
+    /// volumes. Each list must fit into one object.
     static let volumesPerNode = 1_000
     public static let homesPerService: UInt64 = 1_000
-    /// Between two probes of whether a task is ready.
+    /// Minimum interval between readiness probes.
     public static let readinessIntervalMinimum = Duration.milliseconds(100)
-    /// Between two probes of a new task, at most; and for how many of them it has time before an update takes it for failed.
+    /// Maximum interval between the probes of a new task, and the number of probes it gets before an update can count
+    /// it as failed.
     public static let readinessStartPause = Duration.seconds(1)
     static let readinessFirstProbes = 3
-    /// For how long replicas are too many before autoscaling takes them away, unless the service says another time; and the longest one.
+    /// Default and maximum delay before autoscaling removes surplus replicas.
     static let autoscaleDownAfter = Duration.seconds(300)
     static let autoscaleDownAfterMaximum = Duration.seconds(3600)
-    /// What a task may be to use, at the least: what is below it was meant as a percentage.
+    /// Minimum autoscaling targets per task. A smaller value was presumably meant as a percentage.
     static let autoscaleNanoCPUs: Int64 = 1_000_000
     static let autoscaleMemoryBytes: Int64 = 4 << 20
-    /// Content of a secret, a build's too, and of a config.
+    /// Maximum size of a secret (including build secrets) and of a config.
     public static let secretBytes = 500 << 10
     public static let configBytes = 1000 << 10
-    /// Names of secrets and configs.
+    /// Maximum length of secret and config names.
     public static let objectNameCharacters = 64
-    /// Names of services (RFC 1123 section 2.1).
+    /// Maximum length of service names (RFC 1123 section 2.1).
     public static let serviceNameCharacters = 63
 }

@@ -1,16 +1,16 @@
 public import Primitives
 
-/// What the driver `local` mounts for a volume with options: Docker's `type`, `device`, `o` and `size`.
+/// The mount that the `local` driver performs for a volume with Docker's options `type`, `device`, `o` and `size`.
 public struct LocalVolumeMount: Hashable, Sendable {
     /// `nfs`, `cifs`, `tmpfs`, `ext4`; `none` for a bind.
     public var fileSystem: String
     public var device: String
-    /// As mount(8) takes them after `-o`.
+    /// In the format of `mount -o`.
     public var options: String
-    /// Of a tmpfs.
+    /// For tmpfs only.
     public var sizeBytes: UInt64?
 
-    /// - Returns: nil where nothing is to be mounted: the volume is a folder.
+    /// - Returns: nil if there is nothing to mount, because the volume is a plain directory.
     /// - Throws: ``Failure`` `invalidArgument`, naming the option.
     public init?(_ options: [String: String]) throws(Failure) {
         if let unknown = options.keys.sorted().first(where: { !LocalVolumeMount.names.contains($0) }) {
@@ -44,7 +44,7 @@ public struct LocalVolumeMount: Hashable, Sendable {
 
     private static func refusal(_ text: String) -> Failure { Failure(.invalidArgument, text) }
 
-    /// - Throws: for a size that nothing would keep to.
+    /// - Throws: for a size that could not be enforced.
     private static func size(_ text: String?, _ fileSystem: String) throws(Failure) -> UInt64? {
         guard let text else { return nil }
         guard let bytes = UInt64(byteOption: text) else { throw refusal("size: \"\(text)\" is not a size such as 10g") }
@@ -57,16 +57,16 @@ public struct LocalVolumeMount: Hashable, Sendable {
         return bytes
     }
 
-    /// Of `//HOST:PORT/SHARE`.
+    /// Whether the device has the form `//HOST:PORT/SHARE`.
     private var hasPort: Bool {
         let host = device.drop { $0 == "/" }.prefix { $0 != "/" }
-        // An IPv6 address stands in brackets.
+        // Skip an IPv6 address in brackets.
         return (host.lastIndex(of: "]").map { host[$0...] } ?? host).contains(":")
     }
 }
 
 extension VolumeDefinition {
-    /// Looks for what no node could make; what a plugin makes of its options, it says itself.
+    /// Rejects options that no node could create a volume from. Plugins validate their own options.
     ///
     /// - Throws: ``Failure`` `invalidArgument`, naming the option.
     public func check() throws(Failure) {

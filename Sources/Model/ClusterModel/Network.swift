@@ -5,10 +5,10 @@ public struct Network: Hashable, Sendable {
     public var id: NetworkID
     public var meta: Meta
     public var spec: NetworkSpec
-    /// What the managers allocated; nil until then.
+    /// Nil until the managers have allocated it.
     public var allocation: NetworkAllocation?
-    /// By its user, to whom it is gone, and its name free. Tasks that are in it still stop, and talk meanwhile: what was
-    /// allocated is nobody else's until the last one has ended.
+    /// The user has removed the network: it is hidden and its name is free. Its remaining tasks can still communicate
+    /// while they stop, and the allocation is released only after the last one has exited.
     public var isRemoved: Bool
 
     public init(
@@ -22,7 +22,7 @@ public struct Network: Hashable, Sendable {
         self.isRemoved = isRemoved
     }
 
-    /// What removes it, if nobody changes it meanwhile.
+    /// The change that marks the network as removed. It fails if the network has changed in the meantime.
     public var removal: Change {
         var removed = self
         removed.isRemoved = true
@@ -45,14 +45,14 @@ extension Network: StructMessage {
 public struct NetworkSpec: Hashable, Sendable {
     public var name: String
     public var labels: [String: String]
-    /// Asked for by the user; nil takes the next free part of the pool.
+    /// The requested subnet; nil allocates the next free one from the pool.
     public var subnet: IPv4Network?
-    /// The part of the subnet that addresses are given from; nil is all of it.
+    /// The part of the subnet that addresses are allocated from; nil means all of it.
     public var range: IPv4Network?
     public var gateway: IPv4Address?
-    /// Addresses that are given to nobody, by what has them.
+    /// Addresses excluded from allocation, by the name of their owner.
     public var reserved: [String: IPv4Address]
-    /// Without a way to the outside.
+    /// The network has no external connectivity.
     public var isInternal: Bool
     public var isAttachable: Bool
     /// The one network that published ports go through.
@@ -97,30 +97,31 @@ extension NetworkSpec: StructMessage {
 }
 
 extension NetworkSpec {
-    /// Of a subnet: a smaller one has no room for a gateway and a task.
+    /// A smaller subnet has no room for a gateway and a task.
     public static let greatestPrefixLength: UInt8 = 30
 
-    /// Docker's, for bridges and overlays alike.
+    /// Docker's MTU option, for both bridges and overlays.
     public static let mtuOption = "com.docker.network.driver.mtu"
-    /// Any that its users would ask for: IPv4 demands the least, a datagram of UDP around it the greatest.
+    /// The valid range: from IPv4's minimum to what still fits into an enclosing UDP datagram.
     public static let mtus: ClosedRange<UInt16> = 576...65_000
 
-    /// Asked for by the user; nil: as the nodes' underlay allows.
+    /// The requested MTU; nil derives it from the nodes' underlay.
     public var mtu: UInt16? {
         driverOptions[NetworkSpec.mtuOption].flatMap { UInt16($0) }.flatMap { NetworkSpec.mtus.contains($0) ? $0 : nil }
     }
 }
 
 extension NetworkSpec {
-    /// Among the driver's options, where those who do not know it keep it. Empty: a subnet is to be chosen.
+    /// A driver option, so that software that does not know it preserves it. An empty value asks for a subnet to be
+    /// allocated.
     public static let ipv6Option = "swarm.ipv6.subnet"
-    /// What IPv6 demands of every link (RFC 8200 section 5).
+    /// IPv6's minimum link MTU (RFC 8200 section 5).
     public static let leastIPv6MTU: UInt16 = 1_280
 
-    /// Whether containers have an address of IPv6, too.
+    /// Whether containers also get an IPv6 address.
     public var hasIPv6: Bool { driverOptions[NetworkSpec.ipv6Option] != nil }
 
-    /// nil also where it is still to be chosen.
+    /// Nil without IPv6, and until the subnet is allocated.
     public var ipv6Subnet: IPv6Network? {
         get { driverOptions[NetworkSpec.ipv6Option].flatMap { IPv6Network($0) } }
         set { driverOptions[NetworkSpec.ipv6Option] = newValue?.description }
@@ -128,11 +129,11 @@ extension NetworkSpec {
 }
 
 extension NetworkSpec {
-    /// Among the driver's options.
+    /// A driver option.
     public static let configurationOption = "swarm.macvlan.configuration"
 
-    /// Of a macvlan network, whose containers are on the LAN of their node: the name of the network that says on each node by which
-    /// interface. nil: an overlay.
+    /// For a macvlan network, whose containers are on their node's LAN: the name of the config-only network that sets
+    /// the parent interface on each node. Nil for an overlay.
     public var configuration: String? {
         get { driverOptions[NetworkSpec.configurationOption] }
         set { driverOptions[NetworkSpec.configurationOption] = newValue }
@@ -142,19 +143,19 @@ extension NetworkSpec {
 }
 
 extension NetworkSpec {
-    /// Where each node has its own link to its containers, and its tasks that are in no network.
+    /// The subnets that each node uses for its own link to its containers, and for tasks without a network.
     public static let nodeSubnets: [IPv4Network] = ["169.254.57.0/30", "169.254.60.0/22"].compactMap { IPv4Network($0) }
     private static let hostlessSubnets: [IPv4Network] = ["0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/4", "240.0.0.0/4"]
         .compactMap { IPv4Network($0) }
 
-    /// What no new overlay can have a part of, and why. Those that were stored before stay.
+    /// Subnets that a new overlay must not overlap, each with the reason. Existing networks are not affected.
     public static let unusableSubnets: [(subnet: IPv4Network, reason: String)] =
         hostlessSubnets.map { (subnet: $0, reason: "whose addresses no container can have") }
         + nodeSubnets.map { (subnet: $0, reason: "by which nodes reach their own containers") }
 }
 
 extension Network {
-    /// nil where containers have IPv4 alone.
+    /// Nil for an IPv4-only network.
     public var dualSubnet: DualSubnet? {
         guard let allocation, let ipv6 = spec.ipv6Subnet else { return nil }
         return DualSubnet(allocation.subnet, ipv6)
@@ -162,13 +163,13 @@ extension Network {
 }
 
 public struct NetworkAllocation: Hashable, Sendable {
-    /// What the overlay puts around a packet, with the headers of IP, UDP and Ethernet.
+    /// Encapsulation overhead per packet, including the IP, UDP and Ethernet headers.
     public static let outerBytesIPv4: UInt16 = 82
     public static let outerBytesIPv6: UInt16 = 102
-    /// Between nodes no more is counted on than this: what lies between them may carry less than their interfaces.
+    /// Upper bound on the assumed underlay MTU, because the path between nodes may carry less than their interfaces.
     public static let greatestUnderlay: UInt16 = 1_500
 
-    /// What fits into packets of that size, whichever IP they are of.
+    /// The overlay MTU for an underlay MTU; valid for both IPv4 and IPv6 underlays.
     public static func mtu(underlay: UInt16) -> UInt16 {
         max(min(underlay, greatestUnderlay), NetworkSpec.mtus.lowerBound + outerBytesIPv6) - outerBytesIPv6
     }
@@ -177,7 +178,7 @@ public struct NetworkAllocation: Hashable, Sendable {
     public var vni: UInt32
     public var subnet: IPv4Network
     public var gateway: IPv4Address
-    /// Bytes; the same on every node (RFC 7348 forbids fragmentation by the tunnel's end).
+    /// In bytes; the same on every node (RFC 7348 forbids fragmentation by the tunnel endpoint).
     public var mtu: UInt16
     /// On the ingress network: the address that each node forwards from.
     public var nodeAddresses: [NodeID: IPv4Address]

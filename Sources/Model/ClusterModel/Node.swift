@@ -5,12 +5,12 @@ public struct Node: Hashable, Sendable {
     public var id: NodeID
     public var meta: Meta
     public var spec: NodeSpec
-    /// What the agent said of its machine when it last registered; nil before.
+    /// The description from the agent's last registration; nil before the first.
     public var description: NodeDescription?
     public var status: NodeStatus
     /// Set while the node takes part in Raft.
     public var manager: ManagerStatus?
-    /// Of its plain containers; sorted by container and network, each place once.
+    /// Attachments of the node's plain containers, sorted and unique by container and network.
     public var attachments: [ContainerAttachment]
 
     public init(
@@ -28,7 +28,7 @@ public struct Node: Hashable, Sendable {
 
     public var hostname: String { description?.hostname ?? "" }
 
-    /// What others reach it by, as far as it is IPv4.
+    /// The IPv4 addresses at which other nodes reach this one.
     public var addresses: Set<IPv4Address> {
         let endpoints = [manager?.address, description?.overlayEndpoint].compactMap { $0 }
         let hosts = endpoints.map { String($0[..<($0.lastIndex(of: ":") ?? $0.endIndex)]) }
@@ -65,7 +65,7 @@ public enum NodeAvailability: UInt8, FieldEnum, Hashable, Sendable, CaseIterable
     case drain = 2
 }
 
-/// What the operator wants of a node.
+/// The user-defined settings of a node.
 public struct NodeSpec: Hashable, Sendable {
     public var labels: [String: String]
     public var role: NodeRole
@@ -88,7 +88,7 @@ extension NodeSpec: StructMessage {
     }
 }
 
-/// What a machine is.
+/// The properties of a node's machine, as reported by its agent.
 public struct NodeDescription: Hashable, Sendable {
     public var hostname: String
     /// `linux`.
@@ -100,13 +100,13 @@ public struct NodeDescription: Hashable, Sendable {
     public var engineLabels: [String: String]
     /// The overlay's static X25519 public key, 32 bytes; empty where the node has no overlay.
     public var overlayKey: [UInt8]
-    /// Where the overlay's datagrams go: `ADDRESS:PORT`; empty where the node has no overlay.
+    /// `ADDRESS:PORT` for overlay datagrams; empty if the node has no overlay.
     public var overlayEndpoint: String
-    /// Nil until the node has told.
+    /// Nil until the node has reported it.
     public var certificate: CertificateInfo?
-    /// Where other nodes call this one; nil: at the usual port.
+    /// The port at which other nodes connect to this one; nil means the default.
     public var agentPort: UInt16?
-    /// Sorted by name; nil where the node has not told them.
+    /// Sorted by name; nil if the node has not reported them.
     public var volumes: [NodeVolume]?
 
     public init(
@@ -157,11 +157,11 @@ public enum NodeState: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
     case unknown = 0
     case down = 1
     case ready = 2
-    /// It may look for managers where none is any more, and runs what it has.
+    /// The node may not know any current manager address. It keeps running its tasks.
     case disconnected = 3
 }
 
-/// What the managers observe of a node.
+/// The status of a node, as observed by the managers.
 public struct NodeStatus: Hashable, Sendable {
     public var state: NodeState
     public var message: String
@@ -189,11 +189,11 @@ extension NodeStatus: StructMessage {
     }
 }
 
-/// A manager's place in Raft.
+/// A manager's Raft id and address.
 public struct ManagerStatus: Hashable, Sendable {
-    /// Never reused; 0 is nobody.
+    /// Never reused; 0 means none.
     public var raftID: UInt64
-    /// `HOST:PORT` where its gRPC listener answers.
+    /// `HOST:PORT` of its gRPC listener.
     public var address: String
 
     public init(raftID: UInt64, address: String) {
@@ -211,12 +211,12 @@ extension ManagerStatus: StructMessage {
     }
 }
 
-/// Amounts of what a node has or a task takes.
+/// Resources that a node offers or a task reserves.
 public struct Resources: Hashable, Sendable {
     /// Billionths of a CPU.
     public var nanoCPUs: Int64
     public var memoryBytes: Int64
-    /// Ordered by kind, each once.
+    /// Sorted and unique by kind.
     public var generic: [GenericResource]
 
     public init(nanoCPUs: Int64 = 0, memoryBytes: Int64 = 0, generic: [GenericResource] = []) {

@@ -1,16 +1,16 @@
 public import Primitives
 
-/// A volume of a node that a later task may want.
+/// A volume on a node that a future task may use.
 public struct NodeVolume: Hashable, Sendable {
     public var name: String
-    /// When a container last began or ended to use it.
+    /// When a container last started or stopped using the volume.
     public var usedAt: Timestamp
-    /// The last task that had it, `SERVICE.SLOT`; empty: none that is known.
+    /// The last task that used it, as `SERVICE.SLOT`; empty if unknown.
     public var usedBy: String
-    /// It is no folder of the node, but has a driver or options, and may be the same one on other nodes.
+    /// The volume has a driver or options instead of being a local directory, so other nodes may see the same data.
     public var isMounted: Bool
-    /// The service whose tasks must not write to it at the same time: they hand on a volume without a name, or the image keeps its data in this
-    /// one.
+    /// The service whose tasks must not write to the volume concurrently: it is an anonymous volume passed from task to
+    /// task, or the image keeps its data in it.
     public var service: ServiceID?
 
     public init(
@@ -37,7 +37,8 @@ extension NodeVolume: StructMessage {
 }
 
 extension [NodeVolume] {
-    /// As many as are stored of a node, sorted by name: first those of services, then those used last.
+    /// Truncates the list to the per-node limit, preferring volumes of services and then the most recently used. The
+    /// result is sorted by name.
     public var bounded: [NodeVolume] {
         var volumes = self
         if count > ModelLimits.volumesPerNode {

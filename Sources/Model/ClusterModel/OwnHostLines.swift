@@ -1,20 +1,20 @@
 public import Primitives
 
-/// The lines of a container's /etc/hosts by which it finds itself: one for each of its addresses, all with the same names.
+/// A container's own entries in /etc/hosts: one line per address, all with the same names.
 public enum OwnHostLines {
-    /// - Parameter domainName: behind the hostname; empty without.
+    /// - Parameter domainName: appended to the hostname; empty if none.
     public static func names(hostname: String, domainName: String = "") -> String {
         let whole = domainName.isEmpty ? hostname : "\(hostname).\(domainName)"
-        // Programs ask for the short name of a dotted one, too.
+        // Programs also resolve the short form of a dotted name.
         let short = whole.prefix { $0 != "." }
         return short.isEmpty || short.count == whole.count ? whole : "\(whole) \(short)"
     }
 
     public static func line(_ address: IPv4Address, names: String) -> String { "\(address)\t\(names)" }
 
-    /// The text for a container that has other addresses than before; all else that stands in it stays.
+    /// Returns the file updated for the container's new addresses. All other lines are preserved.
     ///
-    /// - Parameter names: where no line of a former address has them.
+    /// - Parameter names: used if no line of a former address supplies the names.
     public static func changed(
         _ text: String, from former: [IPv4Address], to current: [IPv4Address], names: String
     ) -> String {

@@ -1,9 +1,9 @@
 public import Primitives
 
-/// Fills in the placeholders of secrets and configs that are templates, for one task.
+/// Expands the placeholders of templated secrets and configs for one task.
 ///
-/// Of Go's templates it knows what Docker adds for such files, and texts: `{{.Service.Name}}`, `{{env "NAME"}}`, `{{secret "target"}}`,
-/// `{{config "target"}}`, `{{"{{"}}`.
+/// Supports a subset of Go templates, namely Docker's additions for such files and string literals:
+/// `{{.Service.Name}}`, `{{env "NAME"}}`, `{{secret "target"}}`, `{{config "target"}}`, `{{"{{"}}`.
 public struct PayloadTemplate {
     private let spec: ContainerSpec
     private let secrets: [Secret]
@@ -11,8 +11,9 @@ public struct PayloadTemplate {
     private let expanded: (String) -> String
 
     /// - Parameters:
-    ///   - spec: of the task's container, which can name the files that it has alone.
-    ///   - expanded: fills in what hostname and environment may have, too; leaves others as they are.
+    ///   - spec: the spec of the task's container. A template can refer only to secrets and configs listed in it.
+    ///   - expanded: expands the placeholders that are also valid in hostname and environment, and leaves others
+    ///     unchanged.
     public init(
         _ spec: ContainerSpec, secrets: [Secret], configs: [Config], expanded: @escaping (String) -> String
     ) {
@@ -22,7 +23,7 @@ public struct PayloadTemplate {
         self.expanded = expanded
     }
 
-    /// - Parameter what: `config web.conf`, for the refusal.
+    /// - Parameter what: names the file in errors, such as `config web.conf`.
     public func filled(_ data: [UInt8], of what: String) throws(Failure) -> [UInt8] {
         guard let text = String(validating: data, as: UTF8.self) else {
             throw Failure(.invalidArgument, "the \(what) is a template, and not UTF-8 text")

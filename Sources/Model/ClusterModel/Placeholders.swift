@@ -1,17 +1,16 @@
 import Primitives
 
-/// What stands in double braces in a text, as Go's templates have it: `{{ .Node.ID }}`, or `{{- .Node.ID -}}`, which takes away the blanks
-/// around it.
+/// An action of a Go template: `{{ .Node.ID }}`, or `{{- .Node.ID -}}`, which trims the surrounding whitespace.
 struct TemplateAction {
-    /// With its braces.
+    /// Includes the braces.
     let range: Range<String.Index>
-    /// What stands between them, without blanks at its ends.
+    /// The text between the braces, trimmed.
     let body: Substring
-    /// The text up to it and the one behind it, without the blanks that it takes away.
+    /// The text before and after the action, without the whitespace that the action trims.
     let before: Substring
     let after: Substring
 
-    /// The first one of a text; nil where there is none, or none that ends.
+    /// Parses the first action in the text; nil if there is none or it is not closed.
     init?(in text: Substring) {
         guard let open = text.firstRange(of: "{{"), let end = TemplateAction.end(of: text[open.upperBound...]) else {
             return nil
@@ -43,7 +42,7 @@ struct TemplateAction {
         return all
     }
 
-    /// Where an action's `}}` begins: behind its texts, which may have some.
+    /// Finds the closing `}}`, skipping string literals, which may contain braces.
     private static func end(of text: Substring) -> String.Index? {
         var quote: Character?
         var index = text.startIndex
@@ -63,13 +62,13 @@ struct TemplateAction {
         return nil
     }
 
-    /// What it names, without blanks: those within a name do no harm.
+    /// The body without any whitespace, which is tolerated inside a name.
     var name: String { body.filter { !$0.isWhitespace } }
 
-    /// What it says by itself: a text in quotes, or a comment, which says nothing.
+    /// The value of a string literal, or an empty string for a comment; nil for other actions.
     var constant: String? { body.hasPrefix("/*") ? "" : TemplateAction.text(body) }
 
-    /// The service's label that it asks for: `index .Service.Labels "zone"`.
+    /// The name of the service label in `index .Service.Labels "zone"`.
     var serviceLabel: String? {
         var rest = body
         for word in ["index", ".Service.Labels"] {
@@ -79,7 +78,7 @@ struct TemplateAction {
         return TemplateAction.text(rest)
     }
 
-    /// A text in quotes, with blanks around it.
+    /// Parses a quoted string literal, ignoring surrounding whitespace.
     static func text(_ part: Substring) -> String? {
         var part = part.stripped
         guard part.count > 1, let quote = part.first, quote == part.last, "\"`".contains(quote) else { return nil }
@@ -102,8 +101,8 @@ struct TemplateAction {
         return isEscaped ? nil : result
     }
 
-    /// How a template says a text: by an action only where some of it could be taken for one, or for the blanks around one. Nodes of
-    /// versions before do not know such actions.
+    /// Escapes a text for use in a template. Wraps it in a literal action only if it has braces, or ends that a
+    /// neighboring action could trim, because older nodes do not support such actions.
     static func saying(_ text: String) -> String {
         let hasPlainEnds = text.first?.isWhitespace == false && text.last?.isWhitespace == false
         if hasPlainEnds, !text.contains(where: { "{}".contains($0) }) { return text }
@@ -117,12 +116,12 @@ struct TemplateAction {
 }
 
 extension String {
-    /// Quick where there is no brace, as in most texts: this is asked for each new task.
+    /// Has a fast path for strings without a brace, because it runs for every new task.
     var mayBeTemplate: Bool { utf8.contains(UInt8(ascii: "{")) && contains("{{") }
 
-    /// With something else for the actions in it.
+    /// Returns the string with its actions replaced.
     ///
-    /// - Parameter fill: nil leaves the action as it is.
+    /// - Parameter fill: returns the replacement, or nil to keep the action.
     func fillingPlaceholders(_ fill: (TemplateAction) -> String?) -> String {
         var result = ""
         var rest = self[...]

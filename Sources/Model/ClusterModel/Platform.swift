@@ -1,6 +1,6 @@
 public import Primitives
 
-/// What an image's programs run on, in the names that images have for it; an empty one is any.
+/// The platform of an image, in OCI names. An empty field matches anything.
 public struct Platform: Hashable, Sendable {
     /// `amd64`.
     public var architecture: String
@@ -12,7 +12,7 @@ public struct Platform: Hashable, Sendable {
         self.os = os
     }
 
-    /// Processors of 64 bits run programs of 32 bits, too.
+    /// 64-bit processors also run 32-bit programs.
     public func runs(on node: NodeDescription) -> Bool {
         let own = Platform.goName(ofArchitecture: node.architecture)
         let isRun =
@@ -25,7 +25,7 @@ public struct Platform: Hashable, Sendable {
         return isRun && (os.isEmpty || os.lowercased() == node.os.lowercased())
     }
 
-    /// As images name it: nodes tell the kernel's name, and people write either.
+    /// Normalizes to the name that images use. Nodes report the kernel's name, and users write either.
     public static func goName(ofArchitecture name: String) -> String {
         switch name.lowercased() {
         case "x86_64", "x86-64": "amd64"

@@ -1,14 +1,15 @@
 public import Primitives
 
-/// Docker's own networks, which every node has and no cluster keeps: a service names one by an id that is the same everywhere.
+/// Docker's predefined networks. Every node has them, and the cluster does not store them: services refer to them by
+/// fixed ids.
 public enum PredefinedNetwork: String, Hashable, Sendable, CaseIterable {
-    /// The node's way outside. Tasks without a network are in it, too.
+    /// The node's network for outbound traffic. Tasks without a network use it too.
     case bridge
-    /// The node's own interfaces.
+    /// The node's own network namespace.
     case host
     case loopback = "none"
 
-    /// No random id begins so.
+    /// A prefix that no random id has in practice.
     private static let ids: UInt128 = 0x7072_6564_6566_696e_6564_0000_0000_0000
 
     public var id: NetworkID {
@@ -19,7 +20,7 @@ public enum PredefinedNetwork: String, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// nil where it is a network of the cluster's.
+    /// Nil for the id of a cluster network.
     public init?(_ id: NetworkID) {
         guard let found = PredefinedNetwork.allCases.first(where: { $0.id == id }) else { return nil }
         self = found
@@ -27,11 +28,11 @@ public enum PredefinedNetwork: String, Hashable, Sendable, CaseIterable {
 }
 
 extension TaskSpec {
-    /// The one that its containers are in, beside the cluster's networks or in place of them.
+    /// The predefined network that the containers use, in addition to or instead of cluster networks.
     public var predefinedNetwork: PredefinedNetwork? {
         networks.lazy.compactMap { PredefinedNetwork($0.network) }.first
     }
 
-    /// Whether its containers have some of their own, beside the loopback.
+    /// Whether the containers have interfaces of their own besides loopback.
     public var hasInterfaces: Bool { predefinedNetwork != .host && predefinedNetwork != .loopback }
 }

@@ -1,8 +1,8 @@
-/// `0-3,5`: processors, or memory nodes.
+/// A list of CPUs or memory nodes, such as `0-3,5`.
 public struct ProcessorList: Hashable, Sendable {
     private let ranges: [ClosedRange<UInt32>]
 
-    /// nil for a text that is none.
+    /// Nil if the text is not a valid list.
     public init?(_ text: String) {
         var ranges: [ClosedRange<UInt32>] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -15,7 +15,7 @@ public struct ProcessorList: Hashable, Sendable {
         self.ranges = ranges
     }
 
-    /// The kernel writes neighbours as one range.
+    /// Assumes that adjacent numbers in `all` are merged into one range, as the kernel writes them.
     public func isPart(of all: ProcessorList) -> Bool {
         ranges.allSatisfy { range in
             all.ranges.contains { $0.contains(range.lowerBound) && $0.contains(range.upperBound) }

@@ -1,18 +1,18 @@
 public import Primitives
 
-/// A service's tasks go to where a new deployment would have them.
+/// The status of moving a service's tasks to where a new deployment would place them.
 public struct Rebalance: Hashable, Sendable {
     public enum State: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
         case moving = 0
         case completed = 1
-        /// Something is wrong; what has been moved stays there.
+        /// Aborted because of a problem. Tasks that have been moved stay where they are.
         case stopped = 2
     }
 
     public var state: State
     public var startedAt: Timestamp
     public var completedAt: Timestamp?
-    /// For people.
+    /// Human-readable status.
     public var message: String
 
     public init(state: State = .moving, startedAt: Timestamp, completedAt: Timestamp? = nil, message: String) {
@@ -22,7 +22,8 @@ public struct Rebalance: Hashable, Sendable {
         self.message = message
     }
 
-    /// By which a service is rebalanced by itself: the time without changes before that, `10m`.
+    /// The label that enables automatic rebalancing. Its value is the time without changes to wait first, such as
+    /// `10m`.
     public static let label = "swarm.rebalance"
 }
 
@@ -38,6 +39,6 @@ extension Rebalance: StructMessage {
 }
 
 extension ServiceSpec {
-    /// Nil where people see to it.
+    /// Nil if the service is rebalanced only on request.
     public var rebalancePause: Duration? { labels[Rebalance.label].flatMap { Duration(goNotation: $0) } }
 }

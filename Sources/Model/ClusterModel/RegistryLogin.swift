@@ -1,8 +1,8 @@
 public import Primitives
 
-/// An account that the cluster has at a registry: nodes pull with it where a service brings none of its own.
+/// A cluster-wide registry account. Nodes pull with it if a service has no credentials of its own.
 public struct RegistryLogin: Hashable, Sendable {
-    /// As images name it: `docker.io`, `registry.example:5000`.
+    /// The host as it appears in image names: `docker.io`, `registry.example:5000`.
     public var registry: String
     public var auth: RegistryAuth
     public var updatedAt: Timestamp
@@ -13,10 +13,10 @@ public struct RegistryLogin: Hashable, Sendable {
         self.updatedAt = updatedAt
     }
 
-    /// Docker's own, which images without a registry's name are at.
+    /// Docker Hub, the registry of images whose name has no host.
     public static let hub = "docker.io"
 
-    /// `registry:5000/team/web:1` is at `registry:5000`; what names no host is at `docker.io`.
+    /// Returns `registry:5000` for `registry:5000/team/web:1`, and `docker.io` for a name without a host.
     public static func registry(ofImage name: String) -> String {
         guard let slash = name.firstIndex(of: "/") else { return hub }
         let first = name[..<slash]
@@ -25,7 +25,8 @@ public struct RegistryLogin: Hashable, Sendable {
         return isHost ? registry(ofServer: String(first)) : hub
     }
 
-    /// - Parameter address: as people and Docker's clients write it: `https://index.docker.io/v1/`, or empty for Docker's own.
+    /// - Parameter address: as users and Docker clients write it, such as `https://index.docker.io/v1/`; empty means
+    ///   Docker Hub.
     public static func registry(ofServer address: String) -> String {
         let rest = address.firstRange(of: "://").map { address[$0.upperBound...] } ?? address[...]
         let host = String(rest.prefix { $0 != "/" })
@@ -49,12 +50,12 @@ extension Cluster {
         return logins.first { $0.registry == registry }
     }
 
-    /// Takes the place of the one at the same registry.
+    /// Adds the login, replacing any for the same registry.
     public mutating func keep(_ login: RegistryLogin) {
         logins = (logins.filter { $0.registry != login.registry } + [login]).sorted { $0.registry < $1.registry }
     }
 
-    /// Those that a node needs for a container's images.
+    /// The logins that a node needs to pull a container's images.
     public func logins(for container: ContainerSpec) -> [RegistryLogin] {
         if logins.isEmpty { return [] }
         let images = container.imageNames
@@ -67,14 +68,14 @@ extension Cluster {
 }
 
 extension ContainerSpec {
-    /// By which a node pulls one of the container's images: the service's own, else the cluster's.
+    /// The credentials for pulling one of the container's images: the service's own, otherwise the cluster's.
     public func account(for image: String, among logins: [RegistryLogin]) -> RegistryAuth? {
         if let own = ownAccount(for: image) { return own }
         let registry = RegistryLogin.registry(ofImage: image)
         return logins.first { $0.registry == registry }?.auth
     }
 
-    /// The service's account is one at the registry of its own image, and nobody else's business.
+    /// The service's credentials belong to the registry of its main image, and must not be sent to any other.
     fileprivate func ownAccount(for image: String) -> RegistryAuth? {
         RegistryLogin.registry(ofImage: image) == RegistryLogin.registry(ofImage: self.image) ? registryAuth : nil
     }

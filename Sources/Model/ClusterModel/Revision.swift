@@ -3,14 +3,14 @@ public import Primitives
 public enum RevisionTag: Sendable {}
 public typealias RevisionID = Identifier<RevisionTag>
 
-/// What a service or a stack was asked to be at some time, kept so that people can look at it and go back.
+/// A past spec of a service or stack, kept for inspection and rollback.
 ///
-/// It names secrets, configs and networks by their ids and holds nothing of their content.
+/// It refers to secrets, configs and networks by id, and holds none of their content.
 public struct Revision: Hashable, Sendable {
-    /// Whose it is.
+    /// The service or stack that the revision belongs to.
     public enum Subject: Hashable, Sendable {
         case service(ServiceID)
-        /// By its name: a stack is no object of its own.
+        /// Identified by name, because a stack is not a stored object.
         case stack(String)
     }
 
@@ -19,11 +19,11 @@ public struct Revision: Hashable, Sendable {
     public var subject: Subject
     /// Counts up from 1.
     public var number: UInt64
-    /// Since when it was so.
+    /// When this revision took effect.
     public var since: Timestamp
-    /// Ordered by name.
+    /// Sorted by name.
     public var services: [ServiceSpec]
-    /// The stack's other services, by name and ordered: they are the same in the next revision, and their specs stand there.
+    /// Sorted names of the stack's other services. They are unchanged in the next revision, which holds their specs.
     public var unchanged: [String]
 
     public init(
@@ -74,8 +74,8 @@ extension Revision.Subject: Choice {
 }
 
 extension ServiceSpec {
-    /// Whether somebody who goes back from one to the other would find anything else than before: tasks that were replaced by force are
-    /// the same, and so is what a registry's new password pulls, and how many replicas autoscaling has chosen.
+    /// Whether a rollback between the two specs would change nothing. Ignores forced updates, registry credentials, and
+    /// the replica count chosen by autoscaling.
     public func isSameRevision(as other: ServiceSpec) -> Bool { self == other || revised == other.revised }
 
     private var revised: ServiceSpec {
@@ -83,11 +83,11 @@ extension ServiceSpec {
         result.task.forceUpdate = 0
         result.task.namesSlotsAfterNodes = false
         result.task.container.registryAuth = nil
-        // Not how many replicas autoscaling has chosen, but whether there are any.
+        // For an autoscaled service, only whether there are any replicas counts.
         if isAutoscaled, case .replicated(let count) = mode { result.mode = .replicated(min(count, 1)) }
         return result
     }
 
-    /// The stack that it belongs to; nil without.
+    /// The service's stack; nil if none.
     public var stack: String? { labels[ClusterTask.stackLabel] }
 }

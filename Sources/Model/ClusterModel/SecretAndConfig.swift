@@ -1,13 +1,13 @@
 public import Primitives
 
-/// Bytes that reach a container as a file in memory and that no API returns.
+/// Data that a container gets as an in-memory file, and that no API returns.
 public struct Secret: Hashable, Sendable {
     public var id: SecretID
     public var meta: Meta
     public var name: String
     public var labels: [String: String]
     public var data: [UInt8]
-    /// Its placeholders are filled in for each task: ``PayloadTemplate``.
+    /// Whether placeholders are expanded for each task; see ``PayloadTemplate``.
     public var isTemplate: Bool
 
     public init(
@@ -37,14 +37,14 @@ extension Secret: StructMessage {
     }
 }
 
-/// Bytes that reach a container as a file.
+/// Data that a container gets as a file.
 public struct Config: Hashable, Sendable {
     public var id: ConfigID
     public var meta: Meta
     public var name: String
     public var labels: [String: String]
     public var data: [UInt8]
-    /// Its placeholders are filled in for each task: ``PayloadTemplate``.
+    /// Whether placeholders are expanded for each task; see ``PayloadTemplate``.
     public var isTemplate: Bool
 
     public init(

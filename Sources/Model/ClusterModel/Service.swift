@@ -1,27 +1,27 @@
 public import Primitives
 
-/// A wish for tasks of one kind, and where its last update stands.
+/// A service: the desired state of a set of like tasks, and the status of its last update.
 public struct Service: Hashable, Sendable {
     public var id: ServiceID
     public var meta: Meta
     public var spec: ServiceSpec
-    /// The raft index at which `spec.task` (or what tasks take from the rest of the spec) last changed. Tasks carry
-    /// the value they were made for: a task with another one is outdated. Of a job it is the newest run's number.
+    /// The Raft index at which `spec.task`, or another part of the spec that tasks inherit, last changed. Tasks carry
+    /// the value they were created for, and are outdated if it differs. For a job it identifies the latest run.
     public var taskVersion: UInt64
-    /// What `rollback` returns to.
+    /// The spec that `rollback` restores.
     public var previousSpec: ServiceSpec?
     public var update: UpdateStatus?
-    /// Published ports with the numbers that were chosen for them.
+    /// Published ports with their allocated numbers.
     public var ports: [PortConfig]
-    /// Where its name leads to in its networks; without any, to the tasks' addresses.
+    /// The addresses that the service name resolves to in its networks; if empty, it resolves to the tasks' addresses.
     public var virtualIPs: [VirtualIP]
-    /// The last one.
+    /// The most recent rebalance.
     public var rebalance: Rebalance?
-    /// Where slots have their volumes, in a service whose tasks stay there.
+    /// The node that holds each slot's volumes, for a service whose tasks stay with them.
     public var homes: [UInt64: NodeID]
-    /// Of a job.
+    /// Set for jobs only.
     public var job: JobStatus?
-    /// What autoscaling did last; nil where the number of replicas is the one that people gave.
+    /// The latest autoscaling change; nil if the replica count is the one that the user set.
     public var autoscale: AutoscaleStatus?
 
     public init(
@@ -70,7 +70,7 @@ extension Service: StructMessage {
     }
 }
 
-/// An address of a service in a network, which its containers translate to that of a task.
+/// A service's address in a network. Client containers translate it to the address of a task.
 public struct VirtualIP: Hashable, Sendable {
     public var network: NetworkID
     public var address: IPv4Address
@@ -90,18 +90,18 @@ extension VirtualIP: StructMessage {
     }
 }
 
-/// What the user wants of a service.
+/// The user-defined settings of a service.
 public struct ServiceSpec: Hashable, Sendable {
     /// A DNS label of at most 63 characters, unique in the cluster.
     public var name: String
     public var labels: [String: String]
-    /// ``task``, which its tasks have from it.
+    /// The storage of ``task``, shared with the service's tasks.
     public var sharedTask: Shared<TaskSpec>
     public var mode: ServiceMode
     public var update: UpdateConfig
     public var rollback: UpdateConfig
     public var endpointMode: EndpointMode
-    /// Published ports as asked for.
+    /// Published ports as requested.
     public var ports: [PortConfig]
 
     public init(
@@ -141,7 +141,7 @@ extension ServiceSpec: StructMessage {
 }
 
 extension ServiceSpec {
-    /// Why more than one of its tasks may run at a time, for people; nil where only one does.
+    /// A human-readable reason why several tasks may run at the same time; nil if at most one does.
     public var reasonForSeveralTasks: String? {
         switch mode {
         case .global, .globalJob: return "the service has a task on every node"
@@ -157,7 +157,8 @@ extension ServiceSpec {
 }
 
 extension ServiceSpec {
-    /// Leaves out what a job does not have: rolling updates, and `any` as restart condition, which means `on-failure` as with Docker.
+    /// Resets the settings that do not apply to jobs: rolling updates, and the restart condition `any`, which becomes
+    /// `on-failure` as in Docker.
     public mutating func adaptToJob() {
         guard mode.isJob else { return }
         (update, rollback) = (UpdateConfig(), UpdateConfig())
@@ -166,16 +167,16 @@ extension ServiceSpec {
 }
 
 public enum ServiceMode: Hashable, Sendable {
-    /// So many tasks, wherever they fit.
+    /// A number of tasks, on any nodes that have room.
     case replicated(UInt64)
     /// One task on every eligible node.
     case global
-    /// So many tasks that run to their end, and at most `concurrent` of them at a time.
+    /// A number of tasks that run to completion, at most `concurrent` at a time.
     case replicatedJob(completions: UInt64, concurrent: UInt64)
-    /// One task that runs to its end on every node that is eligible when the job starts.
+    /// One task that runs to completion on every node that is eligible when the job starts.
     case globalJob
 
-    /// The mode without its numbers: a service keeps it for life. As Docker's clients write it.
+    /// The mode without its counts, which never changes for a service. The raw values are Docker's.
     public enum Kind: String, Hashable, Sendable, CaseIterable {
         case replicated
         case global
@@ -192,7 +193,7 @@ public enum ServiceMode: Hashable, Sendable {
         }
     }
 
-    /// Its tasks are to end.
+    /// Whether the tasks run to completion.
     public var isJob: Bool {
         switch self {
         case .replicated, .global: false
@@ -244,12 +245,12 @@ public enum UpdateFailureAction: UInt8, FieldEnum, Hashable, Sendable, CaseItera
 
 /// How tasks are replaced. Defaults are Docker's.
 public struct UpdateConfig: Hashable, Sendable {
-    /// Tasks replaced at a time; 0 is all.
+    /// Tasks replaced at a time; 0 means all.
     public var parallelism: UInt64
     /// Pause between two batches.
     public var delay: Duration
     public var failureAction: UpdateFailureAction
-    /// How long a new task is watched for failure after it runs.
+    /// How long a new task is monitored for failure after it starts running.
     public var monitor: Duration
     /// The share of failed tasks, 0 to 1, above which the failure action is taken.
     public var maxFailureRatio: Double
@@ -289,7 +290,7 @@ public enum UpdateState: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
     case rollbackPaused = 4
     case rollbackCompleted = 5
 
-    /// As Docker writes it.
+    /// Docker's name for the state.
     public var name: String {
         switch self {
         case .updating: "updating"
@@ -302,7 +303,7 @@ public enum UpdateState: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
     }
 }
 
-/// Where an update stands; replicated, so that the next leader goes on from here.
+/// The progress of an update. It is replicated, so that a new leader can resume the update.
 public struct UpdateStatus: Hashable, Sendable {
     public var state: UpdateState
     public var startedAt: Timestamp
@@ -328,11 +329,11 @@ extension UpdateStatus: StructMessage {
     }
 }
 
-/// Where a service's name leads to.
+/// How a service's name is resolved.
 public enum EndpointMode: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
-    /// To one address, whatever becomes of the tasks.
+    /// To one virtual IP that is independent of the tasks.
     case vip = 0
-    /// To the addresses of the tasks, each time in another order.
+    /// To the addresses of the tasks, in a different order each time.
     case dnsrr = 1
 }
 

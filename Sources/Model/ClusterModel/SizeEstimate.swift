@@ -5,7 +5,8 @@ extension MessageValue {
     public var estimatedBytes: Int { serialized().count + SizeMeter.frameBytes }
 }
 
-/// Measures one thing after the other. Tasks that come together mostly have one spec, which is measured once.
+/// Estimates the encoded size of a series of values. Consecutive tasks usually share a spec, which is then measured
+/// only once.
 public struct SizeMeter: Sendable {
     /// Tags and lengths around a value.
     static let frameBytes = 16
@@ -21,7 +22,7 @@ public struct SizeMeter: Sendable {
             spec = task.sharedSpec
             specBytes = task.spec.estimatedBytes
         }
-        // Without the spec, which is left to the context.
+        // With this context the task is encoded without its spec.
         return specBytes + task.serialized(context: TransactionContext(sharesSpecs: true)).count
     }
 

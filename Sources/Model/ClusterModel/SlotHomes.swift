@@ -1,29 +1,30 @@
-/// Services whose tasks stay with their volumes, which are folders of a node.
+/// Keeps a service's tasks on the nodes that hold their local volumes.
 public enum SlotHomes {
-    /// Of the service: `true` or `false`. Without it, its volumes decide.
+    /// A service label, `true` or `false`. If it is absent, the service's volumes decide.
     public static let label = "swarm.sticky"
 }
 
-/// How a service's tasks keep to the nodes that have their volumes.
+/// How strongly a service's tasks are tied to the nodes that hold their volumes.
 public enum VolumeTie: Hashable, Sendable {
-    /// They go where there is room.
+    /// Tasks run on any node with room.
     case none
-    /// They go there while the node takes them.
+    /// Tasks run on the volume's node as long as it accepts them.
     case preferred
-    /// They go there, or wait.
+    /// Tasks run only on the volume's node, and wait otherwise.
     case firm
 }
 
 extension ServiceSpec {
-    /// Each slot has a home, which is stored. The label says so.
+    /// Whether the label is `true`, so that each slot has a stored home node.
     public var isSticky: Bool { labels[SlotHomes.label] == "true" }
 
-    /// Volumes without a name are not in a spec: they may tie its tasks as well (``tieOfVolumes``).
+    /// The tie that follows from the spec. Anonymous volumes are not in the spec, but can tie tasks too
+    /// (``tieOfVolumes``).
     public var volumeTie: VolumeTie {
         isSticky || task.container.mounts.contains { $0.folderName != nil } ? tieOfVolumes : .none
     }
 
-    /// The tie that follows if its tasks have volumes that are folders of their nodes.
+    /// The tie that applies if the tasks have volumes that are local directories.
     public var tieOfVolumes: VolumeTie {
         if let label = labels[SlotHomes.label] { return label == "true" ? .firm : .none }
         guard case .replicated(let replicas) = mode, replicas <= ModelLimits.homesPerService,
@@ -32,7 +33,7 @@ extension ServiceSpec {
         return replicas > 1 ? .preferred : .firm
     }
 
-    /// Whether the next task of a slot gets the volumes without a name that the former one had on the same node.
+    /// Whether the next task of a slot inherits its predecessor's anonymous volumes on the same node.
     public var handsOnVolumes: Bool {
         switch mode {
         case .replicated: tieOfVolumes != .none
@@ -43,7 +44,7 @@ extension ServiceSpec {
 }
 
 extension Mount {
-    /// Of a volume with a name that is a folder of its node; nil for other mounts.
+    /// The name of a named volume that is a local directory; nil for other mounts.
     public var folderName: String? {
         guard case .volume(let name, _, let definition) = source, !name.isEmpty, definition.isFolder else { return nil }
         return name

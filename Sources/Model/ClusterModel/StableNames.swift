@@ -1,12 +1,14 @@
-/// Round-robin DNS whose answers stay true: a service's name leads to two virtual IPs, in turn, instead of to its tasks.
+/// Round-robin DNS whose answers never go stale: a service's name resolves to two virtual IPs, in alternating order,
+/// instead of to its tasks.
 public enum StableNames {
-    /// Of the service; ``value``. The endpoint mode beside it is `dnsrr`, which earlier versions write into every service, and which
-    /// Docker's clients send back as they read it.
+    /// The service label, set to ``value``. It accompanies the endpoint mode `dnsrr`, which older versions write into
+    /// every service and Docker clients send back unchanged.
     public static let label = "swarm.names"
     public static let value = "stable"
-    /// As `swarmctl`, stacks and the API take it in the place of an endpoint mode.
+    /// The name that `swarmctl`, stacks and the API accept as an endpoint mode.
     public static let mode = "stable"
-    /// A proxy goes on to the second one where the first does not answer. More would leave a /24 little room for tasks.
+    /// A proxy falls back to the second address if the first does not respond. More would leave little room for tasks
+    /// in a /24.
     public static let addresses = 2
 }
 

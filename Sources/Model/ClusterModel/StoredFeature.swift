@@ -1,12 +1,12 @@
 public import Primitives
 
-/// What the state can hold since a later version than 0.1.0.
+/// A kind of state that was added after version 0.1.0.
 ///
-/// A program drops a field that it does not know, without a word: managers would come to different states, and a node would not do
-/// what it is to do. So a feature is written once every node reads it, in a format that older programs refuse as a whole, and
-/// from then on no older node is let in.
+/// A program silently drops fields that it does not know, so managers would diverge and nodes would ignore settings. A
+/// feature is therefore written only once every node can read it, in a format that older programs reject as a whole.
+/// From then on, older nodes cannot join.
 ///
-/// A message says in its `fields(_:)` which features it uses: `MessageCoder.uses(_:if:)`.
+/// A message declares the features that it uses in its `fields(_:)`, with `MessageCoder.uses(_:if:)`.
 public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvertible {
     case swapLimit
     case volumeDriver
@@ -21,7 +21,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     case constraintOperator
     case genericResource
     case imagePlatform
-    /// `Service.rebalance`, and what of a task belongs to it.
+    /// `Service.rebalance` and the related task fields.
     case rebalance
     case slotHome
     case revision
@@ -42,7 +42,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     case conflictCheck
     case nodeSlot
     case nodeVolume
-    /// Several `Service.virtualIPs` of one network.
+    /// Several `Service.virtualIPs` in one network.
     case stableName
 
     /// The first version that reads it.
@@ -57,10 +57,11 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         }
     }
 
-    /// Of transactions with it, and of snapshots from then on. Features of one version share one.
+    /// The format of transactions that use the feature, and of all later snapshots. Features of the same version share
+    /// a format.
     public var format: UInt8 { since < EngineVersion(0, 3, 0) ? 3 : 4 }
 
-    /// That of the newest feature: a state that has it can have no newer one.
+    /// The format of the newest feature. A state in this format already allows every feature.
     public static let newestFormat = allCases.map(\.format).max() ?? 1
 
     public var description: String {
@@ -100,13 +101,13 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     }
 }
 
-/// What the messages of a transaction have in common while they are written or read.
+/// State shared by the messages of a transaction during encoding or decoding.
 public final class TransactionContext {
-    /// Specs of tasks, each stored once: most tasks that change together are of one service.
+    /// Task specs, each stored once, because tasks that change together usually belong to one service.
     public private(set) var specs: [Shared<TaskSpec>]
-    /// Features of what was written.
+    /// The features used by the messages encoded so far.
     public fileprivate(set) var features: Set<StoredFeature> = []
-    /// Whether tasks name their spec by its number in the list.
+    /// Whether tasks refer to their spec by its position in ``specs``.
     public let sharesSpecs: Bool
     private var numbers: [ObjectIdentifier: UInt32] = [:]
 
@@ -115,16 +116,16 @@ public final class TransactionContext {
         specs = []
     }
 
-    /// Of a transaction that is read.
+    /// Creates the context for decoding a transaction.
     init(_ specs: [Shared<TaskSpec>]) {
         sharesSpecs = true
         self.specs = specs
     }
 
-    /// The spec's position in the list, from 1.
+    /// Returns the spec's 1-based position in the list, adding it if necessary.
     func number(of spec: Shared<TaskSpec>) -> UInt32 {
         if let known = numbers[spec.place] { return known }
-        // New tasks of a service have equal specs in different places.
+        // New tasks of a service have equal specs in separate boxes.
         if specs.last != spec { specs.append(spec) }
         let number = UInt32(specs.count)
         numbers[spec.place] = number
@@ -139,20 +140,21 @@ public final class TransactionContext {
 }
 
 extension MessageCoder {
-    /// Notes that a message has what programs without the feature would drop.
+    /// Records that a message contains data that programs without the feature would drop.
     func uses(_ feature: StoredFeature, if isUsed: Bool) {
         if isUsed, !isReading, let context = context as? TransactionContext { context.features.insert(feature) }
     }
 }
 
 extension Transaction {
-    /// Only says what agents observed of tasks: most transactions do, and what is new in them came with the tasks.
+    /// Whether the transaction holds only task status reports, as most do. Any new feature in them was already
+    /// introduced by the tasks.
     private var isOfReports: Bool { changes.allSatisfy { if case .observeTask = $0 { true } else { false } } }
 
-    /// What older programs would not read of it.
+    /// The features in the transaction that older programs could not read.
     public var features: [StoredFeature] { features(above: 0) }
 
-    /// - Parameter format: what is in it, or in an older one, is left out.
+    /// - Parameter format: features of this or an older format are omitted.
     public func features(above format: UInt8) -> [StoredFeature] {
         if format >= StoredFeature.newestFormat || isOfReports { return [] }
         let context = TransactionContext(sharesSpecs: true)

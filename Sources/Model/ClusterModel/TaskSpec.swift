@@ -1,6 +1,6 @@
 public import Primitives
 
-/// What every task of a service is made from.
+/// The template for all tasks of a service.
 public struct TaskSpec: Hashable, Sendable {
     public var container: ContainerSpec
     public var limits: ResourceLimits
@@ -8,12 +8,12 @@ public struct TaskSpec: Hashable, Sendable {
     public var restart: RestartPolicy
     public var placement: Placement
     public var networks: [NetworkAttachmentSpec]
-    /// nil is the default driver, json-file.
+    /// Nil means the default driver, json-file.
     public var logDriver: LogDriver?
-    /// Counts `--force`: a change replaces the tasks though nothing else changed.
+    /// Counts `--force` updates. A change replaces the tasks even if nothing else has changed.
     public var forceUpdate: UInt64
-    /// Of a global service: `{{.Task.Slot}}` is the node's id, as with Docker. Before 0.3.0 it was 0, and services of then keep the volumes
-    /// that are named so.
+    /// For a global service: `{{.Task.Slot}}` expands to the node id, as in Docker. Services created before 0.3.0
+    /// expand it to 0, so that they keep the volumes named that way.
     public var namesSlotsAfterNodes = false
 
     public init(
@@ -31,8 +31,8 @@ public struct TaskSpec: Hashable, Sendable {
         self.forceUpdate = forceUpdate
     }
 
-    /// Whether a task of one is as good as one of the other: how the image was come by is no part of what runs, and a volume keeps
-    /// the labels that it was made with.
+    /// Whether tasks of the two specs are interchangeable. Ignores registry credentials, which do not affect what runs,
+    /// and volume labels, because a volume keeps the labels it was created with.
     public func makesSameTask(as other: TaskSpec) -> Bool { self == other || running == other.running }
 
     private var running: TaskSpec {
@@ -42,7 +42,7 @@ public struct TaskSpec: Hashable, Sendable {
         return result
     }
 
-    /// Leaves volumes' labels out, for clusters in which not every node reads them.
+    /// Removes volume labels, for clusters in which some nodes cannot read them.
     ///
     /// - Returns: whether there were any.
     @discardableResult
@@ -72,13 +72,13 @@ extension TaskSpec: StructMessage {
 }
 
 extension Mount {
-    /// What the volume is made as; nil for other mounts.
+    /// The definition of the volume; nil for other mounts.
     public var volume: VolumeDefinition? {
         guard case .volume(_, _, let definition) = source else { return nil }
         return definition
     }
 
-    /// Whether versions before would mount something else.
+    /// Whether the mount uses an image or a subpath, so that older versions would mount something else.
     var isPartial: Bool { if case .image = source { true } else { !subpath.isEmpty } }
 
     fileprivate mutating func removeVolumeLabels() {
@@ -107,12 +107,12 @@ extension LogDriver: StructMessage {
     }
 }
 
-/// What a task may use at most; 0 is no limit.
+/// Resource limits of a task; 0 means unlimited.
 public struct ResourceLimits: Hashable, Sendable {
     public var nanoCPUs: Int64
     public var memoryBytes: Int64
     public var pids: Int64
-    /// Beside `memoryBytes`, which it needs; -1 is unlimited, nil as much again as `memoryBytes`.
+    /// Swap in addition to `memoryBytes`, which must be set. -1 is unlimited; nil means as much as `memoryBytes`.
     public var swapBytes: Int64?
 
     public init(nanoCPUs: Int64 = 0, memoryBytes: Int64 = 0, pids: Int64 = 0, swapBytes: Int64? = nil) {
@@ -144,7 +144,7 @@ public enum RestartCondition: UInt8, FieldEnum, Hashable, Sendable, CaseIterable
 public struct RestartPolicy: Hashable, Sendable {
     public var condition: RestartCondition
     public var delay: Duration
-    /// Restarts of one slot within `window`; 0 is without limit.
+    /// Maximum restarts of one slot within `window`; 0 means unlimited.
     public var maxAttempts: UInt64
     /// 0 counts all restarts since the spec last changed.
     public var window: Duration
@@ -176,9 +176,9 @@ public struct Placement: Hashable, Sendable {
     public var constraints: [Constraint]
     /// Labels (`node.labels.zone`) over whose values tasks are spread, in order.
     public var spread: [String]
-    /// 0 is without limit.
+    /// 0 means unlimited.
     public var maxReplicasPerNode: UInt64
-    /// What the image runs on; none is anything.
+    /// The platforms that the image supports; empty means any.
     public var platforms: [Platform]
 
     public init(
@@ -208,7 +208,7 @@ extension Placement: StructMessage {
 public struct NetworkAttachmentSpec: Hashable, Sendable {
     public var network: NetworkID
     public var aliases: [String]
-    /// The one that each of its tasks has, one after the other; nil is any.
+    /// A fixed address that the service's tasks use in succession; nil means any.
     public var address: IPv4Address?
 
     public init(network: NetworkID, aliases: [String] = [], address: IPv4Address? = nil) {

@@ -1,26 +1,26 @@
 public import Primitives
 
-/// What is proposed to Raft: changes that are applied all or none.
+/// A Raft proposal: changes that are applied atomically.
 ///
-/// Everything that is not the same on every manager (time, ids, randomness) is in here, put there by the proposer.
+/// The proposer includes everything that would differ between managers (time, ids, randomness).
 public struct Transaction: Hashable, Sendable {
     public var changes: [Change]
     /// When it was proposed, by the proposer's clock; becomes `createdAt` and `updatedAt`.
     public var time: Timestamp
-    /// Drawn at random by a proposer who may have to ask what became of it, and the same for all its attempts; 0 where nobody asks.
+    /// A random id, the same for all attempts, with which the proposer can query the outcome; 0 if it never will.
     public var id: UInt64 = 0
-    /// For one that is proposed again, since nobody knows what became of the first attempt: the raft index that the proposer had applied
-    /// before it. What it makes may have been made and removed since.
+    /// Set on a retry after an attempt with unknown outcome: the Raft index that the proposer had applied before the
+    /// first attempt. The objects that the transaction creates may have been created and removed since.
     public var earlierAttempt: UInt64?
-    /// Read from the log of a program that did not count removals: they count nowhere, or snapshots of before and after an update would
-    /// lead to different states.
+    /// The entry was written by a version that did not count removals. No manager counts its removals; otherwise
+    /// snapshots taken before and after an upgrade would lead to different states.
     public var predatesRemovalCount = false
 
-    /// It is refused where an object would get a published port, a subnet or an address that another one has. Older programs do not check
-    /// that, so it holds for transactions that say so.
+    /// Rejects the transaction if an object would get a published port, subnet or address that another one has. Opt-in,
+    /// because older programs do not perform this check.
     public var refusesConflicts = false
 
-    /// Whether it may give an object something that only one can have, besides its name.
+    /// Whether the transaction may give an object an exclusive resource other than its name.
     public var mayConflict: Bool {
         changes.contains { change in
             switch change {
@@ -32,7 +32,7 @@ public struct Transaction: Hashable, Sendable {
         }
     }
 
-    /// Whether it removes anything but tasks.
+    /// Whether the transaction removes any object other than a task.
     public var countsAsRemoval: Bool {
         changes.contains { change in
             switch change {
@@ -52,10 +52,10 @@ public struct Transaction: Hashable, Sendable {
 extension Transaction: StructMessage {
     public static let blank = Transaction(time: .zero)
 
-    /// Its context is a ``TransactionContext``.
+    /// The coder's context is a ``TransactionContext``.
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         if coder.isReading {
-            // The specs stand after the tasks that share them.
+            // The specs are encoded after the tasks that share them, so read ahead.
             var specs: [Shared<TaskSpec>] = []
             try coder.ahead { (coder) throws(MessageError) in try coder.list(50, "task_specs", &specs) }
             coder.context = TransactionContext(specs)
@@ -74,17 +74,17 @@ extension Transaction: StructMessage {
 }
 
 public enum Change: Hashable, Sendable {
-    /// Refused when the id exists, or a service, network, secret or config of this name.
+    /// Rejected if the id exists, or a service, network, secret or config with this name.
     case create(ClusterObject)
-    /// Refused when the stored `meta.version` is not that of the given object. `bySpec` marks a change that a user
-    /// asked for: it is the only one that moves `meta.specVersion`.
+    /// Rejected if the stored `meta.version` differs from the given object's. `bySpec` marks a change requested by a
+    /// user; only those advance `meta.specVersion`.
     case update(ClusterObject, bySpec: Bool)
-    /// Refused when the object is gone, or `version` is given and is not the stored one.
+    /// Rejected if the object does not exist, or if `version` is given and differs from the stored one.
     case delete(ObjectKey, version: UInt64?)
-    /// What a node's agent observed of a task. The agent is the only writer from `assigned` on, so there is no version
-    /// to check; a status that would move the task backwards, or of a task that is gone, changes nothing.
+    /// A task status reported by an agent. The agent is the only writer from `assigned` on, so there is no version to
+    /// check. The status is ignored if it would move the task backwards, or if the task no longer exists.
     case observeTask(TaskID, TaskStatus)
-    /// What the dispatcher observed of a node; a nil description keeps the stored one.
+    /// A node status observed by the dispatcher. A nil description keeps the stored one.
     case observeNode(NodeID, NodeStatus, NodeDescription?)
 }
 
@@ -147,22 +147,22 @@ extension Change: ChoiceMessage {
     }
 }
 
-/// Why a transaction changed nothing.
+/// The reason why a transaction was rejected.
 public enum TransactionRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     case exists(ObjectKey)
     case nameTaken(kind: String, name: String)
     case notFound(ObjectKey)
     case stale(ObjectKey, expected: UInt64, found: UInt64)
     case tooLarge(changes: Int)
-    /// Another object has what only one can have. The text says what, and whose it is.
+    /// Another object holds an exclusive resource. The text names the resource and its owner.
     case conflict(String)
-    /// An earlier attempt may have made it: something was removed since.
+    /// An earlier attempt may have created the object, and a removal has happened since.
     case perhapsRemoved(ObjectKey)
 
     public var description: String {
         switch self {
         case .exists(let key): "\(key) exists already"
-        // As Docker says it: scripts look for it.
+        // Docker's wording, which scripts match on.
         case .nameTaken(let kind, let name):
             "name conflicts with an existing object: \(kind) \(name) already exists"
         case .notFound(let key): "\(key) does not exist"
@@ -176,7 +176,7 @@ public enum TransactionRefusal: Error, Hashable, Sendable, CustomStringConvertib
 }
 
 extension Failure {
-    /// What a refused transaction is to whoever asked for it.
+    /// Converts a rejected transaction into the error for its caller.
     public init(_ refusal: TransactionRefusal) {
         let code: Code =
             switch refusal {

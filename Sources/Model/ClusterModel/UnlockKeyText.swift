@@ -54,7 +54,7 @@ extension UnlockKey: CustomStringConvertible {
             count -= 8
             bytes.append(UInt8(truncatingIfNeeded: bits >> UInt32(count)))
         }
-        // What is left over of the last digit is zero in a key that was written so.
+        // The unused bits of the last digit must be zero.
         guard bits & (1 << UInt32(count) - 1) == 0 else { return nil }
         self.init(bytes: bytes)
     }

@@ -1,6 +1,6 @@
-/// What a volume is made as, where it does not exist yet.
+/// The settings with which a volume is created if it does not exist yet.
 public struct VolumeDefinition: Hashable, Sendable {
-    /// A plugin's name; empty is `local`, the node's own.
+    /// A plugin name; empty means the built-in `local` driver.
     public var driver: String
     public var options: [String: String]
     public var labels: [String: String]
@@ -15,6 +15,6 @@ public struct VolumeDefinition: Hashable, Sendable {
 
     public var driverName: String { driver.isEmpty ? VolumeDefinition.localDriver : driver }
 
-    /// A folder of its node: nothing has to be mounted or asked for.
+    /// Whether the volume is a plain directory on its node, which needs no mount and no plugin.
     public var isFolder: Bool { driver.isEmpty && options.isEmpty }
 }

@@ -74,9 +74,9 @@ public struct IPv4Network: Hashable, Sendable, CustomStringConvertible, Lossless
 
 /// An IPv6 address.
 public struct IPv6Address: Hashable, Comparable, Sendable, CustomStringConvertible, LosslessStringConvertible {
-    /// The first eight bytes and the last eight, each as a number in host order.
+    /// The upper and lower eight bytes, each in host order.
     ///
-    /// Not one UInt128: in the payload of an enum it is loaded from memory of too small alignment (Swift 6.3).
+    /// Not a single UInt128, because Swift 6.3 loads that from under-aligned memory in an enum payload.
     public let high: UInt64
     public let low: UInt64
 
@@ -91,7 +91,8 @@ public struct IPv6Address: Hashable, Comparable, Sendable, CustomStringConvertib
 
     public var value: UInt128 { UInt128(high) << 64 | UInt128(low) }
 
-    /// Reads the forms of RFC 4291 section 2.2. nil for anything else, and with a zone, which would mean a link of one machine.
+    /// Parses the forms of RFC 4291 section 2.2. Nil for anything else, including a zone suffix, which is specific to
+    /// one machine.
     public init?(_ description: String) {
         let halves = description.split(separator: "::", omittingEmptySubsequences: false)
         guard halves.count <= 2, let first = halves.first, let last = halves.last,
@@ -120,13 +121,13 @@ public struct IPv6Address: Hashable, Comparable, Sendable, CustomStringConvertib
         return found
     }
 
-    /// As RFC 5952 has it: `2001:db8::1`.
+    /// The canonical form of RFC 5952: `2001:db8::1`.
     public var description: String {
         if high == 0, low >> 32 == 0xffff { return "::ffff:\(IPv4Address(value: UInt32(truncatingIfNeeded: low)))" }
         let groups = [high, low].flatMap { half in
             [48, 32, 16, 0].map { UInt16(truncatingIfNeeded: half >> UInt64($0)) }
         }
-        // The first of the longest runs of zeros is left out; a single one is not.
+        // Elide the first of the longest runs of zero groups, but never a single group.
         var gap = 0..<0
         var start = 0
         for index in 0...8 where index == 8 || groups[index] != 0 {
@@ -146,7 +147,7 @@ public struct IPv6Address: Hashable, Comparable, Sendable, CustomStringConvertib
     public static func < (a: Self, b: Self) -> Bool { (a.high, a.low) < (b.high, b.low) }
 }
 
-/// An address of either kind.
+/// An IPv4 or IPv6 address.
 public enum IPAddress: Hashable, Sendable, CustomStringConvertible, LosslessStringConvertible {
     case v4(IPv4Address)
     case v6(IPv6Address)

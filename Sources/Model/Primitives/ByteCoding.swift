@@ -1,4 +1,4 @@
-/// What was wrong with bytes that were to be decoded, and where.
+/// A decoding error and its position in the input.
 public struct DecodeError: Error, Hashable, Sendable, CustomStringConvertible {
     public var what: String
     /// Byte offset in the input.
@@ -16,7 +16,7 @@ public struct DecodeError: Error, Hashable, Sendable, CustomStringConvertible {
 public struct ByteReader: Sendable {
     private let bytes: ArraySlice<UInt8>
     private var position: Int
-    /// Of the format that is read, where there are several.
+    /// The version of the format being read, for formats that have several.
     public var version: UInt16 = 0
 
     public init(_ bytes: ArraySlice<UInt8>) {
@@ -54,7 +54,7 @@ public struct ByteReader: Sendable {
         return bytes[position..<position + count]
     }
 
-    /// Bytes preceded by their count as a 32-bit integer; a count above `maximum` is refused before anything is read.
+    /// Reads bytes prefixed with a 32-bit count. A count above `maximum` is rejected before the bytes are read.
     public mutating func readPrefixedBytes(maximum: Int) throws(DecodeError) -> ArraySlice<UInt8> {
         let start = offset
         let count = Int(try readUInt32())
@@ -80,10 +80,10 @@ public struct ByteReader: Sendable {
     }
 }
 
-/// Appends what ``ByteReader`` reads.
+/// Writes the encoding that ``ByteReader`` reads.
 public struct ByteWriter: Sendable {
     public private(set) var bytes: [UInt8] = []
-    /// As ``ByteReader/version``.
+    /// See ``ByteReader/version``.
     public var version: UInt16 = 0
 
     public init(reserving capacity: Int = 0) {

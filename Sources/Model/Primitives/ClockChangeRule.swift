@@ -1,21 +1,21 @@
-/// When the clocks of a time zone are put forward and back each year, as `TZ` says it (POSIX, with the additions of RFC 8536):
+/// A time zone's yearly daylight saving rule in `TZ` format (POSIX, with the extensions of RFC 8536):
 /// `CET-1CEST,M3.5.0,M10.5.0/3`.
 struct ClockChangeRule: Hashable, Sendable {
     private enum Day: Hashable, Sendable {
-        /// The `week`th such day of the month, the last one for 5; 0 is Sunday.
+        /// The `week`th occurrence of `day` in the month. Week 5 is the last one; day 0 is Sunday.
         case weekday(month: Int64, week: Int64, day: Int64)
-        /// Counted from 1, without 29 February.
+        /// Day of the year from 1, not counting 29 February.
         case julian(Int64)
-        /// Counted from 0.
+        /// Day of the year from 0.
         case ordinal(Int64)
     }
 
     private struct Change: Hashable, Sendable {
         var day: Day
-        /// Seconds of that day, by the clocks of before.
+        /// Seconds since midnight, in the local time in effect before the change.
         var time: Int64
 
-        /// By the clocks of before.
+        /// Seconds since 1970, in the local time in effect before the change.
         func seconds(in year: Int64) -> Int64 {
             let start = Timestamp.daysSinceEpoch(year: year, month: 1, day: 1)
             let days: Int64
@@ -67,13 +67,13 @@ struct ClockChangeRule: Hashable, Sendable {
         summer = Summer(offset: offset, start: start, end: end)
     }
 
-    /// Seconds east of UTC, at seconds since 1970.
+    /// The offset in seconds east of UTC; `time` is in seconds since 1970.
     func offset(at time: Int64) -> Int64 {
         guard let summer else { return standard }
         let year = Timestamp.civilDate(daysSinceEpoch: (time + standard).flooredQuotient(86_400)).year
         let start = summer.start.seconds(in: year) - standard
         let end = summer.end.seconds(in: year) - summer.offset
-        // South of the equator summer goes over the turn of the year.
+        // In the southern hemisphere, summer spans the new year.
         let isSummer = start < end ? start <= time && time < end : !(end <= time && time < start)
         return isSummer ? summer.offset : standard
     }
@@ -129,7 +129,7 @@ struct ClockChangeRule: Hashable, Sendable {
             return value
         }
 
-        /// Hours, and minutes and seconds where they are said; in seconds.
+        /// Parses hours with optional minutes and seconds, and returns seconds.
         mutating func offset(hours: Int64) -> Int64? {
             let sign: Int64 = skip("-") ? -1 : 1
             if sign == 1 { _ = skip("+") }

@@ -1,7 +1,7 @@
 extension [UInt8] {
-    /// The number's digits.
+    /// Appends the number as ASCII digits.
     public mutating func append(decimal number: UInt64) {
-        // As most are, in what is made a hundred times a second.
+        // Fast path: most numbers have one digit, in output that is generated a hundred times a second.
         if number < 10 { return append(UInt8(ascii: "0") + UInt8(number)) }
         let start = count
         var rest = number

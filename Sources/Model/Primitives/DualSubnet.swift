@@ -21,7 +21,7 @@ public struct IPv6Network: Hashable, Sendable, CustomStringConvertible, Lossless
 
     private static func mask(_ length: UInt8) -> UInt128 { length == 0 ? 0 : ~UInt128(0) << (128 - UInt128(length)) }
 
-    /// Of addresses that are nobody's outside (RFC 4193), from random bits.
+    /// Returns a unique local /64 (RFC 4193) built from random bits.
     public static func unique(_ random: UInt128) -> IPv6Network? {
         let address = IPv6Address(high: 0xfd << 56 | UInt64(truncatingIfNeeded: random) >> 8, low: 0)
         return IPv6Network(address: address, prefixLength: 64)
@@ -36,31 +36,31 @@ public struct IPv6Network: Hashable, Sendable, CustomStringConvertible, Lossless
     public func overlaps(_ other: IPv6Network) -> Bool { contains(other.address) || other.contains(address) }
 }
 
-/// How the IPv6 addresses of a network follow from those of IPv4: the host that is 5 in one subnet is 5 in the other.
+/// Maps a network's IPv4 addresses to its IPv6 addresses: host 5 of one subnet is host 5 of the other.
 public struct DualSubnet: Hashable, Sendable {
     public let ipv4: IPv4Network
     public let ipv6: IPv6Network
 
-    /// Every host of IPv4 has room there.
+    /// Leaves room for every IPv4 host number.
     public static let greatestPrefixLength: UInt8 = 96
 
-    /// nil where the subnet of IPv6 is too small.
+    /// Nil if the IPv6 subnet is too small.
     public init?(_ ipv4: IPv4Network, _ ipv6: IPv6Network) {
         guard ipv6.prefixLength <= DualSubnet.greatestPrefixLength else { return nil }
         self.ipv4 = ipv4
         self.ipv6 = ipv6
     }
 
-    /// Of an address of the IPv4 subnet.
+    /// The IPv6 address for a host of the IPv4 subnet.
     @inlinable
     public func address(of host: IPv4Address) -> IPv6Address {
         IPv6Address(high: ipv6.address.high, low: ipv6.address.low | UInt64(host.value &- ipv4.address.value))
     }
 
-    /// The same with the prefix length behind it: `fd00:1::5/64`.
+    /// The IPv6 address with its prefix length: `fd00:1::5/64`.
     public func place(of host: IPv4Address) -> String { "\(address(of: host))/\(ipv6.prefixLength)" }
 
-    /// nil where it is none of a host of the IPv4 subnet.
+    /// Nil if the address corresponds to no host of the IPv4 subnet.
     @inlinable
     public func ipv4(of address: IPv6Address) -> IPv4Address? {
         guard address.high == ipv6.address.high, address.low >> 32 == ipv6.address.low >> 32 else { return nil }

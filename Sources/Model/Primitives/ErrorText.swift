@@ -1,11 +1,12 @@
-/// What a call says of its failure. It is sent in a header, where a visible ASCII character takes one byte and any other byte three; a header
-/// that is too large for one frame of HTTP/2 ends the connection, with all calls on it.
+/// Shortens the error message of an RPC. It is sent in a header, where a printable ASCII character takes one byte and
+/// any other byte three. A header that exceeds one HTTP/2 frame closes the connection, with all its calls.
 public enum ErrorText {
-    /// Room for a text, of the 16 KiB that a frame of HTTP/2 has.
+    /// The budget for a message, out of the 16 KiB of an HTTP/2 frame.
     public static let headerBytes = 4 << 10
     private static let gap = "..."
 
-    /// The text, or else its first line, which says what has failed, and its end, which may say why.
+    /// Returns the text if it fits. Otherwise keeps its first line, which says what failed, and its end, which may say
+    /// why.
     public static func fitting(_ text: String, into room: Int = ErrorText.headerBytes) -> String {
         let text = Array(text.unicodeScalars)
         guard bytes(of: text) > room else { return string(text[...]) }
@@ -19,7 +20,7 @@ public enum ErrorText {
         return first + start + string(end(of: rest, within: left - bytes(of: start.unicodeScalars)))
     }
 
-    /// Without its middle, where it has no room.
+    /// Cuts out the middle of a line that does not fit.
     private static func shortened(_ line: ArraySlice<Unicode.Scalar>, to room: Int) -> String {
         guard bytes(of: line) > room else { return string(line) }
         let half = (room - gap.utf8.count) / 2

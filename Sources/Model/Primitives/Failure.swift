@@ -1,4 +1,4 @@
-/// An error that reaches a person: what kind it is, what failed and what to do, and what caused it.
+/// A user-facing error: a code, a message that says what failed and what to do, and the cause.
 public struct Failure: Error, Sendable, CustomStringConvertible {
     /// The kinds of failure, with the meaning of gRPC's status codes. Extensible: switch with a default.
     public struct Code: Hashable, Sendable, CustomStringConvertible {
@@ -32,14 +32,14 @@ public struct Failure: Error, Sendable, CustomStringConvertible {
         public static let failedPrecondition = Code(.failedPrecondition)
         public static let permissionDenied = Code(.permissionDenied)
         public static let unauthenticated = Code(.unauthenticated)
-        /// It may work in a moment: no leader, no connection.
+        /// A retry may succeed soon: there is no leader, or no connection.
         public static let unavailable = Code(.unavailable)
-        /// The change may have been made, or may still be: look before it is made again.
+        /// The change may have been applied, or may still be. Check before retrying.
         public static let unknown = Code(.unknown)
         public static let resourceExhausted = Code(.resourceExhausted)
         public static let deadlineExceeded = Code(.deadlineExceeded)
         public static let unimplemented = Code(.unimplemented)
-        /// Stored data is damaged.
+        /// Stored data is corrupt.
         public static let dataLoss = Code(.dataLoss)
         public static let `internal` = Code(.internal)
 

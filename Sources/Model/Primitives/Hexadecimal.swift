@@ -1,4 +1,4 @@
-/// Bytes as two lowercase digits each.
+/// Encodes bytes as two lowercase hexadecimal digits each.
 public enum Hexadecimal {
     private static let digits = Array("0123456789abcdef".utf8)
 
@@ -12,7 +12,7 @@ public enum Hexadecimal {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Nil for an odd number of characters, and for one that is no digit.
+    /// Nil for an odd length, or a character that is not a hexadecimal digit.
     public static func bytes(of text: some StringProtocol) -> [UInt8]? {
         let digits = Array(text.utf8)
         guard digits.count % 2 == 0 else { return nil }

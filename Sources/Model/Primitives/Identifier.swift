@@ -30,7 +30,7 @@ public struct Identifier<Entity>: Hashable, Comparable, Sendable, CustomStringCo
 
     public var description: String {
         String(unsafeUninitializedCapacity: IdentifierText.length) { digits in
-            // Two machine words at most: a division of 128 bits for each digit would take ten times as long.
+            // Split into machine words first: a 128-bit division per digit would be ten times slower.
             let (rest, low) = value.quotientAndRemainder(dividingBy: IdentifierText.twelveDigits)
             let (top, middle) = rest.quotientAndRemainder(dividingBy: IdentifierText.twelveDigits)
             digits[0] = IdentifierText.digit(UInt64(top))

@@ -1,4 +1,4 @@
-/// Names that Linux has numbers for, in the order of these.
+/// Names of Linux constants, in the order of their numbers.
 public enum KernelNames {
     /// capabilities(7), without `CAP_`: linux/capability.h.
     public static let capabilities = [
@@ -16,7 +16,8 @@ public enum KernelNames {
         "msgqueue", "nice", "rtprio", "rttime",
     ]
 
-    /// What is wrong with a capability as people write it, `CAP_NET_ADMIN`, `net_admin` or `ALL`; nil for one that there is.
+    /// Validates a capability as users write it (`CAP_NET_ADMIN`, `net_admin` or `ALL`). Returns an error message, or
+    /// nil if it exists.
     public static func fault(ofCapability text: String) -> String? {
         var name = text.uppercased()
         if name.hasPrefix("CAP_") { name.removeFirst(4) }
@@ -24,7 +25,7 @@ public enum KernelNames {
         return "\"\(text)\" is not a capability" + advice(for: name, among: capabilities, "capabilities(7)")
     }
 
-    /// The same of a limit, `nofile`.
+    /// Validates a resource limit name such as `nofile`. Returns an error message, or nil if it exists.
     public static func fault(ofResourceLimit name: String) -> String? {
         if resourceLimits.contains(name) { return nil }
         return "\"\(name)\" is not a limit of processes" + advice(for: name, among: resourceLimits, "setrlimit(2)")

@@ -1,5 +1,5 @@
 extension UInt8 {
-    /// Of ASCII.
+    /// ASCII only.
     public var isLetterOrDigit: Bool {
         switch self {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),

@@ -1,11 +1,11 @@
-/// What somebody may have meant by a word that there is not.
+/// Suggests corrections for an unknown word.
 public enum Misspelling {
-    /// - Returns: the known words that are a letter away, or two of a longer word, in their order.
+    /// - Returns: the known words within edit distance 1 (2 for words of six or more letters), in their original order.
     public static func near(_ word: String, among known: [String]) -> [String] {
         known.filter { distance($0, word) <= (word.count < 6 ? 1 : 2) }
     }
 
-    /// Letters to add, to remove, to replace or to swap with the next (Damerau).
+    /// The number of insertions, deletions, substitutions and adjacent transpositions (Damerau).
     private static func distance(_ first: String, _ second: String) -> Int {
         let (a, b) = (Array(first), Array(second))
         guard abs(a.count - b.count) <= 2 else { return .max }

@@ -1,5 +1,5 @@
 extension Duration {
-    /// Go's notation: `1m30s`, `1.5h`, `100ms`; `0` needs no unit. Nil for another text.
+    /// Parses Go's notation: `1m30s`, `1.5h`, `100ms`; `0` needs no unit. Nil if invalid.
     public init?(goNotation text: String) {
         if text == "0" {
             self = .zero
@@ -28,7 +28,7 @@ extension Duration {
         "h": 3_600_000_000_000,
     ]
 
-    /// As Docker tells people of ages: `5 minutes`, `About an hour`.
+    /// The duration in Docker's wording for ages: `5 minutes`, `About an hour`.
     public var inWords: String {
         let seconds = max(0, components.seconds)
         let hours = (seconds + 1800) / 3600
@@ -52,8 +52,8 @@ extension Duration {
 }
 
 extension Int64 {
-    /// A decimal number times a factor, rounded down; exact, unlike a floating-point product. Nil for another text, or too large a
-    /// number.
+    /// Parses a decimal number and multiplies it by a factor, rounding down. Exact, unlike a floating-point product.
+    /// Nil if invalid or on overflow.
     public init?(decimal number: String, times factor: Int64) {
         let parts = number.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count <= 2, number.utf8.contains(where: \.isDigit),
@@ -73,7 +73,8 @@ extension Int64 {
 }
 
 extension Int64 {
-    /// A size as disks have it: `20GB` are 20,000,000,000 bytes, `20GiB` 20 times 2^30; without a unit it is bytes. Nil for another text.
+    /// Parses a disk size: `20GB` is 20,000,000,000 bytes, `20GiB` is 20 times 2^30, and no unit means bytes. Nil if
+    /// invalid.
     public init?(bytesNotation text: String) {
         let number = text.prefix { $0.isNumber || $0 == "." }
         let unit = text[number.endIndex...].drop { $0 == " " }.lowercased()
@@ -89,8 +90,8 @@ extension Int64 {
         self.init(decimal: String(number), times: factor)
     }
 
-    /// Docker's sizes, powers of 1024 whatever the unit's spelling: `50M`, `1.5gb`, `64MiB`, `4096`. Nil for another text, or too large a
-    /// number.
+    /// Parses a Docker size, whose units are powers of 1024 in any spelling: `50M`, `1.5gb`, `64MiB`, `4096`. Nil if
+    /// invalid or on overflow.
     public init?(dockerSize text: String) {
         let lower = text.lowercased()
         let number = lower.prefix { $0.isASCII && $0.isNumber || $0 == "." }
@@ -103,7 +104,8 @@ extension Int64 {
 }
 
 extension FixedWidthInteger {
-    /// A whole count of bytes, as options of Docker's drivers and mounts have it: `10m`, `1gb`. Nil for another text, or too large a number.
+    /// Parses an integer size, as in the options of Docker's drivers and mounts: `10m`, `1gb`. Nil if invalid or on
+    /// overflow.
     public init?(byteOption text: String) {
         let digits = text.prefix { $0.isNumber }
         guard let count = Self(digits) else { return nil }

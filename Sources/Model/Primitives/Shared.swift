@@ -1,4 +1,4 @@
-/// A large value that many others have alike: a copy of it is one count of references, and it is in memory once.
+/// An immutable box for a large value with many owners. A copy costs one retain, and the value is in memory once.
 public struct Shared<Value: Sendable>: Sendable {
     @usableFromInline final class Box: Sendable {
         @usableFromInline let value: Value
@@ -10,15 +10,16 @@ public struct Shared<Value: Sendable>: Sendable {
 
     @inlinable public init(_ value: Value) { box = Box(value) }
 
-    /// Others keep theirs when this one's is changed.
+    /// Setting the value replaces the box, so other copies are not affected.
     ///
-    /// Not `_read` and `_modify`: where the value is a struct of very many fields, the compiler (6.3.1) uses what they yield after their end.
+    /// Does not use `_read` and `_modify`: for a struct with very many fields, the compiler (6.3.1) uses the yielded
+    /// value after the accessor has ended.
     @inlinable public var value: Value {
         get { box.value }
         set { box = Box(newValue) }
     }
 
-    /// The same for values that are in one place of memory, for as long as one of them is there.
+    /// The identity of the box. Valid only while a copy keeps the box alive.
     @inlinable public var place: ObjectIdentifier { ObjectIdentifier(box) }
 }
 

@@ -8,7 +8,8 @@ extension StringProtocol {
 }
 
 extension String {
-    /// The names of a path from the root on, by its text alone: `.` is left out, `..` takes one off, and nothing is above the root.
+    /// The components of a path from the root, resolved lexically: `.` is dropped, `..` removes one component, and the
+    /// root has no parent.
     public var pathNames: [Substring] {
         var names: [Substring] = []
         for name in split(separator: "/") where name != "." {
@@ -17,7 +18,7 @@ extension String {
         return names
     }
 
-    /// As a part of a URL: only letters, digits and `-_.~` stand for themselves (RFC 3986 §2.3).
+    /// Percent-encodes everything except letters, digits and `-_.~`, for use in a URL (RFC 3986 §2.3).
     public var percentEncoded: String {
         var encoded = ""
         for byte in utf8 {

@@ -31,7 +31,6 @@ public struct Instant: Hashable, Comparable, Sendable {
         self.nanoseconds = nanoseconds
     }
 
-    /// Never comes.
     public static let distantFuture = Instant(nanoseconds: .max)
 
     public static func < (a: Instant, b: Instant) -> Bool { a.nanoseconds < b.nanoseconds }
@@ -44,7 +43,7 @@ public struct Instant: Hashable, Comparable, Sendable {
 }
 
 extension Int64 {
-    /// The nearest value that there is: what users and nodes say must not trap.
+    /// Clamps on overflow, because input from users and nodes must not cause a trap.
     public func saturatingAdd(_ other: Int64) -> Int64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? (other < 0 ? .min : .max) : sum
@@ -104,7 +103,7 @@ extension Timestamp {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// As HTTP's Date has it (RFC 9110 §5.6.7): `Sun, 06 Nov 1994 08:49:37 GMT`.
+    /// The format of HTTP's Date header (RFC 9110 §5.6.7): `Sun, 06 Nov 1994 08:49:37 GMT`.
     public var httpDate: String {
         // The first day, 1 January 1970, was a Thursday.
         let days = (nanoseconds - (nanoseconds < 0 ? 86_399_999_999_999 : 0)) / 86_400_000_000_000
@@ -116,8 +115,8 @@ extension Timestamp {
         return "\(weekday), \(day) \(month) \(date.prefix(4)) \(time) GMT"
     }
 
-    /// Parses RFC 3339 with an optional fraction and either `Z` or a numeric offset; nil if it is not that, or outside of the
-    /// years 1678 to 2261, which a timestamp holds: images of reproducible builds are from the year 1.
+    /// Parses RFC 3339 with an optional fraction and either `Z` or a numeric offset. Nil if invalid, or outside the
+    /// representable years 1678 to 2261; images from reproducible builds are dated year 1.
     public init?(rfc3339 text: String) {
         var scanner = DigitScanner(Array(text.utf8))
         guard let year = scanner.digits(4), scanner.skip("-"), let month = scanner.digits(2), scanner.skip("-"),

@@ -1,13 +1,13 @@
-/// Puts together what several sources give, each in the order of time: next comes the oldest of their first elements.
+/// Merges several time-ordered sources by always taking the oldest of their first elements.
 public struct TimeMerge<Element> {
-    /// The latest first; one of each source at most.
+    /// At most one element per source, newest first.
     private var heads: [(time: Timestamp, source: Int, element: Element)] = []
 
     public init() {}
 
     public var isEmpty: Bool { heads.isEmpty }
 
-    /// The source's next element, once its last one was taken.
+    /// Adds a source's next element. Call it only after the source's previous element was taken.
     public mutating func add(_ element: Element, at time: Timestamp, from source: Int) {
         var (low, high) = (0, heads.count)
         while low < high {
@@ -17,7 +17,7 @@ public struct TimeMerge<Element> {
         heads.insert((time, source, element), at: low)
     }
 
-    /// - Returns: nil where there is none.
+    /// - Returns: the oldest element; nil if there is none.
     public mutating func next() -> (source: Int, element: Element)? {
         heads.popLast().map { ($0.source, $0.element) }
     }

@@ -1,16 +1,16 @@
-/// How far the clocks of a time zone are from UTC, at any time: what a file of the system's time zones says (RFC 8536).
+/// A time zone's UTC offset at any time, from the system's TZif files (RFC 8536).
 public struct TimeZoneRules: Hashable, Sendable {
     private struct Change: Hashable, Sendable {
         /// Seconds since 1970 UTC.
         var time: Int64
-        /// From then on, in seconds east of UTC.
+        /// The offset from then on, in seconds east of UTC.
         var offset: Int64
     }
 
     private var changes: [Change] = []
-    /// Before the first change, and where nothing else is said.
+    /// The offset before the first change, and the fallback if there is no other data.
     private var firstOffset: Int64 = 0
-    /// Behind the last change.
+    /// Applies after the last change.
     private var rule: ClockChangeRule?
 
     public static let utc = TimeZoneRules()
@@ -23,12 +23,12 @@ public struct TimeZoneRules: Hashable, Sendable {
         self.rule = rule
     }
 
-    /// - Parameter bytes: of a file below `/usr/share/zoneinfo`.
-    /// - Returns: nil where they are none.
+    /// - Parameter bytes: the content of a file under `/usr/share/zoneinfo`.
+    /// - Returns: nil if it is not a valid TZif file.
     public init?(file bytes: [UInt8]) {
         var reader = BigEndianReader(bytes)
         guard let first = Header(&reader) else { return nil }
-        // Since the second version of the format the file says all again, in 64 bits.
+        // From format version 2 on, the file repeats all data with 64-bit times.
         var header = first
         if first.version >= UInt8(ascii: "2") {
             guard reader.skip(first.contentBytes(timeBytes: 4)), let second = Header(&reader) else { return nil }
@@ -59,7 +59,7 @@ public struct TimeZoneRules: Hashable, Sendable {
     public func offset(at time: Timestamp) -> Int64 {
         let seconds = time.nanoseconds.flooredQuotient(1_000_000_000)
         if let rule, changes.last.map({ $0.time <= seconds }) ?? true { return rule.offset(at: seconds) }
-        // The first that is later.
+        // Binary search for the first later change.
         var (low, high) = (0, changes.count)
         while low < high {
             let middle = (low + high) / 2
@@ -109,7 +109,7 @@ private struct BigEndianReader {
 
     mutating func skip(_ bytes: [UInt8]) -> Bool { rest.starts(with: bytes) && skip(bytes.count) }
 
-    /// With its sign, but for a single byte.
+    /// Reads a signed number; a single byte is unsigned.
     mutating func number(of count: Int) -> Int64? {
         let bytes = rest.prefix(count)
         guard bytes.count == count, skip(count) else { return nil }
@@ -122,7 +122,7 @@ private struct BigEndianReader {
         return (0..<count).compactMap { _ in number(of: size) }
     }
 
-    /// What stands between two line feeds.
+    /// Reads the text between two line feeds.
     mutating func line() -> String? {
         guard skip([UInt8(ascii: "\n")]), let end = rest.firstIndex(of: UInt8(ascii: "\n")) else { return nil }
         return String(decoding: rest[..<end], as: UTF8.self)
@@ -130,7 +130,7 @@ private struct BigEndianReader {
 }
 
 extension Int64 {
-    /// Rounded down, also below zero; the divisor is positive.
+    /// Division that rounds toward negative infinity. The divisor must be positive.
     public func flooredQuotient(_ divisor: Int64) -> Int64 {
         let (quotient, remainder) = quotientAndRemainder(dividingBy: divisor)
         return remainder < 0 ? quotient - 1 : quotient

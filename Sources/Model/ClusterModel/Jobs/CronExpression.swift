@@ -1,11 +1,11 @@
 public import Primitives
 
-/// When something is due, as in crontab(5): minute, hour, day of the month, month, day of the week.
+/// A schedule in crontab(5) format: minute, hour, day of the month, month, day of the week.
 public struct CronExpression: Hashable, Sendable {
     private struct Field {
         var name: String
         var range: ClosedRange<Int>
-        /// In the place of the range's first numbers.
+        /// Aliases for the numbers, starting at the lower bound of the range.
         var names: [Substring] = []
     }
 
@@ -24,18 +24,18 @@ public struct CronExpression: Hashable, Sendable {
         "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
     ]
 
-    /// As it was written.
+    /// The original text.
     public let text: String
-    // A bit for each number.
+    // Bit sets, one bit per value.
     private let minutes: UInt64
     private let hours: UInt64
     private let days: UInt64
     private let months: UInt64
     private let weekdays: UInt64
-    /// Where day and day of the week are both restricted, one of them is enough.
+    /// False if both the day of the month and the day of the week are restricted: then either match suffices.
     private let needsBothDays: Bool
 
-    /// - Throws: ``Failure`` `invalidArgument`, saying which part is wrong; also for what is never due.
+    /// - Throws: ``Failure`` `invalidArgument`, naming the invalid part. Also thrown for a schedule that is never due.
     public init(_ text: String) throws(Failure) {
         self.text = text
         let written = CronExpression.shorthands[text] ?? text
@@ -60,7 +60,7 @@ public struct CronExpression: Hashable, Sendable {
         months = sets[3]
         weekdays = sets[4] | (sets[4] >> 7 & 1)
         needsBothDays = parts[2].hasPrefix("*") || parts[4].hasPrefix("*")
-        // Whether there is such a day depends on no date: the calendar repeats itself.
+        // Any start date will do for this check, because the calendar repeats.
         guard nextMinute(behind: 0) != nil else {
             throw Failure(.invalidArgument, "\"\(text)\" is not a schedule: there is no such day")
         }
@@ -94,7 +94,7 @@ public struct CronExpression: Hashable, Sendable {
                 guard let first = ends.first.flatMap(number), let last = ends.last.flatMap(number), first <= last else {
                     throw refuse(item)
                 }
-                // `5/15` goes on to the end.
+                // `5/15` runs from 5 to the end of the range.
                 range = first...(ends.count == 1 && halves.count == 2 ? field.range.upperBound : last)
             }
             for value in stride(from: range.lowerBound, through: range.upperBound, by: step) { set |= 1 << value }
@@ -105,15 +105,15 @@ public struct CronExpression: Hashable, Sendable {
     // MARK: Time
 
     private static let minutesPerDay: Int64 = 1440
-    /// 29 February is the same day of the week after 40 years at the latest.
+    /// Search limit: 29 February falls on the same day of the week again after at most 40 years.
     private static let daysMax: Int64 = 41 * 366
-    /// Longer than clocks are put back.
+    /// Longer than any backward clock change.
     private static let minutesInStep: Int64 = 180
 
-    /// When it is due for the next time.
+    /// Returns the next due time.
     ///
-    /// A time that the clocks leave out in spring counts as so much later, and one that they show twice in autumn counts once; what
-    /// is due every hour is so all the time.
+    /// A time skipped by the daylight saving change in spring is shifted forward by the gap, and a time repeated in
+    /// autumn counts once. A schedule that covers every hour keeps firing through both changes.
     public func next(after time: Timestamp, in zone: TimeZoneRules) -> Timestamp? {
         func offset(_ minute: Int64) -> Int64 { zone.offset(at: Timestamp(minute: minute)).flooredQuotient(60) }
         var minute = time.nanoseconds.flooredQuotient(Timestamp.nanosecondsPerMinute)
@@ -126,7 +126,7 @@ public struct CronExpression: Hashable, Sendable {
         let before = offset(minute)
         guard let local = nextMinute(behind: minute + before) else { return nil }
         let found = local - before
-        // The clocks may be changed until then.
+        // The UTC offset may change before then.
         let after = offset(found)
         let changed = local - after
         return Timestamp(minute: offset(changed) == after ? changed : found)
@@ -138,7 +138,7 @@ public struct CronExpression: Hashable, Sendable {
         return minutes >> (time % 60) & 1 == 1 && hours >> (time / 60) & 1 == 1 && isDue(day: day)
     }
 
-    /// All in local minutes and days since 1970.
+    /// Returns the first due minute after `minute`. Minutes and days count from 1970, in local time.
     private func nextMinute(behind minute: Int64) -> Int64? {
         let first = (minute + 1).flooredQuotient(CronExpression.minutesPerDay)
         for day in first..<first + CronExpression.daysMax where isDue(day: day) {

@@ -1,17 +1,18 @@
 public import Primitives
 
-/// Finds a time zone by its name, as `Europe/Berlin`; nil where this machine does not know it.
+/// Looks up a time zone by name, such as `Europe/Berlin`; nil if this machine does not know it.
 public typealias TimeZones = @Sendable (String) -> TimeZoneRules?
 
-/// When a job runs by itself. Said by labels of its service, which every client passes on as they are.
+/// The schedule on which a job runs automatically. Configured with service labels, which every client passes through
+/// unchanged.
 public struct JobSchedule: Hashable, Sendable {
-    /// What becomes of a run that is due while the one before it is not over.
+    /// The policy for a run that is due while the previous one is still active.
     public enum Concurrency: String, Hashable, Sendable, CaseIterable {
-        /// It starts beside the other one.
+        /// Both runs proceed.
         case allow
-        /// It is left out.
+        /// The new run is skipped.
         case forbid
-        /// The other one is stopped.
+        /// The previous run is stopped.
         case replace
     }
 
@@ -22,14 +23,14 @@ public struct JobSchedule: Hashable, Sendable {
         case history = "swarm.job.history"
     }
 
-    /// Also one that there is not: it is refused.
+    /// Also true for unknown labels with the prefix, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool { name.hasPrefix("swarm.job.") }
 
     public var times: CronExpression
-    /// As the system's database of time zones names it: `Europe/Berlin`.
+    /// A name from the system's time zone database, such as `Europe/Berlin`.
     public var timeZone: String
     public var concurrency: Concurrency
-    /// Earlier runs whose tasks are kept; nil: as many as the cluster keeps tasks of a slot.
+    /// Number of earlier runs whose tasks are kept; nil means the cluster's task history limit.
     public var history: UInt64?
 
     /// - Returns: nil for a service without a schedule.
@@ -69,6 +70,6 @@ public struct JobSchedule: Hashable, Sendable {
 }
 
 extension ServiceSpec {
-    /// What was stored was checked before.
+    /// Ignores errors, because stored specs have been validated.
     public var schedule: JobSchedule? { mode.isJob ? try? JobSchedule(labels: labels) : nil }
 }

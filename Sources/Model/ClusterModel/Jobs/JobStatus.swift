@@ -1,12 +1,13 @@
 public import Primitives
 
-/// What managers know of a job beside its tasks. Those of a run have the service's `taskVersion` of then.
+/// The managers' state of a job, apart from its tasks. The tasks of a run carry the service's `taskVersion` at the time
+/// of that run.
 public struct JobStatus: Hashable, Sendable {
-    /// When the newest run began; nil: it has never run, and waits for its schedule.
+    /// Start of the latest run; nil if the job has never run and is waiting for its schedule.
     public var startedAt: Timestamp?
-    /// The runs that were due until then are started or left out.
+    /// All runs due up to this time have been started or skipped.
     public var decidedUntil: Timestamp
-    /// Why the schedule starts nothing; empty where nothing is wrong.
+    /// Why the schedule starts no runs; empty if nothing is wrong.
     public var obstacle: String
 
     public init(startedAt: Timestamp? = nil, decidedUntil: Timestamp, obstacle: String = "") {

@@ -1,4 +1,4 @@
-/// Where a collector of log lines listens.
+/// The address of a log collector.
 public enum CollectorAddress: Hashable, Sendable {
     case udp(host: String, port: UInt16)
     case tcp(host: String, port: UInt16)
@@ -8,9 +8,9 @@ public enum CollectorAddress: Hashable, Sendable {
     /// A datagram socket.
     case unixDatagram(path: String)
 
-    /// Reads `SCHEME://HOST[:PORT]` and `unix:///PATH`; nil for anything else.
+    /// Parses `SCHEME://HOST[:PORT]` and `unix:///PATH`; nil for anything else.
     ///
-    /// - Parameter port: where the text has none; nil: it must have one.
+    /// - Parameter port: the default port; nil makes the port mandatory.
     init?(_ text: String, defaultPort port: UInt16?) {
         guard let separator = text.firstRange(of: "://") else { return nil }
         let scheme = text[..<separator.lowerBound]
@@ -47,7 +47,7 @@ public enum CollectorAddress: Hashable, Sendable {
 /// The driver `syslog`.
 public struct SyslogSettings: Hashable, Sendable {
     public enum Format: String, Hashable, Sendable, CaseIterable {
-        /// As the C library writes it: without the machine's name.
+        /// The C library's format, without the hostname.
         case local = ""
         case rfc3164
         case rfc5424
@@ -55,7 +55,7 @@ public struct SyslogSettings: Hashable, Sendable {
         case rfc5424micro
     }
 
-    /// Files of the node, and whether a certificate counts that nobody signed.
+    /// Paths of files on the node, and whether to accept unverified certificates.
     public struct TLS: Hashable, Sendable {
         public var authority: String?
         public var certificate: String?
@@ -63,7 +63,7 @@ public struct SyslogSettings: Hashable, Sendable {
         public var skipsVerification: Bool
     }
 
-    /// Nil: this machine's own, where programs find it.
+    /// Nil means this machine's standard syslog socket.
     public var address: CollectorAddress?
     /// 0 to 23 (RFC 5424 §6.2.1).
     public var facility: Int
@@ -104,7 +104,7 @@ public struct SyslogSettings: Hashable, Sendable {
 /// The driver `gelf`, which Graylog and Logstash read.
 public struct GELFSettings: Hashable, Sendable {
     public var address: CollectorAddress
-    /// Of datagrams; 1 to 9, nil: none.
+    /// The gzip level for datagrams, 1 to 9; nil disables compression.
     public var compressionLevel: Int?
 
     init(_ options: inout LogOptionReader) throws(LogDriver.Fault) {
@@ -124,7 +124,8 @@ public struct GELFSettings: Hashable, Sendable {
             let level = try options.number("gelf-compression-level", -1...9) ?? 1
             if kind == "gzip", level != 0 { compressionLevel = level < 0 ? 6 : level }
         case .tcp:
-            // Sending goes on until it works: the lines are in the node's file.
+            // Accepted but ignored: sending is retried indefinitely, because the lines are buffered in the node's log
+            // file.
             _ = try options.number("gelf-tcp-max-reconnect", 0...(.max))
             _ = try options.number("gelf-tcp-reconnect-delay", 0...(.max))
         case .tls, .unix, .unixDatagram:
@@ -152,7 +153,7 @@ public struct FluentdSettings: Hashable, Sendable {
             throw options.fault("fluentd-address", text, "of the form HOST[:PORT], tcp://…, tls://… or unix:///PATH")
         }
         hasSubSecondPrecision = try options.flag("fluentd-sub-second-precision") ?? false
-        // These ask for what is always so: no program waits for the collector, and sending goes on until it works.
+        // Accepted but ignored: containers never wait for the collector, and sending is retried indefinitely.
         for name in ["fluentd-async", "fluentd-async-connect"] { _ = try options.flag(name) }
         _ = try options.size("fluentd-buffer-limit")
         _ = try options.number("fluentd-max-retries", 0...(.max))

@@ -1,6 +1,6 @@
-/// Which of a container's labels and variables go with its lines, and what they are tagged with.
+/// The tag of a container's log lines, and the labels and environment variables that are attached to them.
 public struct LogAttributes: Hashable, Sendable {
-    /// Placeholders such as `{{.Name}}` are filled in; nil is the driver's own.
+    /// Placeholders such as `{{.Name}}` are expanded; nil means the driver's default.
     public var tag: String?
     public var labels: [String] = []
     public var labelPattern: String?
@@ -31,7 +31,7 @@ public struct LogAttributes: Hashable, Sendable {
         return text
     }
 
-    /// By name, those of labels first.
+    /// Returns the selected labels and variables by name. A variable overrides a label of the same name.
     public func chosen(labels all: [String: String], environment: [String]) -> [String: String] {
         var values: [String: String] = [:]
         for variable in environment {
@@ -50,7 +50,7 @@ public struct LogAttributes: Hashable, Sendable {
     }
 }
 
-/// The container that lines come from, as collectors are told of it.
+/// The container metadata that is sent to collectors with its log lines.
 public struct LogSource: Hashable, Sendable {
     /// 64 hexadecimal digits.
     public var containerID: String
@@ -94,7 +94,7 @@ public struct LogSource: Hashable, Sendable {
         return result
     }
 
-    /// Without blanks inside of braces: `{{ .Name }}`.
+    /// Removes whitespace inside braces, as in `{{ .Name }}`.
     private static func tight(_ text: String) -> String { text.fillingPlaceholders { "{{\($0.name)}}" } }
 
     static func unknownPlaceholder(in text: String) -> String? {

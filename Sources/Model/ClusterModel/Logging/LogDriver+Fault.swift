@@ -1,12 +1,12 @@
 extension LogDriver {
-    /// The one that a container has without another word.
+    /// The default driver.
     public static let standard = "json-file"
 
-    /// What of it would have no effect.
+    /// A driver or option that is invalid or would have no effect.
     public struct Fault: Error, Hashable, Sendable {
-        /// Nil where it is the driver itself.
+        /// Nil if the error concerns the driver itself.
         public var option: String?
-        /// Names what is wrong and what works.
+        /// Describes the error and the valid alternatives.
         public var text: String
 
         init(option: String? = nil, _ text: String) {
@@ -15,7 +15,7 @@ extension LogDriver {
         }
     }
 
-    /// Nil where all of it takes effect. The first option in alphabetic order, where several are unknown.
+    /// Nil if all settings take effect. Among several unknown options, the first in alphabetical order is reported.
     public var fault: Fault? {
         do throws(Fault) {
             _ = try LogSettings(self)

@@ -1,12 +1,12 @@
 import Primitives
 
-/// How a container's log is kept on its node: a json-file that is rotated by size.
+/// Size-based rotation of a container's json-file log on its node.
 public struct LogRotation: Hashable, Sendable {
-    /// 0 is without limit.
+    /// 0 means unlimited.
     public var maximumBytes: UInt64
     public var maximumFiles: UInt32
 
-    /// Docker's for a log that is also sent elsewhere, and for the driver `local`.
+    /// Docker's default for the `local` driver, and for the local copy of a forwarded log.
     static let bounded = LogRotation(maximumBytes: 20 << 20, maximumFiles: 5)
 
     public init(maximumBytes: UInt64, maximumFiles: UInt32) {
@@ -14,7 +14,8 @@ public struct LogRotation: Hashable, Sendable {
         self.maximumFiles = maximumFiles
     }
 
-    /// What of a task's log driver takes effect, whatever its name: older versions stored drivers that they did not have.
+    /// Reads the rotation options regardless of the driver name, because older versions stored drivers that they did
+    /// not support.
     public init(_ driver: LogDriver?) {
         let options = driver?.options ?? [:]
         maximumBytes = options["max-size"].flatMap { UInt64(byteOption: $0) } ?? 0

@@ -1,14 +1,14 @@
 import Primitives
 
-/// Where a container's lines go: what its log driver and the options of it say, checked.
+/// The validated form of a container's log driver and its options.
 ///
-/// Whatever the driver, the lines are in a file of the node first, from which `logs` reads them and from which they are sent: a
-/// collector that is away holds up no program, and gets them later.
+/// With every driver, lines are first written to a file on the node, from which `logs` reads them and from which they
+/// are forwarded. An unreachable collector therefore blocks no container, and gets the lines later.
 public struct LogSettings: Hashable, Sendable {
     public enum Destination: Hashable, Sendable {
-        /// Nowhere else.
+        /// Only the local file.
         case file
-        /// Not even there.
+        /// Output is discarded.
         case nowhere
         case syslog(SyslogSettings)
         case gelf(GELFSettings)
@@ -20,8 +20,8 @@ public struct LogSettings: Hashable, Sendable {
     public var rotation: LogRotation
     public var attributes: LogAttributes
 
-    /// - Parameter driver: nil is ``LogDriver/standard``.
-    /// - Throws: ``LogDriver/Fault`` for what would have no effect.
+    /// - Parameter driver: nil means ``LogDriver/standard``.
+    /// - Throws: ``LogDriver/Fault`` for a setting that would have no effect.
     public init(_ driver: LogDriver?) throws(LogDriver.Fault) {
         let driver = driver ?? LogDriver(name: LogDriver.standard)
         var options = LogOptionReader(driver)
@@ -52,7 +52,8 @@ public struct LogSettings: Hashable, Sendable {
         try options.finish()
     }
 
-    /// What takes effect of a stored driver: versions before this one stored some that they did not have.
+    /// Falls back to the local file for an invalid driver, because older versions stored drivers that they did not
+    /// support.
     public init(stored driver: LogDriver?) {
         self = (try? LogSettings(driver)) ?? LogSettings(fileWith: LogRotation(driver))
     }
@@ -64,7 +65,7 @@ public struct LogSettings: Hashable, Sendable {
     }
 }
 
-/// Takes options one by one, so that what is left at the end is unknown.
+/// Records which options have been read, so that the remaining ones can be reported as unknown.
 struct LogOptionReader {
     let driver: LogDriver
     private var known: Set<String> = []
@@ -104,10 +105,10 @@ struct LogOptionReader {
         return bytes
     }
 
-    /// - Parameter prefix: of the options' names.
+    /// - Parameter prefix: the prefix of the option names.
     mutating func rotation(_ usual: LogRotation, _ prefix: String) throws(LogDriver.Fault) -> LogRotation {
         let name = prefix + "max-size"
-        // Docker's word for no limit.
+        // In Docker, -1 means unlimited.
         let size = text(name) == "-1" ? 0 : try size(name)
         let files = try number(prefix + "max-file", 1...Int(ModelLimits.logFiles))
         if try flag(prefix.isEmpty ? "compress" : "cache-compress") == true {
@@ -119,7 +120,7 @@ struct LogOptionReader {
             maximumBytes: size ?? usual.maximumBytes, maximumFiles: files.map { UInt32($0) } ?? usual.maximumFiles)
     }
 
-    /// The file that a collector's lines are sent from.
+    /// The rotation of the local file that buffers lines for a collector.
     mutating func cache() throws(LogDriver.Fault) -> LogRotation {
         if try flag("cache-disabled") == true {
             throw LogDriver.Fault(
@@ -130,7 +131,8 @@ struct LogOptionReader {
         return try rotation(.bounded, "cache-")
     }
 
-    /// Docker's choice between holding up the program and losing lines: neither happens here, since the file is the buffer.
+    /// Validates Docker's `mode`, a choice between blocking the container and dropping lines. Neither happens here,
+    /// because the file is the buffer.
     mutating func delivery() throws(LogDriver.Fault) {
         let mode = text("mode")
         if let mode, !["blocking", "non-blocking"].contains(mode) {

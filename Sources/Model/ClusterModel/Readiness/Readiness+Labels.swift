@@ -1,30 +1,30 @@
 public import Primitives
 
-/// Said by labels of the service, which every client passes on as they are.
+/// Readiness is configured with service labels, which every client passes through unchanged.
 extension Readiness {
     public enum Label: String, Hashable, Sendable, CaseIterable {
         /// `8080/ready`
         case http = "swarm.readiness.http"
-        /// `Host: shop.example`, or a ``TextList`` of such.
+        /// `Host: shop.example`, or a ``TextList`` of headers.
         case headers = "swarm.readiness.http.headers"
         /// `200-299,401`
         case statuses = "swarm.readiness.http.status"
         case tcp = "swarm.readiness.tcp"
-        /// A line for a shell, or a ``TextList`` of words for none.
+        /// A shell command line, or a ``TextList`` of arguments to run without a shell.
         case command = "swarm.readiness.exec"
         case interval = "swarm.readiness.interval"
         case timeout = "swarm.readiness.timeout"
         case retries = "swarm.readiness.retries"
         case startPeriod = "swarm.readiness.start-period"
 
-        /// One of them says how a task is asked.
+        /// The labels that select the probe type. Exactly one must be set.
         public static let probes: [Label] = [.http, .tcp, .command]
     }
 
-    /// Also one that there is not: it is refused.
+    /// Also true for unknown labels with the prefix, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool { name.hasPrefix("swarm.readiness.") }
 
-    /// - Returns: nil for a service whose tasks take clients once they run.
+    /// - Returns: nil for a service without readiness labels.
     /// - Throws: ``Failure`` `invalidArgument`, naming the label.
     public init?(labels: [String: String]) throws(Failure) {
         let own = labels.filter { Readiness.isLabel($0.key) }
@@ -92,7 +92,7 @@ extension Readiness {
             if text.allSatisfy(\.isWhitespace) { throw Label.command.refusal("it is empty") }
             return ["CMD-SHELL", text]
         }
-        // `[ -f /ready ]` is a line for a shell.
+        // `[ -f /ready ]` is a shell command, not a JSON array.
         guard let words = TextList.read(text) else { return ["CMD-SHELL", text] }
         guard let first = words.first, !first.isEmpty else { throw Label.command.refusal("it is empty") }
         return ["CMD"] + words

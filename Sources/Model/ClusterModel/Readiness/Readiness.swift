@@ -1,20 +1,20 @@
 public import Primitives
 
-/// By what it is known that a running task takes clients. One that does not goes on, while its service's name, virtual IP and published
-/// ports lead elsewhere.
+/// The probe that decides whether a running task takes traffic. An unready task keeps running, but its service's name,
+/// virtual IP and published ports do not route to it.
 public struct Readiness: Hashable, Sendable {
     public enum Probe: Hashable, Sendable {
         case http(HTTP)
-        /// The port takes a connection.
+        /// Succeeds if the port accepts a connection.
         case tcp(UInt16)
-        /// It ends with 0. As ``Healthcheck/test``, behind `CMD` or `CMD-SHELL`.
+        /// Succeeds on exit code 0. Starts with `CMD` or `CMD-SHELL`, like ``Healthcheck/test``.
         case command([String])
     }
 
-    /// It is answered with one of the statuses.
+    /// Succeeds if the response has one of the statuses.
     public struct HTTP: Hashable, Sendable {
         public var port: UInt16
-        /// From its slash on, with a query where there is one.
+        /// Starts with a slash and may include a query.
         public var path: String
         public var headers: [String: String]
         public var statuses: [ClosedRange<UInt16>]
@@ -33,13 +33,12 @@ public struct Readiness: Hashable, Sendable {
     }
 
     public var probe: Probe
-    /// Between two probes.
     public var interval: Duration
-    /// For one probe.
+    /// Applies to each probe.
     public var timeout: Duration
-    /// Failures in a row after which a task that was ready is so no more.
+    /// Consecutive failures after which a ready task becomes unready.
     public var retries: UInt32
-    /// How long a task may take to get ready; see ``patience``.
+    /// How long a task may take to become ready; see ``patience``.
     public var startPeriod: Duration
 
     public init(
@@ -128,14 +127,14 @@ extension Readiness.HTTP: StructMessage {
 }
 
 extension Readiness {
-    /// How long a new task is waited for: an update takes one that needs longer for failed. However short its start period is, it is asked a
-    /// few times first.
+    /// How long an update waits for a new task before counting it as failed. Allows for a few probes, however short the
+    /// start period is.
     public var patience: Duration {
         max(startPeriod, (timeout + ModelLimits.readinessStartPause) * ModelLimits.readinessFirstProbes)
     }
 }
 
 extension TaskStatus {
-    /// It runs, and its probe has not said yet, or says no more, that it takes clients.
+    /// Whether the task is running, but has not passed its probe yet or no longer passes it.
     public var isUnready: Bool { state == .running && container?.isReady == false }
 }

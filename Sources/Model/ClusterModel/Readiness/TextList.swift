@@ -1,4 +1,4 @@
-/// Several texts in one, where there is room for one: a JSON array of strings.
+/// Encodes a list of strings in a single string, as a JSON array.
 public enum TextList {
     public static func text(of list: [String]) -> String { "[" + list.map(quoted).joined(separator: ",") + "]" }
 
@@ -16,7 +16,7 @@ public enum TextList {
         return result + "\""
     }
 
-    /// - Returns: nil for anything else than an array of strings.
+    /// - Returns: nil for anything other than an array of strings.
     public static func read(_ text: String) -> [String]? {
         var reader = Reader(rest: text.unicodeScalars[...])
         return reader.list()
@@ -43,7 +43,7 @@ public enum TextList {
             while let first = rest.first, [" ", "\t", "\n", "\r"].contains(first) { rest.removeFirst() }
         }
 
-        /// Behind blanks.
+        /// Skips whitespace, then consumes `wanted` if it is next.
         private mutating func take(_ wanted: Unicode.Scalar) -> Bool {
             skipBlanks()
             guard rest.first == wanted else { return false }
@@ -82,7 +82,7 @@ public enum TextList {
             }
         }
 
-        /// `00e9`, or both halves of what is above 16 bits: `d83d\udc0b`.
+        /// Parses the rest of a `\u` escape: `00e9`, or a surrogate pair such as `d83d\udc0b`.
         private mutating func numbered() -> Unicode.Scalar? {
             guard let first = number() else { return nil }
             guard (0xd800..<0xdc00).contains(first) else { return Unicode.Scalar(first) }

@@ -1,9 +1,9 @@
-/// A value that a field of a message can have.
+/// A value that can be encoded as a field of a message.
 public protocol FieldValue: Sendable {
     static var wireType: WireType { get }
-    /// What a message means that has no such field; nil: it must have one.
+    /// The value of a missing field; nil if the field is required.
     static var absent: Self? { get }
-    /// Whether a field that is not optional is left out.
+    /// Whether a non-optional field with this value is omitted when encoding.
     var isAbsent: Bool { get }
 
     func write(to coder: inout MessageCoder)
@@ -39,7 +39,7 @@ extension Int32: FieldValue {}
 extension Int64: FieldValue {}
 extension Int: FieldValue {}
 
-/// A number that may be negative, in few bytes: `sint64`.
+/// A signed number in the compact `sint64` encoding.
 public struct ZigZag<Number: FixedWidthInteger & Sendable>: FieldValue {
     public var value: Number
 
@@ -58,7 +58,7 @@ public struct ZigZag<Number: FixedWidthInteger & Sendable>: FieldValue {
     }
 }
 
-/// A number whose bits are all in use, such as a random one: `fixed64`.
+/// A number that uses all its bits, such as a random one, encoded as `fixed64`.
 public struct Fixed64: FieldValue {
     public var value: UInt64
 
@@ -86,7 +86,7 @@ extension Bool: FieldValue {
 extension Double: FieldValue {
     public static var wireType: WireType { .fixed64 }
     public static var absent: Self? { 0 }
-    // Not -0, which equals 0 and is another value.
+    // Compare the bits, because -0 equals 0 but must be encoded.
     @inlinable public var isAbsent: Bool { bitPattern == 0 }
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(fixed: bitPattern) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Double {
@@ -112,7 +112,7 @@ extension [UInt8]: FieldValue {
     }
 }
 
-/// An enum that is stored as the number of its case. Its usual case is 0, and is left out.
+/// An enum that is encoded as its raw value. The default case is 0, and is omitted.
 public protocol FieldEnum: FieldValue, RawRepresentable where RawValue: FixedWidthInteger & Sendable {}
 
 extension FieldEnum {
@@ -161,13 +161,13 @@ extension Duration: FieldValue {
     }
 }
 
-/// An ``Identifier`` of anything.
+/// An ``Identifier`` of any entity type.
 public protocol ObjectID: FieldValue {
     init(value: UInt128)
 }
 
 extension Identifier: ObjectID {
-    /// Of an id in a message, big-endian.
+    /// Size of an encoded id, which is big-endian.
     @usableFromInline static var byteCount: Int { 16 }
 
     public static var wireType: WireType { .bytes }

@@ -1,14 +1,14 @@
-/// A value that is stored or sent as a message of Protocol Buffers, its fields between a length and the next field.
+/// A value that is stored or sent as a length-delimited Protocol Buffers message.
 public protocol MessageValue: FieldValue {
     func writeFields(to coder: inout MessageCoder)
 
-    /// Reads up to the end of the message that `coder` has begun.
+    /// Reads up to the end of the message that `coder` has entered.
     static func readFields(from coder: inout MessageCoder) throws(MessageError) -> Self
 }
 
 extension MessageValue {
     public static var wireType: WireType { .bytes }
-    /// A message must be there unless its field is optional.
+    /// A message is required unless its field is optional.
     public static var absent: Self? { nil }
     public var isAbsent: Bool { false }
 
@@ -26,7 +26,7 @@ extension MessageValue {
     }
 
     /// - Parameters:
-    ///   - prefix: bytes that stand before the message, such as the version of a format.
+    ///   - prefix: bytes that precede the message, such as a format version.
     ///   - context: see ``MessageCoder/context``.
     @inlinable public func serialized(after prefix: consuming [UInt8] = [], context: AnyObject? = nil) -> [UInt8] {
         var coder = MessageCoder(writingAfter: consume prefix)
@@ -36,9 +36,9 @@ extension MessageValue {
     }
 
     /// - Parameters:
-    ///   - start: of the message in `bytes`.
-    ///   - name: of the message in errors that are about none of its fields.
-    /// - Throws: ``MessageError`` for damage, or a field that is not what it should be.
+    ///   - start: the offset of the message in `bytes`.
+    ///   - name: names the message in errors that concern none of its fields.
+    /// - Throws: ``MessageError`` for corrupt data or an invalid field.
     @inlinable public init(
         serialized bytes: [UInt8], from start: Int = 0, name: String = "message"
     ) throws(MessageError) {
@@ -65,7 +65,7 @@ extension MessageValue {
 ///
 /// The files in `Protocols/` describe the same messages for readers and other languages; a test compares both.
 public protocol StructMessage: MessageValue {
-    /// What reading begins with: each field is replaced.
+    /// The initial value for decoding, which overwrites each field.
     static var blank: Self { get }
 
     /// Writes or reads all fields, in ascending order of their numbers.
@@ -85,15 +85,15 @@ extension StructMessage {
     }
 }
 
-/// One of several kinds, each with a field of its own: what protocol files call a `oneof`.
+/// A Protocol Buffers `oneof`: one of several cases, each with its own field.
 public protocol Choice: Sendable {
-    /// Writes the field of the present kind.
+    /// Writes the field of the current case.
     func writeCase(to coder: inout MessageCoder)
 
-    /// Reads the field that comes next.
+    /// Reads the next field.
     ///
-    /// - Parameter number: the field's.
-    /// - Returns: nil for a field of another kind, which is then left out.
+    /// - Parameter number: the field number.
+    /// - Returns: nil for an unknown field, which is then skipped.
     static func readCase(_ number: Int, from coder: inout MessageCoder) throws(MessageError) -> Self?
 }
 
@@ -111,7 +111,7 @@ extension ChoiceMessage {
     }
 }
 
-/// An element of a list whose readers leave out kinds that only later versions know.
+/// Wraps a list element so that readers can skip cases added by later versions.
 public struct IfKnown<Value: ChoiceMessage>: MessageValue {
     public var value: Value?
 
@@ -123,7 +123,7 @@ public struct IfKnown<Value: ChoiceMessage>: MessageValue {
     }
 }
 
-/// A message without fields: that it is there says everything.
+/// A message without fields; only its presence matters.
 public struct EmptyMessage: StructMessage, Hashable {
     public static let blank = EmptyMessage()
 
@@ -132,7 +132,7 @@ public struct EmptyMessage: StructMessage, Hashable {
     public mutating func fields(_ coder: inout MessageCoder) {}
 }
 
-/// A message of one field, 1.
+/// A message with a single field, number 1.
 public struct ValueMessage<Value: FieldValue>: MessageValue {
     public var value: Value
 
@@ -145,7 +145,7 @@ public struct ValueMessage<Value: FieldValue>: MessageValue {
     }
 }
 
-/// A message of one list, field 1.
+/// A message with a single repeated field, number 1.
 public struct ListMessage<Element: FieldValue>: StructMessage {
     public var elements: [Element]
 
@@ -158,7 +158,7 @@ public struct ListMessage<Element: FieldValue>: StructMessage {
     }
 }
 
-/// A value that is stored as another one, from which it may refuse to be made.
+/// A value that is encoded as another type. The conversion back may fail validation.
 public protocol StoredAs: FieldValue {
     associatedtype Stored: FieldValue
 

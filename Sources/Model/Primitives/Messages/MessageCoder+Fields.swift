@@ -1,13 +1,13 @@
-// What messages call for their fields. `name` is the field's in the protocol files, for errors.
+// The methods that messages call for their fields. `name` is the field's name in the protocol files, used in errors.
 extension MessageCoder {
-    /// A field that is left out where it has its type's usual value.
+    /// A field that is omitted if it has its type's default value.
     @inlinable public mutating func field<Value: FieldValue>(
         _ number: Int, _ name: StaticString, _ value: inout Value
     ) throws(MessageError) {
         if isReading { value = try read(number, name) } else if !value.isAbsent { write(number, value) }
     }
 
-    /// A field that counts as given with any value.
+    /// An optional field, which is encoded whenever it is not nil.
     @inlinable public mutating func field<Value: FieldValue>(
         _ number: Int, _ name: StaticString, _ value: inout Value?
     ) throws(MessageError) {
@@ -19,7 +19,7 @@ extension MessageCoder {
         while try isNext(number) { value = try next(name) }
     }
 
-    /// Any number of values, each in a field of its own.
+    /// A repeated field, with one tag per value.
     @inlinable public mutating func list<Value: FieldValue>(
         _ number: Int, _ name: StaticString, _ values: inout [Value]
     ) throws(MessageError) {
@@ -39,7 +39,7 @@ extension MessageCoder {
         }
     }
 
-    /// Any number of numbers in one field.
+    /// A packed repeated field of numbers.
     @inlinable public mutating func packed<Value: FieldValue>(
         _ number: Int, _ name: StaticString, _ values: inout [Value]
     ) throws(MessageError) {
@@ -62,7 +62,7 @@ extension MessageCoder {
         try advance()
     }
 
-    /// Many ids in one field: each as an element of a list would take longer to read than it is worth.
+    /// Ids concatenated in one field, which is faster to decode than one list element per id.
     public mutating func ids<Entity>(
         _ number: Int, _ name: StaticString, _ ids: inout [Identifier<Entity>]
     ) throws(MessageError) {
@@ -87,7 +87,7 @@ extension MessageCoder {
         }
     }
 
-    /// A number that may be negative: `sint64`.
+    /// A signed number, encoded as `sint64`.
     @inlinable public mutating func signed<Number: FixedWidthInteger & Sendable>(
         _ number: Int, _ name: StaticString, _ value: inout Number
     ) throws(MessageError) {
@@ -104,7 +104,7 @@ extension MessageCoder {
         value = wrapped?.value
     }
 
-    /// A number whose bits are all in use: `fixed64`.
+    /// A number that uses all its bits, encoded as `fixed64`.
     public mutating func fixed(_ number: Int, _ name: StaticString, _ value: inout UInt64) throws(MessageError) {
         var wrapped = Fixed64(value)
         try field(number, name, &wrapped)
@@ -117,9 +117,9 @@ extension MessageCoder {
         value = wrapped?.value
     }
 
-    /// One of several kinds among other fields.
+    /// A required `oneof` among other fields.
     ///
-    /// - Parameter numbers: of the kinds' fields.
+    /// - Parameter numbers: the field numbers of the cases.
     @inlinable public mutating func choice<C: Choice>(
         _ numbers: ClosedRange<Int>, _ name: StaticString, _ value: inout C
     ) throws(MessageError) {
@@ -129,7 +129,7 @@ extension MessageCoder {
         value = found
     }
 
-    /// One of several kinds, or none.
+    /// An optional `oneof`.
     @inlinable public mutating func choice<C: Choice>(
         _ numbers: ClosedRange<Int>, _ value: inout C?
     ) throws(MessageError) {
@@ -145,8 +145,8 @@ extension MessageCoder {
 
     // MARK: Dictionaries
 
-    /// Sorted by the keys' bytes: `String`'s own order depends on the Unicode tables of the standard library, which managers of different
-    /// builds may not share.
+    /// Sorted by the keys' UTF-8 bytes. `String` ordering depends on the standard library's Unicode tables, which may
+    /// differ between managers of different builds.
     @inlinable public mutating func map<Value: FieldValue>(
         _ number: Int, _ name: StaticString, _ map: inout [String: Value]
     ) throws(MessageError) {
@@ -193,7 +193,7 @@ extension MessageCoder {
         end(start)
     }
 
-    /// Reads what ``write(_:_:_:)`` writes, the field that comes next.
+    /// Reads the next field, as written by ``write(_:_:_:)``.
     @inlinable public mutating func next<First: FieldValue, Second: FieldValue>(
         _ name: StaticString, _ firstName: StaticString, _ secondName: StaticString
     ) throws(MessageError) -> (First, Second) {
@@ -208,9 +208,9 @@ extension MessageCoder {
         } catch { throw error.inside("\(name)") }
     }
 
-    // MARK: What these are made of
+    // MARK: Building blocks
 
-    /// Writes a field, whatever its value.
+    /// Writes a field, even if it has the default value.
     @inlinable public mutating func write(_ number: Int, _ value: some FieldValue) {
         appendTag(number, type(of: value).wireType)
         value.write(to: &self)
@@ -220,13 +220,13 @@ extension MessageCoder {
         append(UInt64(number) << 3 | UInt64(type.rawValue))
     }
 
-    /// Whether the field comes next. Those before it are unknown here, and left out.
+    /// Whether the field comes next. Skips fields with lower numbers, which are unknown.
     @inlinable mutating func isNext(_ number: Int) throws(MessageError) -> Bool {
         while place.number < number { try skipField() }
         return place.number == number
     }
 
-    /// The last value of a field, or what it means that there is none.
+    /// Returns the last value of a field, or the default if the field is missing.
     @inlinable mutating func read<Value: FieldValue>(
         _ number: Int, _ name: StaticString
     ) throws(MessageError) -> Value {
@@ -239,7 +239,7 @@ extension MessageCoder {
         return value
     }
 
-    /// Reads the value of the field that comes next: what a ``Choice`` calls for its kind.
+    /// Reads the value of the next field. A ``Choice`` calls this for its case.
     @inlinable public mutating func next<Value: FieldValue>(_ name: StaticString) throws(MessageError) -> Value {
         do throws(MessageError) { return try next() } catch { throw error.inside("\(name)") }
     }

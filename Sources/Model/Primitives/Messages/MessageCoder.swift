@@ -6,7 +6,7 @@ public enum WireType: UInt8, Sendable {
     case fixed32 = 5
 }
 
-/// Writes or reads messages of Protocol Buffers: the ``StructMessage`` calls the same methods for both.
+/// Encodes or decodes Protocol Buffers messages. A ``StructMessage`` calls the same methods for both directions.
 public struct MessageCoder {
     /// Reading position within the innermost message.
     @usableFromInline struct Place {
@@ -20,12 +20,12 @@ public struct MessageCoder {
     }
 
     public let isReading: Bool
-    /// Something that the messages within each other have in common, such as values that are written once for all of them.
+    /// State shared by nested messages, such as values that are written once for all of them.
     public var context: AnyObject?
     @usableFromInline var bytes: [UInt8]
     @usableFromInline var place: Place
 
-    /// - Parameter prefix: bytes that are there already; their memory is used on.
+    /// - Parameter prefix: existing bytes to append to; their buffer is reused.
     public init(writingAfter prefix: consuming [UInt8] = []) {
         isReading = false
         bytes = prefix
@@ -38,25 +38,25 @@ public struct MessageCoder {
         self.bytes = bytes
     }
 
-    /// What was written.
+    /// Returns the encoded bytes.
     public consuming func finish() -> [UInt8] { bytes }
 
     // MARK: Writing
 
-    /// Begins a value of bytes whose length is not known yet.
+    /// Begins a length-delimited value whose length is not known yet.
     public mutating func begin() -> Int {
         bytes.append(0)
         return bytes.count
     }
 
-    /// - Parameter start: as ``begin()`` returned it.
+    /// - Parameter start: the result of ``begin()``.
     public mutating func end(_ start: Int) {
         let length = bytes.count - start
         if length < 0x80 {
             bytes[start - 1] = UInt8(length)
             return
         }
-        // One byte is there already; the content moves by the others.
+        // One length byte is reserved already. Shift the content to make room for the others.
         let more = (UInt64.bitWidth - UInt64(length).leadingZeroBitCount - 1) / 7
         bytes.insert(contentsOf: repeatElement(0, count: more), at: start)
         for index in 0...more {
@@ -77,7 +77,7 @@ public struct MessageCoder {
         withUnsafeBytes(of: value.littleEndian) { bytes.append(contentsOf: $0) }
     }
 
-    /// Bytes after their length.
+    /// Appends the length, then the bytes.
     public mutating func append(_ value: some Collection<UInt8>) {
         append(UInt64(value.count))
         bytes.append(contentsOf: value)
@@ -85,7 +85,7 @@ public struct MessageCoder {
 
     // MARK: Reading
 
-    /// Goes to the next field's value.
+    /// Reads the next tag, which moves the position to that field's value.
     @usableFromInline mutating func advance() throws(MessageError) {
         guard place.position < place.end else {
             place.number = .max
@@ -96,7 +96,8 @@ public struct MessageCoder {
         guard let type = WireType(rawValue: UInt8(tag & 7)), number > 0, number < 1 << 29 else {
             throw MessageError("", "damaged at byte \(place.position): no field has the tag \(tag)")
         }
-        // All released programs write them so. Reading in any order would cost a hostile sender's receiver much more than the sender.
+        // All released versions write fields in ascending order. Accepting any order would let a hostile sender cause
+        // far more work than it does itself.
         guard number >= place.number else {
             throw MessageError("", "field \(number) after field \(place.number): fields stand in ascending order")
         }
@@ -104,7 +105,7 @@ public struct MessageCoder {
         place.type = type
     }
 
-    /// Leaves out the field that comes next.
+    /// Skips the next field.
     @usableFromInline mutating func skipField() throws(MessageError) {
         try skipValue()
         try advance()
@@ -127,7 +128,7 @@ public struct MessageCoder {
         return place.position..<place.position + count
     }
 
-    /// Where a value of bytes stands, which follow their length.
+    /// Consumes a length-delimited value and returns its range.
     @usableFromInline mutating func takeBytes() throws(MessageError) -> Range<Int> {
         guard place.type == .bytes else { throw MessageError("", "encoded as \(place.type), not as bytes") }
         return try take(Int(clamping: try varint()))
@@ -154,9 +155,9 @@ public struct MessageCoder {
 
     // MARK: Reading messages
 
-    /// Begins the message that stands here, after its length.
+    /// Enters the length-delimited message at the current position.
     ///
-    /// - Returns: the place after it, for ``leave(to:)``.
+    /// - Returns: the position after the message, for ``leave(to:)``.
     @usableFromInline mutating func enter() throws(MessageError) -> Place {
         let range = try takeBytes()
         defer { place = Place(range) }
@@ -165,7 +166,7 @@ public struct MessageCoder {
 
     @usableFromInline mutating func leave(to outer: Place) { place = outer }
 
-    /// Reads fields of this message before those that come next.
+    /// Reads ahead in the current message, then restores the position.
     @inlinable public mutating func ahead(
         _ body: (inout MessageCoder) throws(MessageError) -> Void
     ) throws(MessageError) {
@@ -174,7 +175,7 @@ public struct MessageCoder {
         place = here
     }
 
-    /// Reads fields up to the end of the message that was begun.
+    /// Reads fields up to the end of the current message.
     @inlinable mutating func readFields<M: StructMessage>() throws(MessageError) -> M {
         var value = M.blank
         try advance()
@@ -183,7 +184,7 @@ public struct MessageCoder {
         return value
     }
 
-    /// The last kind that is known; nil where there is none.
+    /// Returns the last known case in the message; nil if there is none.
     @inlinable mutating func readCases<C: Choice>(of type: C.Type) throws(MessageError) -> C? {
         try advance()
         var value: C?

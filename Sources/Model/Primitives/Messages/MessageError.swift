@@ -1,6 +1,7 @@
-/// A message that cannot be read: the field that is wrong, and why.
+/// A decoding error: the invalid field and the reason.
 public struct MessageError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The path from the message that was read, as in the protocol files: `changes[2].create.service.spec.mode`.
+    /// The path from the top-level message, with the names of the protocol files:
+    /// `changes[2].create.service.spec.mode`.
     public var field: String
     public var problem: String
 
@@ -11,7 +12,7 @@ public struct MessageError: Error, Hashable, Sendable, CustomStringConvertible {
 
     public var description: String { field.isEmpty ? problem : "\(field): \(problem)" }
 
-    /// The same for whoever reads the message around it.
+    /// Returns the error with the enclosing field's name prepended to its path.
     public func inside(_ name: String) -> MessageError {
         if name.isEmpty { return self }
         if field.isEmpty { return MessageError(name, problem) }
