@@ -1,4 +1,4 @@
-/// An entry of a tar archive: ustar, with pax records for what does not fit there (POSIX pax).
+/// An entry of a tar archive: a ustar header, with POSIX pax records for values that do not fit.
 package struct TarEntry: Hashable, Sendable {
     package enum Kind: Hashable, Sendable {
         case file
@@ -6,7 +6,7 @@ package struct TarEntry: Hashable, Sendable {
         case link(to: String)
         /// Another name of an earlier entry.
         case hardLink(to: String)
-        /// A device, a pipe or something of a tar's own, by its letter.
+        /// A device, a FIFO or a tar-specific entry, identified by its type flag.
         case other(UInt8)
 
         package static let pipe = Kind.other(UInt8(ascii: "6"))
@@ -18,7 +18,7 @@ package struct TarEntry: Hashable, Sendable {
     package var mode: UInt32
     package var user: UInt32
     package var group: UInt32
-    /// Of a file's content, which follows, filled up to a whole block.
+    /// Size of the file content that follows the header, without the padding to a whole block.
     package var sizeBytes: Int64
     /// Seconds since 1970.
     package var modified: Int64
@@ -39,16 +39,16 @@ package struct TarEntry: Hashable, Sendable {
     }
 
     package static let blockBytes = 512
-    /// Key prefix of pax records with extended attributes, as Docker and GNU's tar write it.
+    /// Key prefix of pax records for extended attributes, as written by Docker and GNU tar.
     static let attributePrefix = "SCHILY.xattr."
     package static let end = [UInt8](repeating: 0, count: 2 * blockBytes)
 
-    /// How many bytes fill up the last block of a content.
+    /// The number of bytes that pad content of this size to a whole block.
     package static func padding(_ bytes: Int64) -> Int { Int((512 - bytes % 512) % 512) }
 }
 
 extension TarEntry {
-    /// The blocks before the content.
+    /// The header blocks that precede the content.
     package var header: [UInt8] {
         var records: [(String, String)] = []
         if path.utf8.count > 100 { records.append(("path", path)) }

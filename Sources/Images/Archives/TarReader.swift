@@ -1,29 +1,29 @@
 package import NIOCore
 import Primitives
 
-/// Takes a tar archive apart while it arrives.
+/// A streaming parser for tar archives.
 package struct TarReader {
     package enum Part: Hashable {
         case entry(TarEntry)
-        /// Of the last entry's content.
+        /// A chunk of the latest entry's content.
         case content(ByteBuffer)
     }
 
     private var block: [UInt8] = []
     private var contentBytes = 0
     private var paddingBytes = 0
-    /// What comes before an entry and is about it: pax records, or a long name as GNU's tar writes them.
+    /// The metadata entry being read, which applies to the next entry: pax records or a GNU long name.
     private var note: (letter: UInt8, text: [UInt8])?
     private var records: [String: String] = [:]
-    /// Values of records are text, except for these.
+    /// Extended attributes, kept apart from `records` because their values are binary.
     private var attributes: [String: [UInt8]] = [:]
     package private(set) var isComplete = false
-    /// Names and records before an entry.
+    /// Maximum size of a long name or of the pax records before an entry.
     private static let noteBytes: Int64 = 1 << 20
 
     package init() {}
 
-    /// - Throws: ``Failure`` for what is no tar archive.
+    /// - Throws: ``Failure`` if the data is not a valid tar archive.
     package mutating func add(_ buffer: ByteBuffer) throws -> [Part] {
         var buffer = buffer
         var parts: [Part] = []
@@ -103,13 +103,13 @@ package struct TarReader {
         switch letter {
         case UInt8(ascii: "L"): records["path"] = String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
         case UInt8(ascii: "K"): records["linkpath"] = String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-        // Records about all entries that follow name none of them.
+        // Ignore global pax records: they do not describe any single entry.
         case UInt8(ascii: "g"): break
         default:
             var rest = bytes[...]
             while let blank = rest.firstIndex(of: UInt8(ascii: " ")),
                 let length = Int(String(decoding: rest[..<blank], as: UTF8.self)),
-                // Its own digits, the blank and the line's end count, too.
+                // The length includes its own digits, the space and the newline.
                 length > blank - rest.startIndex + 1, length <= rest.count
             {
                 let record = rest[(blank + 1)..<(rest.startIndex + length - 1)]
@@ -129,7 +129,7 @@ package struct TarReader {
         String(decoding: block[offset..<offset + count].prefix { $0 != 0 }, as: UTF8.self)
     }
 
-    /// Octal digits, or the bytes of a number whose first one has its highest bit set.
+    /// Parses octal digits, or a binary number if the high bit of the first byte is set.
     private func number(_ offset: Int, _ count: Int) -> Int64 {
         let field = block[offset..<offset + count]
         guard block[offset] & 0x80 == 0 else {

@@ -1,13 +1,13 @@
-/// Every bound of the module, with its unit in its name.
+/// The limits of this module. Each name includes its unit.
 public enum DockerfileLimits {
-    /// A Dockerfile, and a .dockerignore.
+    /// Maximum size of a Dockerfile or .dockerignore.
     public static let fileBytes = 4 << 20
     static let instructions = 10_000
-    /// `${A:-${B:-…}}`.
+    /// Maximum nesting depth of `${A:-${B:-…}}`.
     static let nestedVariables = 16
-    /// What one instruction may grow to once its variables are replaced.
+    /// Maximum length of an instruction after variable expansion.
     static let expandedScalars = 4 << 20
-    /// A value of which `${NAME#PATTERN}` and its relatives take something off.
+    /// Maximum length of a value that `${NAME#PATTERN}` and similar modifiers are applied to.
     static let patternValueScalars = 4_096
     static let healthcheckRetries = 1_000_000
 }

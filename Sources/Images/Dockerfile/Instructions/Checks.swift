@@ -1,4 +1,4 @@
-/// What works and is likely to be meant otherwise. The names are those of Docker's build checks.
+/// A construct that is valid but probably a mistake. The check names are those of Docker's build checks.
 public struct DockerfileWarning: Hashable, Sendable, CustomStringConvertible {
     public var check: String
     public var message: String
@@ -12,16 +12,16 @@ public struct DockerfileWarning: Hashable, Sendable, CustomStringConvertible {
 
     public var description: String { "\(check): \(message) (line \(place.line))" }
 
-    /// With `# check=error=true`.
+    /// The error that replaces this warning under `# check=error=true`.
     var asError: DockerfileError { DockerfileError("\(check): \(message) (# check=error=true)", at: place) }
 }
 
-/// Makes the checks that need no image.
+/// Runs the checks that need no image.
 struct Checks {
     private var found: [DockerfileWarning] = []
     private var keywords: [Word] = []
     private var stages: Set<String> = []
-    /// Instructions of which a stage's last one counts alone, with their places in the present stage.
+    /// Positions, in the current stage, of the instructions for which only the last occurrence counts.
     private var single: [String: SourcePlace] = [:]
     private var hasFolder = false
     private var hasShell = false
@@ -55,7 +55,7 @@ struct Checks {
             hasFolder = true
         case .shell: hasShell = true
         case .expose(let ports):
-            // Of a variable it is not known what it means.
+            // Skip variables, whose values are not known yet.
             for port in ports where !port.text.contains("$") {
                 if port.text.contains(":") {
                     warn(
@@ -158,7 +158,7 @@ struct Checks {
             "Do not use ARG or ENV instructions for sensitive data (\(keyword) \"\(name)\")", at: place)
     }
 
-    /// What is found at the end is about all of the file.
+    /// Runs the checks that concern the whole file, and returns all enabled warnings.
     mutating func finish(_ instructions: [Instruction], _ directives: ParserDirectives) -> [DockerfileWarning] {
         let upper = keywords.count { $0.text == $0.text.uppercased() }
         let isMostlyUpper = 2 * upper >= keywords.count

@@ -1,4 +1,4 @@
-/// One instruction as it is written: its variables are not replaced yet.
+/// A parsed instruction, before variable expansion.
 public struct Instruction: Hashable, Sendable {
     public enum Action: Hashable, Sendable {
         case from(FromInstruction)
@@ -16,7 +16,7 @@ public struct Instruction: Hashable, Sendable {
         case workingDirectory(Word)
         case stopSignal(Word)
         case healthcheck(Healthcheck)
-        /// The instruction's own text, for the images that are made from this one.
+        /// The text of the trigger instruction, which runs in builds based on this image.
         case onBuild(String)
         case maintainer(String)
     }
@@ -24,7 +24,7 @@ public struct Instruction: Hashable, Sendable {
     public var action: Action
     public var place: SourcePlace
     public var lastLine: Int
-    /// All of it in one line: `RUN make all`.
+    /// The whole instruction on one line: `RUN make all`.
     public var text: String
 }
 
@@ -41,7 +41,7 @@ public struct ArgumentDefinition: Hashable, Sendable {
     public var place: SourcePlace
 }
 
-/// What is to be run: a program with its arguments, or a line for the shell.
+/// A command in exec form (a program with arguments) or in shell form.
 public enum CommandLine: Hashable, Sendable {
     case words([String])
     case shell(String)
@@ -65,7 +65,7 @@ public struct RunInstruction: Hashable, Sendable {
     public var command: CommandLine
     public var heredocs: [Heredoc] = []
     public var mounts: [MountOption] = []
-    /// Nil: as the build says.
+    /// Nil means the build's network.
     public var network: Network?
 }
 
@@ -75,21 +75,21 @@ public struct CopyInstruction: Hashable, Sendable {
     public var sources: [Word] = []
     public var heredocs: [Heredoc] = []
     public var destination: Word
-    /// A stage, an image or a context of the build; nil is the context itself.
+    /// A stage, an image or a named context; nil means the main context.
     public var from: Word?
     public var owner: Word?
     public var mode: Word?
-    /// What is copied does not depend on what is below it.
+    /// `--link`: the copied files do not depend on the layers below.
     public var isLinked = false
     public var keepsParents = false
     public var excludes: [Word] = []
     public var keepsGitFolder = false
     public var checksum: Word?
-    /// Nil: archives of the context are unpacked, those of URLs are not.
+    /// Nil means that archives from the context are unpacked, and archives from URLs are not.
     public var unpacks: Bool?
 }
 
-/// How containers are asked whether they are well. Nil is as the image below says, and in the end as the engine does.
+/// A HEALTHCHECK instruction. A nil field falls back to the base image, then to the engine's default.
 public struct Healthcheck: Hashable, Sendable {
     /// `["CMD", …]`, `["CMD-SHELL", line]` or `["NONE"]`.
     public var test: [String]

@@ -44,13 +44,13 @@ extension InstructionReading {
         }
     }
 
-    /// `(did you mean COPY?)` where one is near.
+    /// Returns `(did you mean COPY?)` if a keyword is similar.
     private static func advice(for name: String) -> String {
         func differences(_ other: String) -> Int {
             let (a, b) = (Array(name.utf8), Array(other.utf8))
             guard abs(a.count - b.count) <= 1 else { return .max }
             if a.count == b.count { return a.sorted() == b.sorted() ? 1 : zip(a, b).count { $0 != $1 } }
-            // One letter more or less.
+            // One letter was added or dropped.
             let (long, short) = a.count > b.count ? (a, b) : (b, a)
             return long.indices.contains { Array(long[..<$0] + long[($0 + 1)...]) == short } ? 1 : 2
         }
@@ -115,10 +115,10 @@ extension InstructionReading {
             guard let known = RunInstruction.Network(rawValue: network.text) else {
                 throw error("--network=\(network.text) is not one of default, none, host", at: network.place)
             }
-            // The default is what the build has: without a network, no command gets one.
+            // `default` means the build's network: if the build has none, no command gets one.
             run.network = known == .standard ? nil : known
         }
-        // As with BuildKit, a command goes on without a device that is not there, unless it says that it needs it.
+        // As in BuildKit, a command runs without a missing device unless the device is marked as required.
         for device in try values("device") {
             let fields = device.text.split(separator: ",").map { $0.lowercased() }
             guard ["required", "required=true", "required=1"].allSatisfy({ !fields.contains($0) }) else {
@@ -152,7 +152,7 @@ extension InstructionReading {
         copy.sources =
             heredocs.isEmpty ? words : words.filter { Heredoc(word: Array($0.text.unicodeScalars)[...]) == nil }
         let isFolder = destination.text.hasSuffix("/") || destination.text == "." || destination.text.hasSuffix("/.")
-        // What a variable means is not known yet.
+        // The value of a variable is not known yet.
         if words.count > 1, !isFolder, !destination.text.contains("$") {
             throw error(
                 "when using \(name) with more than one source file, the destination must be a directory and end with a /",
@@ -182,7 +182,7 @@ extension InstructionReading {
         let command = rest[keyword.endIndex...].trimmed
         switch String(keyword).uppercased() {
         case "NONE":
-            // Docker lets options stand there, which then say nothing.
+            // Docker accepts options here, and ignores them.
             guard command.isEmpty else { throw error("HEALTHCHECK NONE takes no arguments") }
             return Healthcheck(test: ["NONE"])
         case "CMD":
@@ -205,7 +205,7 @@ extension InstructionReading {
         }
     }
 
-    /// Zero is as if it were not there.
+    /// Zero counts as unset.
     private func duration(_ name: String) throws(DockerfileError) -> Duration? {
         guard let word = try value(name) else { return nil }
         guard let duration = Duration(goNotation: word.text) else {
@@ -227,7 +227,7 @@ extension InstructionReading {
         case "FROM", "MAINTAINER": throw error("\(inner.name) isn't allowed as an ONBUILD trigger")
         default: break
         }
-        // What is wrong with it is told here, and not to whoever uses the image.
+        // Parse the trigger now, so that errors reach the image's author rather than its users.
         inner.take(heredocs)
         _ = try inner.instruction(lastLine: 0)
         return ([String(rest.trimmed)] + heredocs.map { $0.content + $0.name }).joined(separator: "\n")

@@ -1,15 +1,15 @@
 import Primitives
 
-/// Makes an instruction of its text.
+/// Parses the text of one instruction.
 struct InstructionReading {
     let line: LogicalLine
     let splitting: WordSplitting
-    /// As it is written, and where.
+    /// The keyword as written, with its position.
     let keyword: Word
-    /// What stands behind it.
+    /// The text after the keyword.
     let arguments: ArraySlice<Unicode.Scalar>
     let options: [WordSplitting.Option]
-    /// What stands behind the options.
+    /// The text after the options.
     let rest: ArraySlice<Unicode.Scalar>
     private(set) var heredocs: [Heredoc] = []
 
@@ -18,7 +18,7 @@ struct InstructionReading {
         "ONBUILD", "RUN", "SHELL", "STOPSIGNAL", "USER", "VOLUME", "WORKDIR",
     ]
 
-    /// - Parameter from: where in the line it begins: what ONBUILD keeps stands behind that word.
+    /// - Parameter from: the offset of the instruction in the line; nonzero for the trigger after ONBUILD.
     init(_ line: LogicalLine, from: Int = 0, escape: Unicode.Scalar) {
         self.line = line
         splitting = WordSplitting(escape: escape)
@@ -31,7 +31,7 @@ struct InstructionReading {
 
     var name: String { keyword.text.uppercased() }
 
-    /// Names of the heredocs whose content stands below the line; of ONBUILD those of what it keeps.
+    /// The heredocs whose content follows this line; for ONBUILD, those of its trigger.
     func announcedHeredocs() -> [Heredoc] {
         switch name {
         case "ONBUILD":
@@ -59,7 +59,7 @@ struct InstructionReading {
         }
     }
 
-    /// The one that is given last; an option without a value is an error.
+    /// The last value given for the option. An option without a value is an error.
     func value(_ name: String) throws(DockerfileError) -> Word? { try values(name).last }
 
     func values(_ name: String) throws(DockerfileError) -> [Word] {
@@ -71,7 +71,7 @@ struct InstructionReading {
         return words
     }
 
-    /// `--link`, `--link=true` or `--link=false`; nil where it is not there.
+    /// Parses `--link`, `--link=true` or `--link=false`; nil if the flag is absent.
     func flag(_ name: String) throws(DockerfileError) -> Bool? {
         guard let option = options.last(where: { $0.name == name }) else { return nil }
         switch option.value?.lowercased() {
@@ -83,14 +83,14 @@ struct InstructionReading {
 
     // MARK: Arguments
 
-    /// All of the rest, without blanks around it.
+    /// The text after the options, trimmed.
     func text() throws(DockerfileError) -> Word {
         let text = rest.trimmed
         guard !text.isEmpty else { throw error("\(name) requires at least one argument") }
         return line.word(text)
     }
 
-    /// A list in JSON; nil for what is none.
+    /// Parses a JSON array of strings; nil if the text is not a JSON array.
     func texts(in text: ArraySlice<Unicode.Scalar>) throws(DockerfileError) -> [String]? {
         switch JSONList.read(text) {
         case .texts(let texts): return texts
@@ -102,7 +102,7 @@ struct InstructionReading {
         }
     }
 
-    /// In JSON, or with blanks between them.
+    /// Parses a JSON array or a whitespace-separated list.
     func list() throws(DockerfileError) -> [Word] {
         if let texts = try texts(in: rest) { return texts.map { Word($0, at: line.place(at: rest.startIndex)) } }
         return WordSplitting.plain(rest).map { line.word($0) }
@@ -113,7 +113,7 @@ struct InstructionReading {
         return .shell(String(rest.trimmed))
     }
 
-    /// `NAME=value …`, or as of old `NAME value`.
+    /// Parses `NAME=value …`, or the legacy form `NAME value`.
     func pairs() throws(DockerfileError) -> [NamedValue] {
         let words = splitting.quoted(rest)
         guard let first = words.first else { throw error("\(name) requires at least one argument") }
@@ -137,6 +137,6 @@ struct InstructionReading {
         return pairs
     }
 
-    /// Whether names and values have a blank between them.
+    /// Whether the legacy form `NAME value` is used.
     var hasOldPairs: Bool { splitting.quoted(rest).first.map { !$0.contains("=") } ?? false }
 }

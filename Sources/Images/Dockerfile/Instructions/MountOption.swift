@@ -1,6 +1,6 @@
 import Primitives
 
-/// `RUN --mount=type=cache,target=/root/.cache`, with variables in its values.
+/// `RUN --mount=type=cache,target=/root/.cache`, before variable expansion.
 public struct MountOption: Hashable, Sendable {
     struct Field: Hashable, Sendable {
         var key: String
@@ -35,7 +35,7 @@ public struct MountOption: Hashable, Sendable {
         }
     }
 
-    /// At commas outside of quotes, as in a line of CSV.
+    /// Splits at commas outside quotes, like a line of CSV.
     static func parts(_ text: String) -> [String] {
         var parts = [""]
         var isQuoted = false
@@ -51,43 +51,43 @@ public struct MountOption: Hashable, Sendable {
         return parts.filter { !$0.isEmpty }
     }
 
-    /// What the files come from; nil is the context.
+    /// The source of the files; nil means the build context.
     public var from: String? { fields.last { $0.key == "from" }?.value.flatMap { $0.isEmpty ? nil : $0 } }
 }
 
-/// What a command has of other places while it runs; nothing of it is in the image.
+/// A mount that exists only while a RUN command runs. Its content is not part of the image.
 public struct RunMount: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
-        /// Files of a stage, an image or a context. What is written to them is gone afterwards.
+        /// Files from a stage, an image or a context. Writes are discarded afterwards.
         case files(from: String?, path: String, isReadOnly: Bool)
-        /// A folder that stays from build to build.
+        /// A directory that persists across builds.
         case cache(CacheMount)
-        /// Zero bytes is no limit.
+        /// A tmpfs; size 0 means no limit.
         case memory(sizeBytes: Int64)
         case secret(SecretMount)
-        /// A socket that leads to the caller's `ssh-agent`, for a user of the image.
+        /// A socket forwarded to the client's `ssh-agent`, owned by a user of the image.
         case agent(id: String, isRequired: Bool, user: UInt32)
     }
 
     public var kind: Kind
-    /// An absolute path; empty for a secret that is a variable alone.
+    /// An absolute path; empty for a secret that is only an environment variable.
     public var target: String
 }
 
 public struct CacheMount: Hashable, Sendable {
     public enum Sharing: String, Hashable, Sendable, CaseIterable {
-        /// All may write at once.
+        /// Concurrent commands all write to the same directory.
         case shared
-        /// Who comes while another one has it gets one of its own.
+        /// A command gets a separate directory if another one is using the cache.
         case `private`
-        /// One after the other.
+        /// Commands wait for exclusive access.
         case locked
     }
 
     public var id: String
     public var sharing: Sharing
     public var isReadOnly: Bool
-    /// What a new one begins with.
+    /// The source of a new cache's initial content.
     public var from: String?
     public var source: String
     public var mode: UInt32
@@ -98,7 +98,7 @@ public struct CacheMount: Hashable, Sendable {
 public struct SecretMount: Hashable, Sendable {
     public var id: String
     public var isRequired: Bool
-    /// A variable that has it, too, or alone.
+    /// An environment variable that holds the secret, in addition to the file or instead of it.
     public var variable: String?
     public var mode: UInt32
     public var user: UInt32

@@ -1,18 +1,17 @@
 import Primitives
 
-/// Makes a mount of an option whose variables have been replaced.
+/// Converts a `--mount` option into a mount, expanding its variables.
 struct MountReading {
     private var values: [String: String] = [:]
     private let place: SourcePlace
     private let workingDirectory: String
     private let agents: Int
 
-    /// Several names of one thing.
     private static let aliases = [
         "src": "source", "dst": "target", "destination": "target", "ro": "readonly", "rw": "readwrite",
     ]
 
-    /// Which keys mean something for which type, beside `type`.
+    /// The valid keys for each mount type, besides `type`.
     private static let allowed: [String: Set<String>] = [
         "bind": ["from", "source", "target", "readonly", "readwrite"],
         "cache": ["id", "from", "source", "target", "readonly", "readwrite", "sharing", "mode", "uid", "gid"],
@@ -21,7 +20,7 @@ struct MountReading {
         "ssh": ["id", "target", "required", "mode", "uid", "gid"],
     ]
 
-    /// - Parameter agents: how many the command has already: each has a place of its own.
+    /// - Parameter agents: the number of SSH mounts that the command already has; each gets its own default path.
     static func mount(
         _ option: MountOption, workingDirectory: String, agents: Int,
         _ expand: (String) throws(DockerfileError) -> String
@@ -138,7 +137,7 @@ struct MountReading {
 }
 
 extension Int64 {
-    /// As Docker writes sizes, in powers of 1024 whatever the unit's spelling: `50M`, `1.5gb`, `64MiB`, `4096`.
+    /// Parses a Docker size, whose units are powers of 1024 in any spelling: `50M`, `1.5gb`, `64MiB`, `4096`.
     public init?(dockerSize text: String) {
         let lower = text.lowercased()
         let number = lower.prefix { ("0"..."9").contains($0) || $0 == "." }

@@ -1,14 +1,14 @@
-/// A Dockerfile's instructions, each one checked by itself.
+/// A Dockerfile's instructions, each validated individually.
 public struct ParsedDockerfile: Hashable, Sendable {
-    /// What messages call it.
+    /// The file name used in messages.
     public let name: String
     public let directives: ParserDirectives
     public let instructions: [Instruction]
     public let warnings: [DockerfileWarning]
-    /// The file's lines, to show what is wrong.
+    /// The file's lines, for excerpts in error messages.
     private let lines: [String]
 
-    /// - Parameter wanted: in place of what `# check=` says, as `skip=all`.
+    /// - Parameter wanted: overrides the `# check=` directive, such as `skip=all`.
     /// - Throws: ``DockerfileError`` with file, line and column.
     public init(_ text: String, name: String = "Dockerfile", checks wanted: String? = nil) throws(DockerfileError) {
         self.name = name
@@ -20,7 +20,7 @@ public struct ParsedDockerfile: Hashable, Sendable {
             guard !text.isEmpty else {
                 throw DockerfileError("the Dockerfile cannot be empty", at: SourcePlace(line: 1, column: 1))
             }
-            // What comes on standard input may be an archive of a kind that nobody knows.
+            // Standard input may hold an archive in an unrecognized format.
             guard !text.utf8.contains(0) else {
                 throw DockerfileError(
                     "this is no Dockerfile: it has NUL characters, as UTF-16 and archives have",
@@ -61,7 +61,7 @@ public struct ParsedDockerfile: Hashable, Sendable {
         return reading
     }
 
-    /// What an image has for those that are made from it.
+    /// Parses an ONBUILD trigger of a base image.
     public static func trigger(_ text: String, of image: String, at place: SourcePlace) throws(DockerfileError)
         -> Instruction
     {
@@ -74,7 +74,7 @@ public struct ParsedDockerfile: Hashable, Sendable {
         } catch { throw DockerfileError("ONBUILD of \(image): \(text): \(error.message)", at: place) }
     }
 
-    /// The lines of an instruction with their numbers, as `   7 | RUN make`.
+    /// The lines of an instruction with line numbers, such as `   7 | RUN make`.
     public func excerpt(_ instruction: Instruction) -> String {
         let first = instruction.place.line
         let last = min(max(instruction.lastLine, first), first + 9, lines.count)

@@ -1,24 +1,24 @@
-/// A git repository as people name it: `https://example.com/team/web.git#v1.2:docker`, or `…/web.git?tag=v1.2&subdir=docker`.
+/// A Git repository address: `https://example.com/team/web.git#v1.2:docker`, or `…/web.git?tag=v1.2&subdir=docker`.
 public struct GitAddress: Hashable, Sendable {
-    /// What git takes.
+    /// The URL passed to git.
     public var remote: String
-    /// A branch, a tag or a commit; nil is what the repository says.
+    /// A branch, tag or commit; nil means the default branch.
     public var reference: String?
-    /// A folder in it; empty is all.
+    /// A subdirectory; empty means the whole repository.
     public var folder = ""
-    /// The commit that it has to be at, or its beginning.
+    /// The expected commit hash, or a prefix of it.
     public var checksum: String?
-    /// Nil: as is said elsewhere.
+    /// Nil if the address does not specify it.
     public var keepsGitFolder: Bool?
     public var hasSubmodules = true
-    /// Whether files get the time of the commit, and not that of the checkout.
+    /// Whether files get the commit time instead of the checkout time.
     public var hasCommitTimes = false
-    /// An unknown option after the `?`, if there are known ones, too.
+    /// The first unknown option after the `?`; set only if there are known options too.
     public private(set) var unknownOption: String?
     private var isFetchedByCommit = false
 
-    /// - Parameter allowsShort: `github.com/team/web`, which could be a folder of this machine.
-    /// - Returns: nil for what is none.
+    /// - Parameter allowsShort: accepts `github.com/team/web`, which could also be a local directory.
+    /// - Returns: nil if the text is not a Git address.
     public init?(_ text: String, allowsShort: Bool = false) {
         let parts = text.split(separator: "#", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         let address = parts[0]
@@ -44,7 +44,7 @@ public struct GitAddress: Hashable, Sendable {
         takeQuery()
     }
 
-    /// Reads the options after a `?`. If none of them is known, all of it is left in the address, for the server.
+    /// Parses the options after a `?`. If none is known, the query stays in the URL for the server.
     private mutating func takeQuery() {
         let parts = remote.split(separator: "?", maxSplits: 1).map(String.init)
         guard parts.count == 2 else { return }
@@ -87,7 +87,7 @@ public struct GitAddress: Hashable, Sendable {
         return true
     }
 
-    /// The commit, where the address says which one it is.
+    /// The full commit hash, if the address specifies one.
     public var commit: String? {
         [checksum, reference].compactMap { $0?.lowercased() }.first { text in
             text.utf8.count == 40 && text.allSatisfy(\.isHexDigit)
@@ -96,7 +96,7 @@ public struct GitAddress: Hashable, Sendable {
 }
 
 extension String {
-    /// `%20` is a blank; what is no such escape stays.
+    /// Decodes escapes such as `%20`, and keeps invalid ones unchanged.
     public var withoutPercentEscapes: String {
         var bytes: [UInt8] = []
         var rest = Array(utf8)[...]

@@ -1,25 +1,25 @@
-/// What a .dockerignore leaves out of a context. The last line that a path matches counts.
+/// The rules of a .dockerignore, which exclude files from a build context. The last matching line wins.
 public struct IgnoreRules: Hashable, Sendable {
     private struct Rule: Hashable {
         var pattern: PathPattern
-        /// It begins with `!`: what it matches is in all the same.
+        /// The line starts with `!`, so matching paths are included again.
         var isException: Bool
     }
 
     private var rules: [Rule] = []
-    /// The rules as they were written, but for comments and needless parts of paths: for a client that leaves files out itself.
+    /// The normalized patterns without comments, for a client that filters files itself.
     public private(set) var patterns: [String] = []
 
     public init() {}
 
     public var isEmpty: Bool { rules.isEmpty }
 
-    /// - Throws: ``DockerfileError`` for a pattern that cannot be read.
+    /// - Throws: ``DockerfileError`` for an invalid pattern.
     public init(_ text: String, file: String = ".dockerignore") throws(DockerfileError) {
         var scalars = Array(text.unicodeScalars)[...]
         if scalars.first == "\u{feff}" { scalars.removeFirst() }
         for (index, line) in scalars.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
-            // A comment begins at the line's very beginning.
+            // Only a `#` in the first column starts a comment.
             if line.first == "#" { continue }
             let place = SourcePlace(line: index + 1, column: 1)
             do throws(DockerfileError) {
@@ -28,7 +28,7 @@ public struct IgnoreRules: Hashable, Sendable {
         }
     }
 
-    /// Of `COPY --exclude`.
+    /// Creates the rules for `COPY --exclude`.
     public init(patterns: [String], at place: SourcePlace) throws(DockerfileError) {
         for pattern in patterns { try add(pattern, at: place) }
     }
@@ -40,7 +40,7 @@ public struct IgnoreRules: Hashable, Sendable {
         guard !text.isEmpty else { return }
         guard !pattern.isEmpty else { throw DockerfileError("illegal exclusion pattern: \"!\"", at: place) }
         let path = UnixPath.joined("/", pattern).dropFirst()
-        // The context itself, or what is not in it.
+        // Ignore patterns for the context root or for paths outside it.
         if path.isEmpty || IgnoreRules.leadsOut(pattern) { return }
         guard let compiled = PathPattern(String(path)) else {
             throw DockerfileError("\"\(text)\" is not a pattern: it has an unclosed bracket or ends with \\", at: place)
@@ -49,7 +49,7 @@ public struct IgnoreRules: Hashable, Sendable {
         patterns.append((isException ? "!" : "") + path)
     }
 
-    /// `../a` is beside the context, and not the `a` in it.
+    /// Whether the pattern leaves the context: `../a` must not match the `a` inside it.
     private static func leadsOut(_ pattern: String) -> Bool {
         if pattern.hasPrefix("/") { return false }
         var depth = 0
@@ -60,7 +60,7 @@ public struct IgnoreRules: Hashable, Sendable {
         return false
     }
 
-    /// - Parameter path: from the context on, without a slash at its beginning.
+    /// - Parameter path: relative to the context, without a leading slash.
     public func excludes(_ path: String) -> Bool {
         var isExcluded = false
         for rule in rules where rule.isException == isExcluded {
@@ -69,7 +69,7 @@ public struct IgnoreRules: Hashable, Sendable {
         return isExcluded
     }
 
-    /// Whether something in a folder may be in although the folder is not.
+    /// Whether an exception may include something inside an excluded directory.
     public func mayKeep(below folder: String) -> Bool {
         let start = Array((folder + "/").unicodeScalars)
         return rules.contains { rule in

@@ -1,19 +1,19 @@
-/// What `--chmod` says: `755`, or as chmod(1) has it `u=rwX,go-w`.
+/// The value of `--chmod`: `755`, or the symbolic form of chmod(1), `u=rwX,go-w`.
 public struct ModeChange: Hashable, Sendable {
     private struct Clause: Hashable {
-        /// Of `u`, `g` and `o`.
+        /// A subset of `u`, `g` and `o`.
         var who: Set<Character>
         var operation: Character
-        /// Of `r`, `w`, `x`, `X`, `s` and `t`, or one of `u`, `g` and `o`.
+        /// A subset of `r`, `w`, `x`, `X`, `s` and `t`, or one of `u`, `g` and `o`.
         var permissions: Set<Character>
     }
 
-    /// As it was written.
+    /// The original text.
     public let text: String
     private var mode: UInt32?
     private var clauses: [Clause] = []
 
-    /// Nil for another text.
+    /// Nil if the text is not a valid mode.
     public init?(_ text: String) {
         self.text = text
         if let mode = UInt32(text, radix: 8), !text.hasPrefix("+"), !text.hasPrefix("-") {
@@ -38,7 +38,7 @@ public struct ModeChange: Hashable, Sendable {
         }
     }
 
-    /// - Parameter mode: permissions alone.
+    /// - Parameter mode: permission bits only.
     public func applied(to mode: UInt32, isFolder: Bool) -> UInt32 {
         if let fixed = self.mode { return fixed }
         return clauses.reduce(mode) { ModeChange.applied($1, to: $0, isFolder: isFolder) }

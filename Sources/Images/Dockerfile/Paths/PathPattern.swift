@@ -1,26 +1,27 @@
-/// A pattern of paths: `*` and `?` stand for what is in a name, `**` also for folders, `[a-z]` for one character of several.
+/// A glob pattern for paths: `*` and `?` match within a name, `**` also across directories, and `[a-z]` one character
+/// of a set.
 public struct PathPattern: Hashable, Sendable {
     private enum Part: Hashable {
         case scalar(Unicode.Scalar)
-        /// Any but a slash.
+        /// `?`: any character except a slash.
         case one
         case several([ClosedRange<Unicode.Scalar>], isNegated: Bool)
-        /// Any number of those, none included.
+        /// `*`: zero or more characters other than a slash.
         case name
-        /// Anything, none included.
+        /// Zero or more characters, including slashes.
         case all
-        /// `**/`: folders, or none.
+        /// `**/`: zero or more directories.
         case folders
-        /// Within what ``folders`` stands for, up to its last slash.
+        /// The state inside a match of ``folders``, up to its last slash.
         case inFolders
     }
 
     private var parts: [Part] = []
-    /// What it begins with before the first character that stands for others.
+    /// The literal prefix before the first wildcard.
     let head: [Unicode.Scalar]
 
-    /// - Parameter crossesFolders: whether `**` means more than `*`.
-    /// - Returns: nil for a bracket that is not closed, and for nothing behind a `\`.
+    /// - Parameter crossesFolders: whether `**` matches across directories, or acts like `*`.
+    /// - Returns: nil for an unclosed bracket or a trailing `\`.
     public init?(_ text: String, crossesFolders: Bool = true) {
         let scalars = Array(text.unicodeScalars)
         var rest = scalars[...]
@@ -59,7 +60,8 @@ public struct PathPattern: Hashable, Sendable {
         }
     }
 
-    /// `**.pem`: as in Docker, it is the end of a path, wherever in a name that begins; unless something else stands for others, too.
+    /// Whether the pattern has the form `**.pem`, without other wildcards. As in Docker, it then matches any path with
+    /// that suffix, even one that starts inside a name.
     private static func isEnding(_ text: ArraySlice<Unicode.Scalar>) -> Bool {
         let end = text.dropFirst(2)
         return text.hasPrefix("**") && !end.isEmpty && end.first != "/"
@@ -90,21 +92,21 @@ public struct PathPattern: Hashable, Sendable {
         return scalar == "\\" ? rest.popFirst() : scalar
     }
 
-    /// Whether it has nothing that stands for something else.
+    /// Whether the pattern has no wildcards.
     public var isPlain: Bool { head.count == parts.count }
 
-    /// Of a plain one: the path that it is.
+    /// The literal path of a pattern without wildcards.
     public var plainText: String { String(head) }
 
     public func matches(_ path: String) -> Bool { match(path).isWhole }
 
-    /// Whether it matches the path, or a folder that this is in.
+    /// Whether the pattern matches the path or one of its parent directories.
     public func matchesOrIsAbove(_ path: String) -> Bool {
         let match = match(path)
         return match.isWhole || match.isAbove
     }
 
-    /// - Returns: whether it matches all of the path, and whether one of the folders that this is in.
+    /// - Returns: whether the pattern matches the whole path, and whether it matches a parent directory.
     func match(_ path: String) -> (isWhole: Bool, isAbove: Bool) {
         var states = [Bool](repeating: false, count: parts.count + 1)
         states[0] = true
@@ -138,7 +140,7 @@ public struct PathPattern: Hashable, Sendable {
         }
     }
 
-    /// What may stand for nothing.
+    /// Advances past the parts that can match the empty string.
     private func skip(_ states: inout [Bool]) {
         for (index, part) in parts.enumerated() where states[index] {
             switch part {

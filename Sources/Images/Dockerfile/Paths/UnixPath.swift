@@ -1,6 +1,6 @@
-/// Paths by their text alone: nothing is looked up.
+/// Lexical path operations, without file system access.
 public enum UnixPath {
-    /// What a path means for who is in a folder; `.` and `..` are taken off, and nothing is above the root.
+    /// Resolves a path relative to a directory. `.` and `..` are eliminated, and the root has no parent.
     public static func joined(_ folder: String, _ path: String) -> String {
         var names: [Substring] = []
         for name in ((path.hasPrefix("/") ? "" : folder + "/") + path).split(separator: "/") where name != "." {
@@ -9,10 +9,9 @@ public enum UnixPath {
         return "/" + names.joined(separator: "/")
     }
 
-    /// The last part; empty for the root.
+    /// The last component; empty for the root.
     public static func name(of path: String) -> String { path.split(separator: "/").last.map(String.init) ?? "" }
 
-    /// The folder that it is in.
     public static func parent(of path: String) -> String {
         "/" + path.split(separator: "/").dropLast().joined(separator: "/")
     }

@@ -1,23 +1,23 @@
-/// What whoever builds says beside the Dockerfile.
+/// The options of a build, in addition to the Dockerfile.
 public struct BuildOptions: Hashable, Sendable {
     /// `--build-arg`
     public var arguments: [String: String] = [:]
     /// Labels of the image.
     public var labels: [String: String] = [:]
-    /// A stage's name or number; empty is the last one.
+    /// A stage name or number; empty means the last stage.
     public var target = ""
-    /// `linux/amd64`; empty is the node's.
+    /// `linux/amd64`; empty means the node's platform.
     public var platform = ""
     /// The image's names.
     public var names: [String] = []
     public var network = RunInstruction.Network.standard
-    /// Of the Dockerfile in the context.
+    /// The path of the Dockerfile in the context.
     public var dockerfile = "Dockerfile"
-    /// Steps are made anew although the cache has them.
+    /// Runs steps again even if they are cached.
     public var ignoresCache = false
-    /// Registries are asked for the images that stages begin with.
+    /// Always pulls base images from their registries.
     public var pulls = false
-    /// Contexts that have names: one stands in the place of a stage that has the same.
+    /// The names of additional contexts. A context overrides a stage of the same name.
     public var contextNames: Set<String> = []
     /// `--cache-from`
     public var cacheSources: [CachePlace] = []
@@ -26,11 +26,11 @@ public struct BuildOptions: Hashable, Sendable {
 
     public init() {}
 
-    /// Which checks are made, whatever the Dockerfile says of them.
+    /// Overrides the Dockerfile's selection of checks.
     public var checks: String? { arguments["BUILDKIT_DOCKERFILE_CHECK"].flatMap { $0.isEmpty ? nil : $0 } }
 }
 
-/// A processor and an operating system, as variables say them.
+/// An operating system and architecture, as exposed in build arguments.
 public struct BuildPlatform: Hashable, Sendable {
     public var os: String
     public var architecture: String
@@ -54,23 +54,23 @@ public struct BuildPlatform: Hashable, Sendable {
     }
 }
 
-/// What ARGs mean before the first stage, and what ARGs without a value find there.
+/// The ARGs before the first stage. They supply the values for ARGs in stages that have no default.
 public struct GlobalScope: Hashable, Sendable {
-    /// What was given for the build.
+    /// The arguments passed to the build.
     let given: [String: String]
     private(set) var values: [String: String]
-    /// Names that an ARG has asked for: what nobody asks for is likely to be misspelt.
+    /// The names declared by an ARG. An undeclared name is probably misspelled.
     private(set) var declared: Set<String> = []
     let escape: Unicode.Scalar
 
-    /// Whoever builds may set these without an ARG: they are for commands on their way out, and neither in the image nor in the cache's
-    /// keys.
+    /// Arguments that need no ARG declaration. They are for the outbound connections of commands, and are part of
+    /// neither the image nor the cache keys.
     static let proxies: Set<String> = [
         "HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "FTP_PROXY", "ftp_proxy", "NO_PROXY", "no_proxy",
         "ALL_PROXY", "all_proxy",
     ]
 
-    /// By which the builder is told something.
+    /// Arguments that configure the builder itself.
     static let builders: Set<String> = [
         "SOURCE_DATE_EPOCH", "BUILDKIT_BUILD_NAME", "BUILDKIT_CACHE_MOUNT_NS", "BUILDKIT_CONTEXT_KEEP_GIT_DIR",
         "BUILDKIT_HISTORY_PROVENANCE_V1", "BUILDKIT_INLINE_CACHE",
@@ -78,7 +78,7 @@ public struct GlobalScope: Hashable, Sendable {
         "BUILDKIT_SBOM_SCAN_CONTEXT", "BUILDKIT_SBOM_SCAN_STAGE",
     ]
 
-    /// - Parameter lastStage: the name of what is built unless something else is asked for.
+    /// - Parameter lastStage: the name of the default target stage.
     init(_ options: BuildOptions, platform: BuildPlatform, lastStage: String?, escape: Unicode.Scalar) {
         given = options.arguments
         self.escape = escape

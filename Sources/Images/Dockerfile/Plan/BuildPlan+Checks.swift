@@ -5,10 +5,10 @@ extension BuildPlan {
         Set(needed.compactMap { if case .image(let name) = stages[$0].base { name } else { nil } })
     }
 
-    /// The warnings that a build would give.
+    /// The warnings that a build would produce.
     ///
-    /// - Parameter environments: the variables of base images, `NAME=value` each. A stage on an image that is not among them is not checked
-    ///   for undefined variables: the image may define them.
+    /// - Parameter environments: the `NAME=value` variables of each base image. A stage whose base image is missing
+    ///   here is not checked for undefined variables, because the image may define them.
     public func warnings(
         _ options: BuildOptions, environments: [String: [String]]
     ) throws(DockerfileError) -> [DockerfileWarning] {
@@ -47,7 +47,7 @@ extension BuildPlan {
         for instruction in file.instructions {
             switch instruction.action {
             case .arguments(let arguments) where isBeforeFirstStage:
-                // `${NAME:?}` asks for a value, so that there is no default to check.
+                // `${NAME:?}` requires a value, so there is no default to check.
                 do throws(DockerfileError) { try defaults.define(arguments) } catch { return found }
             case .from(let from):
                 isBeforeFirstStage = false
@@ -74,7 +74,7 @@ extension BuildPlan {
         return found
     }
 
-    /// Whether no part of the name is missing, as it is where a variable has no value.
+    /// Whether the name is complete. An empty variable leaves a component missing.
     private static func isImageName(_ text: String) -> Bool {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
             .flatMap { $0.split(separator: "@", omittingEmptySubsequences: false) }

@@ -1,12 +1,12 @@
-/// Which stages there are, what each one needs of others, and which of them the image is made of.
+/// The stages of a Dockerfile, their dependencies, and the stages that the target needs.
 public struct BuildPlan: Sendable {
     public struct Stage: Hashable, Sendable {
         public enum Base: Hashable, Sendable {
             /// No files at all.
             case scratch
-            /// An earlier one, by its number.
+            /// An earlier stage, by number.
             case stage(Int)
-            /// An image, or a context that has its name.
+            /// An image, or a context with that name.
             case image(String)
         }
 
@@ -16,18 +16,18 @@ public struct BuildPlan: Sendable {
         public var from: Instruction
         public var instructions: [Instruction] = []
 
-        /// What people call it.
+        /// The name shown to users.
         public var title: String { name ?? "stage-\(number)" }
 
-        /// Steps that are told of: those that work with files.
+        /// The number of steps shown in the progress output: FROM, and those that change files.
         public var visibleSteps: Int { 1 + instructions.count { $0.changesFiles } }
     }
 
     public let file: ParsedDockerfile
     public let stages: [Stage]
-    /// The stage whose image is wanted.
+    /// The stage to build.
     public let target: Int
-    /// Numbers of the stages that it takes, in ascending order.
+    /// The stages that the target needs, in ascending order.
     public let needed: [Int]
     public let scope: GlobalScope
     /// Warnings of the checks that need no image.
@@ -47,7 +47,7 @@ public struct BuildPlan: Sendable {
             try BuildPlan.checkNumbers(in: stages, options.contextNames)
             target = try BuildPlan.target(options.target, in: stages)
             needed = try BuildPlan.needed(by: target, in: stages)
-            // Another platform's stages may stand beside that one's which is built.
+            // Check only needed stages: the file may also have stages for other platforms.
             for number in needed {
                 guard case .from(let from) = stages[number].from.action else { continue }
                 try BuildPlan.checkPlatform(from, scope, platform)
@@ -95,7 +95,7 @@ public struct BuildPlan: Sendable {
         return stages
     }
 
-    /// A number is a stage's, and no image is pulled that is called so.
+    /// Rejects a numeric `--from` that is no valid stage index, instead of pulling an image of that name.
     private static func checkNumbers(in stages: [Stage], _ contexts: Set<String>) throws(DockerfileError) {
         for instruction in stages.flatMap(\.instructions) {
             guard case .copy(let copy) = instruction.action, let from = copy.from, Int(from.text) != nil,
@@ -129,15 +129,15 @@ public struct BuildPlan: Sendable {
             "target stage \"\(text)\" could not be found: there are \(names)", at: SourcePlace(line: 1, column: 1))
     }
 
-    /// By name, where the last one of that name counts, or by number.
+    /// Finds a stage by name (the last one wins) or by number.
     static func number(of text: String, in stages: [Stage]) -> Int? {
         if let stage = stages.last(where: { $0.name == text.lowercased() }) { return stage.number }
         return Int(text).flatMap { stages.indices.contains($0) ? $0 : nil }
     }
 
-    // MARK: What needs what
+    // MARK: Dependencies
 
-    /// Nil for what is no stage.
+    /// Nil if there is no such stage.
     public func stage(named text: String) -> Int? { BuildPlan.number(of: text, in: stages) }
 
     private static func needed(by target: Int, in stages: [Stage]) throws(DockerfileError) -> [Int] {
@@ -156,7 +156,7 @@ public struct BuildPlan: Sendable {
         return done.sorted()
     }
 
-    /// Stages with all that they take something of, whatever is between them.
+    /// The given stages and all their transitive dependencies.
     public func needed(by numbers: some Sequence<Int>) -> Set<Int> {
         var open = Array(numbers)
         var seen: Set<Int> = []
@@ -166,13 +166,14 @@ public struct BuildPlan: Sendable {
         return seen
     }
 
-    /// Seconds since 1970 that no time of the image is to be after: of whoever builds, or of an ARG before the first stage.
+    /// The upper bound for the image's timestamps, in seconds since 1970. Comes from a build argument, or from an ARG
+    /// before the first stage.
     public var sourceDateEpoch: String? {
         let text = scope.given["SOURCE_DATE_EPOCH"] ?? scope.values["SOURCE_DATE_EPOCH"]
         return text.flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    /// Arguments of the build that no ARG of the file asks for.
+    /// Build arguments that no ARG in the file declares.
     public var unusedArguments: [String] {
         var declared = scope.declared
         for stage in stages {
@@ -196,7 +197,7 @@ extension BuildPlan.Stage.Base {
 }
 
 extension BuildPlan.Stage {
-    /// Numbers of the stages that it takes something of.
+    /// The stages that this one depends on directly, each with the position of the reference.
     fileprivate func needs(in stages: [BuildPlan.Stage]) -> [(Int, SourcePlace)] {
         var needs: [(Int, SourcePlace)] = []
         if case .stage(let number) = base { needs.append((number, from.place)) }
@@ -210,7 +211,7 @@ extension BuildPlan.Stage {
 }
 
 extension Instruction {
-    /// What `--from` and `from=` name.
+    /// The names in `--from` and `from=`.
     var sources: [String] {
         switch action {
         case .copy(let copy): copy.from.map { [$0.text] } ?? []
@@ -219,7 +220,7 @@ extension Instruction {
         }
     }
 
-    /// Whether it works with files; others change what the image says of itself.
+    /// Whether the instruction changes files. The others change only the image configuration.
     public var changesFiles: Bool {
         switch action {
         case .run, .copy, .workingDirectory: true
@@ -229,7 +230,7 @@ extension Instruction {
 }
 
 extension BuildPlatform {
-    /// A variant that is left out may be any.
+    /// Whether the text names this platform. An omitted variant matches any.
     public func isMeant(by text: String) -> Bool {
         let parts = text.split(separator: "/").map { $0.lowercased() }
         let aliases = ["x86_64": "amd64", "x86-64": "amd64", "aarch64": "arm64"]

@@ -1,21 +1,21 @@
 public import Primitives
 
-/// Where steps' results are kept beside the node's own cache: what `--cache-from` and `--cache-to` say.
+/// An external build cache, as given by `--cache-from` or `--cache-to`.
 public struct CachePlace: Hashable, Sendable {
-    /// An image's name or that of a cache, at a registry; nil: the image that is built.
+    /// The name of an image or cache in a registry; nil means the image being built.
     public var reference: String?
-    /// The steps of all stages, and not of those alone that the image is made of.
+    /// `mode=max`: includes the steps of all stages, not only those that make up the image.
     public var hasAllStages = false
-    /// A build is not in vain where its cache cannot be pushed.
+    /// `ignore-error`: the build succeeds even if the cache cannot be pushed.
     public var mayFail = false
-    /// As Docker's own builder has it: an image that the node may have.
+    /// A bare image name, as in Docker's classic builder. The node may have that image locally.
     public var isPlainName = false
-    /// As it was written.
+    /// The original text.
     public var text: String
 
     private init(text: String) { self.text = text }
 
-    /// Reads `type=registry,ref=registry:5000/web:cache,mode=max`, `type=inline`, or names with commas between them.
+    /// Parses `type=registry,ref=registry:5000/web:cache,mode=max`, `type=inline`, or a comma-separated list of names.
     ///
     /// - Throws: ``Failure`` saying what is not supported.
     public static func read(_ text: String, isTarget: Bool = false) throws(Failure) -> [CachePlace] {
@@ -47,7 +47,7 @@ public struct CachePlace: Hashable, Sendable {
             case ("mode", "max") where isTarget: place.hasAllStages = true
             case ("ignore-error", "true") where isTarget: place.mayFail = true
             case ("ignore-error", "false") where isTarget: place.mayFail = false
-            // It is so in any case.
+            // These settings always apply.
             case ("image-manifest", "true"), ("oci-mediatypes", "true"), ("compression", "gzip"): break
             default: throw failure("\"\(field)\" is not supported")
             }

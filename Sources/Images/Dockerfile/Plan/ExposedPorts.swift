@@ -1,6 +1,6 @@
-/// `80`, `53/udp` or `8000-8010`, as EXPOSE takes them.
+/// Parses the arguments of EXPOSE: `80`, `53/udp` or `8000-8010`.
 enum ExposedPorts {
-    /// - Returns: `80/tcp` each.
+    /// - Returns: one string per port, such as `80/tcp`.
     static func read(_ text: String, at place: SourcePlace) throws(DockerfileError) -> [String] {
         let (own, hosts) = split(text)
         let parts = own.split(separator: "/", omittingEmptySubsequences: false)
@@ -14,7 +14,8 @@ enum ExposedPorts {
         return ports.map { "\($0)/\(transport)" }
     }
 
-    /// `8080:80` and `127.0.0.1:8080:80`: the container's port is the last one. No image can have the others, and Docker leaves them out.
+    /// Splits `8080:80` or `127.0.0.1:8080:80`, where the last part is the container port. An image cannot hold the
+    /// host parts, and Docker drops them.
     private static func split(_ text: String) -> (own: Substring, hosts: Substring) {
         guard let colon = text.lastIndex(of: ":") else { return (text[...], "") }
         let before = text[..<colon]

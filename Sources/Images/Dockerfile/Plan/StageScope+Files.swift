@@ -37,8 +37,8 @@ extension StageScope {
         step.history = (["RUN"] + counted + work.arguments).joined(separator: " ")
     }
 
-    /// A line that is a heredoc alone is what stands in that; its first line may name a program. Else the shell gets all of it, as
-    /// where `<<EOF python3` names who reads it.
+    /// If the line is only a heredoc, its content is the script, whose first line may name an interpreter. Otherwise,
+    /// as in `<<EOF python3`, the shell gets the line with its heredocs.
     private func program(_ line: String, _ heredocs: [Heredoc]) -> (arguments: [String], script: String?) {
         guard let first = heredocs.first else { return (shell + [line], nil) }
         let words = WordSplitting(escape: "\\").quoted(Array(line.unicodeScalars)[...])
@@ -50,7 +50,7 @@ extension StageScope {
         return (shell + [whole], nil)
     }
 
-    /// As the kernel reads `#!/usr/bin/env python3`: a program, and all that follows as one argument.
+    /// Parses `#!/usr/bin/env python3` as the kernel does: a program, and the rest as one argument.
     private static func interpreter(of script: String) -> [String]? {
         guard script.hasPrefix("#!") else { return nil }
         let line = String(script.dropFirst(2).prefix { !$0.isNewline }).trimmed

@@ -1,8 +1,9 @@
-/// Where a stage stands: what its variables mean, and as whom and where commands run. A value; each instruction makes a step of it.
+/// The state of a stage between instructions: variables, user, working directory and shell. Turns each instruction into
+/// a step.
 public struct StageScope: Sendable {
     private let global: GlobalScope
     let network: RunInstruction.Network
-    /// In the order in which they came: the image's variables, and the ARGs that have a value.
+    /// The image's variables and the ARGs that have a value, in order of definition.
     private var names: [String] = []
     private var values: [String: String] = [:]
     /// ARGs of this stage, for the image's history.
@@ -12,14 +13,14 @@ public struct StageScope: Sendable {
     private(set) var shell: [String]
     private var hasCommand = false
     private let directives: ParserDirectives
-    /// Variables that nothing has, with who asked for them.
+    /// Warnings about undefined variables, with the position of each use.
     public private(set) var warnings: [DockerfileWarning] = []
 
     static let defaultShell = ["/bin/sh", "-c"]
 
     /// - Parameters:
-    ///   - environment: of the image that the stage begins with, `NAME=value` each.
-    ///   - shell: its shell; empty is the usual one.
+    ///   - environment: the base image's variables, as `NAME=value`.
+    ///   - shell: the base image's shell; empty means the default.
     public init(
         _ plan: BuildPlan, _ options: BuildOptions, environment: [String], workingDirectory: String, user: String,
         shell: [String]
@@ -72,17 +73,18 @@ public struct StageScope: Sendable {
         try expand(Word(text, at: place))
     }
 
-    /// Quotes in it are as any other character.
+    /// Expands variables in a heredoc, where quotes have no special meaning.
     mutating func replacedHeredoc(_ text: String, at place: SourcePlace) throws(DockerfileError) -> String {
         try expansion(of: Word(text, at: place), isHeredoc: true).text
     }
 
-    // MARK: What commands have
+    // MARK: Command environment
 
-    /// `NAME=value` each, ARGs included.
+    /// All variables as `NAME=value`, including ARGs.
     public var environment: [String] { names.compactMap { name in values[name].map { "\(name)=\($0)" } } }
 
-    /// Unless an ARG or ENV says otherwise. Some programs look for one spelling, others for the other.
+    /// The proxy variables that no ARG or ENV overrides. Set in both upper and lower case, because programs differ in
+    /// which they read.
     var proxies: [String] {
         GlobalScope.proxies.sorted().compactMap { name in
             let other = name == name.uppercased() ? name.lowercased() : name.uppercased()
@@ -91,21 +93,21 @@ public struct StageScope: Sendable {
         }
     }
 
-    /// What whoever builds tells the builder, and no command.
+    /// A build argument that configures the builder, and is not passed to commands.
     func given(_ name: String) -> String? { global.given[name].flatMap { $0.isEmpty ? nil : $0 } }
 
     var historyArguments: [String] { arguments.compactMap { name in values[name].map { "\(name)=\($0)" } } }
 
     // MARK: Steps
 
-    /// - Throws: ``DockerfileError`` with the place of what is wrong.
+    /// - Throws: ``DockerfileError`` with the position of the error.
     public mutating func step(for instruction: Instruction) throws(DockerfileError) -> Step {
         var step = Step(history: instruction.text, instruction: instruction)
         switch instruction.action {
         case .from: throw DockerfileError("FROM begins another stage", at: instruction.place)
         case .arguments(let definitions): step.history = "ARG " + (try define(definitions)).joined(separator: " ")
         case .environment(let pairs):
-            // All of them are replaced by what was there before.
+            // Expand all pairs before setting any, so that they see the previous values.
             let expanded = try expand(pairs)
             for (name, value) in expanded {
                 set(name, value)
@@ -119,7 +121,7 @@ public struct StageScope: Sendable {
         case .run(let run): try add(run, to: &step)
         case .copy(let copy): try add(copy, to: &step)
         case .workingDirectory(let word):
-            // Nothing, as a variable that is not set comes to, leaves it where it is.
+            // An empty path, such as an unset variable, leaves the directory unchanged.
             workingDirectory = UnixPath.joined(workingDirectory, try expand(word))
             step.changes = [.workingDirectory(workingDirectory)]
             if workingDirectory != "/" { step.work = .makeFolder(workingDirectory, owner: user) }
@@ -129,7 +131,7 @@ public struct StageScope: Sendable {
         return step
     }
 
-    /// What concerns the image's containers alone.
+    /// Handles the instructions that only change the image configuration.
     private mutating func describe(_ instruction: Instruction, in step: inout Step) throws(DockerfileError) {
         switch instruction.action {
         case .command(let line):
@@ -140,7 +142,7 @@ public struct StageScope: Sendable {
         case .entrypoint(let line):
             let words = words(of: line)
             step.changes = [.entrypoint(words)]
-            // What the image below runs was meant for another program.
+            // Clear the base image's CMD, which was meant for a different entrypoint.
             if !hasCommand { step.changes.append(.command(nil)) }
             step.history = "ENTRYPOINT \(JSONList.text(of: words))"
         case .shell(let words):
@@ -192,7 +194,7 @@ public struct StageScope: Sendable {
         return expanded
     }
 
-    /// - Returns: as history shows them.
+    /// - Returns: the definitions as shown in the image history.
     private mutating func define(_ definitions: [ArgumentDefinition]) throws(DockerfileError) -> [String] {
         var texts: [String] = []
         for definition in definitions {

@@ -1,17 +1,17 @@
-/// What an instruction comes to once its variables are replaced.
+/// An instruction after variable expansion.
 public struct Step: Hashable, Sendable {
     public enum Work: Hashable, Sendable {
         case run(RunStep)
         case copy(CopyStep)
-        /// A folder that is to be there, and whose it is if it has to be made.
+        /// Ensures that a directory exists. `owner` applies if it has to be created.
         case makeFolder(String, owner: String)
     }
 
-    /// Nil where no file changes.
+    /// Nil if the step changes no files.
     public var work: Work?
-    /// What the image says differently from then on.
+    /// Changes to the image configuration.
     public var changes: [ImageChange] = []
-    /// As the image's history shows it.
+    /// The text for the image history.
     public var history: String
     public var instruction: Instruction
 
@@ -19,13 +19,13 @@ public struct Step: Hashable, Sendable {
     public var title: String { instruction.text }
 }
 
-/// A change of what an image says of itself.
+/// A change to the image configuration.
 public enum ImageChange: Hashable, Sendable {
     case environment(name: String, value: String)
     case label(name: String, value: String)
     case user(String)
     case workingDirectory(String)
-    /// Nil takes it away.
+    /// Nil clears the command.
     case command([String]?)
     case entrypoint([String])
     case shell([String])
@@ -42,15 +42,15 @@ public struct RunStep: Hashable, Sendable {
     public var arguments: [String]
     /// `NAME=value`
     public var environment: [String]
-    /// Variables that are there and make no other step of it.
+    /// Variables that the command gets, but that do not affect the cache key.
     public var proxies: [String]
     public var user: String
     public var workingDirectory: String
     public var mounts: [RunMount]
     public var network: RunInstruction.Network
-    /// `BUILDKIT_SANDBOX_HOSTNAME`; nil: one of its own.
+    /// `BUILDKIT_SANDBOX_HOSTNAME`; nil means the container's default hostname.
     public var hostname: String?
-    /// A script that stands in the Dockerfile and names its own program; it is at ``scriptPath``.
+    /// A heredoc script with a shebang line, provided at ``scriptPath``.
     public var script: String?
 
     public static let scriptPath = "/dev/pipes/EOF"
@@ -58,31 +58,31 @@ public struct RunStep: Hashable, Sendable {
 
 public struct CopyStep: Hashable, Sendable {
     public enum Source: Hashable, Sendable {
-        /// A path in what is copied from; `*` and its like may stand in it.
+        /// A path in the source, which may contain wildcards.
         case path(String)
         case url(String)
         case git(String)
-        /// A file of the Dockerfile's.
+        /// A file given inline as a heredoc.
         case text(name: String, content: String)
     }
 
     public var isAdd: Bool
     public var sources: [Source]
-    /// A stage, an image or a context; nil is the context itself.
+    /// A stage, an image or a named context; nil means the main context.
     public var from: String?
     /// An absolute path.
     public var destination: String
-    /// It is a folder, whatever is there.
+    /// The destination is a directory, regardless of what exists at that path.
     public var endsInFolder: Bool
-    /// As `user:group`; nil: whose the files are, and root for those of the context.
+    /// `user:group`. Nil keeps the files' owners, except that files from the context belong to root.
     public var owner: String?
     public var mode: ModeChange?
     public var keepsParents: Bool
     public var excludes: [String]
     public var keepsGitFolder: Bool
-    /// `sha256:…` of what an URL has, or the commit of a git repository.
+    /// The `sha256:…` digest of a URL's content, or the commit of a Git repository.
     public var checksum: String?
-    /// Whether archives are unpacked: those of URLs, and those of the context.
+    /// Whether archives are unpacked: one flag for URLs, one for files from the context.
     public var unpacksDownloads: Bool
     public var unpacksFiles: Bool
 }

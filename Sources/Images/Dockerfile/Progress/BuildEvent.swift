@@ -1,27 +1,27 @@
-/// What a build tells of itself while it goes on.
+/// A progress event of a running build.
 public enum BuildEvent: Hashable, Sendable {
-    /// Steps have numbers in the order in which they begin.
+    /// Steps are numbered in the order in which they start.
     case begun(step: Int, title: String)
-    /// What its command writes, or how far something is; whole lines, without a newline.
+    /// Command output or a progress message: whole lines, without the newline.
     case said(step: Int, text: String)
     case ended(step: Int, Outcome)
     case warning(String)
 
     public enum Outcome: Hashable, Sendable {
         case done(milliseconds: Int64)
-        /// The cache had it.
+        /// The result came from the cache.
         case cached
         case failed
-        /// Another step has failed, or whoever asked has gone.
+        /// Another step has failed, or the client has disconnected.
         case cancelled
     }
 }
 
-/// Tells of a build in lines of text, each with its step's number, as Docker's `--progress=plain` does.
+/// Formats build events as lines prefixed with the step number, like Docker's `--progress=plain`.
 public struct BuildTranscript: Sendable {
     public init() {}
 
-    /// With its newline.
+    /// Includes the trailing newline.
     public func text(of event: BuildEvent) -> String {
         switch event {
         case .begun(let step, let title): "#\(step) \(title)\n"

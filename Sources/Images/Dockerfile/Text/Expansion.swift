@@ -1,21 +1,21 @@
-/// Replaces variables as Docker's builder does: `$NAME`, `${NAME}`, and `${NAME:-…}` with its relatives.
+/// Expands variables as Docker's builder does: `$NAME`, `${NAME}`, `${NAME:-…}` and the other modifiers.
 struct Expansion {
     struct Fault: Error, Hashable {
         var message: String
         init(_ message: String) { self.message = message }
     }
 
-    /// The text, and the same taken apart at the blanks that are in no quotes.
+    /// The expanded text, and the same text split at unquoted whitespace.
     struct Result: Hashable {
         var text = ""
         var words: [String] = []
     }
 
     private let escape: Unicode.Scalar
-    /// In heredocs they are as any other character.
+    /// False in heredocs, where quotes are ordinary characters.
     private let readsQuotes: Bool
     private let value: (String) -> String?
-    /// Names that nothing has, in the order in which they were met.
+    /// Undefined variable names, in order of first use.
     private(set) var undefined: [String] = []
 
     private var source: [Unicode.Scalar] = []
@@ -29,7 +29,6 @@ struct Expansion {
     }
 
     mutating func expand(_ text: String) throws(Fault) -> Result {
-        // As most are.
         source = Array(text.unicodeScalars)
         position = 0
         depth = 0
@@ -51,7 +50,7 @@ struct Expansion {
         private var words: [String] = []
         private var word = String.UnicodeScalarView()
 
-        /// - Parameter splits: blanks in it end a word.
+        /// - Parameter splits: whether whitespace ends a word.
         mutating func append(_ scalar: Unicode.Scalar, splits: Bool) {
             text.append(scalar)
             guard splits, scalar.isBlank || scalar == "\n" else { return word.append(scalar) }
@@ -75,8 +74,8 @@ struct Expansion {
     }
 
     /// - Parameters:
-    ///   - stop: what ends it, and is taken away; nil: the end of all.
-    ///   - keepsEscapes: for patterns, in which an escaped character means something else.
+    ///   - stop: the terminator, which is consumed; nil reads to the end.
+    ///   - keepsEscapes: keeps escape characters, which have their own meaning in patterns.
     private mutating func read(until stop: Unicode.Scalar?, keepsEscapes: Bool) throws(Fault) -> Pieces {
         var pieces = Pieces()
         while let scalar = next {
@@ -126,7 +125,7 @@ struct Expansion {
             case escape:
                 position += 1
                 if keepsEscapes { text.append(scalar) }
-                // Any other character keeps what stands before it.
+                // Before any other character, the escape character is kept.
                 if let escaped = next, escaped == "\"" || escaped == "$" || escaped == escape {
                     position += 1
                     text.append(escaped)
@@ -182,7 +181,7 @@ struct Expansion {
         }
     }
 
-    /// Letters, digits and `_`; a number, or one of the shell's own characters.
+    /// Reads a variable name: letters, digits and `_`, or a number, or one of the shell's special parameters.
     private mutating func name() -> String {
         guard let first = next else { return "" }
         if ("0"..."9").contains(first) {
@@ -205,7 +204,7 @@ struct Expansion {
         _ name: String, _ modifier: Unicode.Scalar, emptyIsUnset: Bool
     ) throws(Fault) -> String {
         let word = try read(until: "}", keepsEscapes: false).result.text
-        // A default is what is meant for one that is not set.
+        // Do not report the variable as undefined if the modifier handles the unset case.
         let value = modifier == "?" ? lookUp(name) : self.value(name)
         let isSet = value.map { !emptyIsUnset || !$0.isEmpty } ?? false
         switch modifier {
@@ -227,7 +226,7 @@ struct Expansion {
         }
     }
 
-    /// `${NAME#PATTERN}` takes the shortest match off, `##` the longest; `%` and `%%` do at the end.
+    /// `${NAME#PATTERN}` removes the shortest matching prefix, and `##` the longest. `%` and `%%` remove a suffix.
     private mutating func trimmed(_ name: String, atStart: Bool) throws(Fault) -> String {
         let takesLongest = next == (atStart ? "#" : "%")
         if takesLongest { position += 1 }
@@ -243,7 +242,7 @@ struct Expansion {
         return String(scalars.dropLast((takesLongest ? matches.last : matches.first) ?? 0))
     }
 
-    /// `${NAME/PATTERN/TEXT}` replaces the first match, `${NAME//PATTERN/TEXT}` each.
+    /// `${NAME/PATTERN/TEXT}` replaces the first match, `${NAME//PATTERN/TEXT}` all matches.
     private mutating func replaced(_ name: String) throws(Fault) -> String {
         let replacesAll = next == "/"
         if replacesAll { position += 1 }

@@ -1,14 +1,14 @@
-/// Puts the lines of a Dockerfile together: what belongs to one instruction, continued lines and heredocs included.
+/// Groups the lines of a Dockerfile into instructions, including continuation lines and heredocs.
 struct FileReading {
     private let lines: [[Unicode.Scalar]]
     private var next = 0
     private(set) var directives = ParserDirectives()
-    /// Lines between continued ones that are empty.
+    /// Positions of empty lines within a continued instruction.
     private(set) var emptyContinuations: [SourcePlace] = []
 
     /// - Parameters:
-    ///   - known: of an instruction that an image brings with it there are no directives to read.
-    ///   - checks: which ones are made, whatever the file says.
+    ///   - known: directives to use instead of parsing them, for an ONBUILD trigger of an image.
+    ///   - checks: overrides the file's selection of checks.
     init(_ text: String, known: ParserDirectives? = nil, checks: String? = nil) throws(DockerfileError) {
         var scalars = Array(text.unicodeScalars)
         if scalars.first == "\u{feff}" { scalars.removeFirst() }
@@ -50,12 +50,12 @@ struct FileReading {
         return (line, last)
     }
 
-    /// - Returns: whether the next line belongs to it, too.
+    /// - Returns: whether the instruction continues on the next line.
     private func append(_ piece: ArraySlice<Unicode.Scalar>, to line: inout LogicalLine) -> Bool {
         let place = SourcePlace(line: next + 1, column: piece.startIndex + 1)
         var end = piece
         while end.last == " " || end.last == "\t" { end.removeLast() }
-        // Behind another one it stands for itself.
+        // A doubled escape character is literal.
         guard end.last == directives.escape, end.dropLast().last != directives.escape else {
             line.append(piece, at: place)
             return false
@@ -64,7 +64,7 @@ struct FileReading {
         return true
     }
 
-    /// What stands below the instruction that was read last, up to a line with the heredoc's name.
+    /// Reads the lines after the current instruction, up to the line with the heredoc's name.
     mutating func content(of heredoc: Heredoc, at place: SourcePlace) throws(DockerfileError) -> String {
         var content = String.UnicodeScalarView()
         while next < lines.count {

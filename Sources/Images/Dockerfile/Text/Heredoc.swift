@@ -1,14 +1,14 @@
-/// A text that stands in the file behind its instruction: `<<EOF`.
+/// Inline text that follows its instruction: `<<EOF`.
 public struct Heredoc: Hashable, Sendable {
     public var name: String
-    /// As it stands there, the last newline included.
+    /// The raw content, including the final newline.
     public var content: String
-    /// Its name has no quotes, so that variables in it mean something.
+    /// The name is unquoted, so variables in the content are expanded.
     public var expands: Bool
-    /// `<<-EOF`: tabs at the beginning of its lines are not part of it.
+    /// `<<-EOF`: leading tabs are stripped from each line.
     public var dropsTabs: Bool
 
-    /// What is in it, without tabs where these do not count.
+    /// The content, without leading tabs if ``dropsTabs`` is set.
     public var text: String {
         guard dropsTabs else { return content }
         return content.split(separator: "\n", omittingEmptySubsequences: false).map { $0.drop { $0 == "\t" } }
@@ -17,7 +17,7 @@ public struct Heredoc: Hashable, Sendable {
 }
 
 extension Heredoc {
-    /// Reads a word as `<<EOF`, `<<-"EOF"` or `3<<EOF`; nil for any other.
+    /// Parses a word such as `<<EOF`, `<<-"EOF"` or `3<<EOF`; nil for any other word.
     init?(word: ArraySlice<Unicode.Scalar>) {
         var rest = word.drop { ("0"..."9").contains($0) }
         guard rest.hasPrefix("<<") else { return nil }

@@ -1,15 +1,15 @@
-/// A list of texts in JSON, as `["/bin/sh", "-c"]`: the exec form of instructions.
+/// A JSON array of strings, such as `["/bin/sh", "-c"]`: the exec form of instructions.
 enum JSONList {
     enum Reading: Hashable {
-        /// What follows behind the list does not count, as in Docker.
+        /// Text after the array is ignored, as in Docker.
         case texts([String])
-        /// A list with numbers or the like in it.
+        /// An array with elements that are not strings.
         case mixed
-        /// No JSON at all, as `[ -e /x ] && make`: that is a line for a shell.
+        /// Not JSON, such as `[ -e /x ] && make`, which is a shell command.
         case none
     }
 
-    /// Nil for anything but a list of texts.
+    /// Nil for anything except an array of strings.
     static func texts(_ text: ArraySlice<Unicode.Scalar>) -> [String]? {
         if case .texts(let texts) = read(text) { texts } else { nil }
     }
@@ -40,7 +40,7 @@ enum JSONList {
         return isMixed ? .mixed : .texts(texts)
     }
 
-    /// - Returns: whether a number, a truth or null stood there.
+    /// - Returns: whether the skipped element was a number, a Boolean or null.
     private static func skipOther(_ rest: inout ArraySlice<Unicode.Scalar>) -> Bool {
         let word = rest.prefix { $0 != "," && $0 != "]" && !$0.isBlank }
         rest = rest.dropFirst(word.count)
@@ -49,7 +49,7 @@ enum JSONList {
         return word.allSatisfy { "0123456789+-.eE".unicodeScalars.contains($0) } && Double(text) != nil
     }
 
-    /// Up to its closing quote.
+    /// Reads up to and including the closing quote.
     private static func string(_ rest: inout ArraySlice<Unicode.Scalar>) -> String? {
         var text = String.UnicodeScalarView()
         while let scalar = rest.popFirst() {
@@ -97,7 +97,7 @@ enum JSONList {
         return UInt32(String(digits), radix: 16)
     }
 
-    /// As history shows a command.
+    /// Formats a command as the image history shows it.
     static func text(of words: [String]) -> String {
         "["
             + words.map { "\"" + $0.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"") + "\"" }

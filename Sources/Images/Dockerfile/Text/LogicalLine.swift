@@ -1,7 +1,7 @@
-/// An instruction's text, put together from the lines that it is written on. Offsets in it lead back to the file.
+/// An instruction's text, joined from its physical lines. Maps offsets back to positions in the file.
 struct LogicalLine {
     private(set) var text: [Unicode.Scalar] = []
-    /// What follows from there stands in one piece in the file.
+    /// The start of each run of text that is contiguous in the file.
     private var pieces: [(offset: Int, place: SourcePlace)] = []
 
     mutating func append(_ piece: ArraySlice<Unicode.Scalar>, at place: SourcePlace) {
@@ -28,7 +28,7 @@ extension String {
 }
 
 extension Unicode.Scalar {
-    /// As everywhere in a Dockerfile: of ASCII, without the end of a line.
+    /// Whitespace in a Dockerfile: ASCII only, excluding the line feed.
     var isBlank: Bool { self == " " || self == "\t" || self == "\r" || self == "\u{b}" || self == "\u{c}" }
 }
 
@@ -45,6 +45,5 @@ extension ArraySlice<Unicode.Scalar> {
 }
 
 extension StringProtocol {
-    /// Without blanks around it.
     var trimmed: String { String(Array(unicodeScalars)[...].trimmed) }
 }

@@ -1,12 +1,12 @@
-/// What the comments at the very beginning of a Dockerfile say to whoever reads it: `# escape=`, `# syntax=`, `# check=`.
+/// The parser directives in the comments at the top of a Dockerfile: `# escape=`, `# syntax=`, `# check=`.
 public struct ParserDirectives: Hashable, Sendable {
-    /// Where a line or a character is to mean something else than usual: `\` or `` ` ``.
+    /// The escape and line continuation character: `\` or `` ` ``.
     var escape: Unicode.Scalar = "\\"
-    /// Of no use here: all of the language is known, and nothing is fetched for it.
+    /// Has no effect: the whole language is built in, and no frontend is fetched.
     public var syntax: String?
-    /// Names of checks that are not made; `all` is each.
+    /// Names of disabled checks; `all` disables every check.
     var skippedChecks: Set<String> = []
-    /// Whether a warning ends the build.
+    /// Whether a warning fails the build.
     public var failsOnWarnings = false
 
     private var seen: Set<String> = []
@@ -15,7 +15,7 @@ public struct ParserDirectives: Hashable, Sendable {
         !skippedChecks.contains("all") && !skippedChecks.contains(warning.check)
     }
 
-    /// - Returns: whether the line was a directive, so that the next one may be one, too.
+    /// - Returns: whether the line was a directive, in which case another may follow.
     mutating func read(_ line: ArraySlice<Unicode.Scalar>, at place: SourcePlace) throws(DockerfileError) -> Bool {
         let comment = line.trimmed
         guard comment.first == "#" else { return false }
@@ -39,7 +39,7 @@ public struct ParserDirectives: Hashable, Sendable {
         return true
     }
 
-    /// By `BUILDKIT_DOCKERFILE_CHECK`, which stands above the file.
+    /// Applies `BUILDKIT_DOCKERFILE_CHECK`, which overrides the file's directive.
     mutating func replaceChecks(_ text: String) throws(DockerfileError) {
         skippedChecks = []
         failsOnWarnings = false
@@ -55,7 +55,7 @@ public struct ParserDirectives: Hashable, Sendable {
                 skippedChecks = Set(names.split(separator: ",").map(\.trimmed))
             case ("error", "true"), ("error", "1"): failsOnWarnings = true
             case ("error", "false"), ("error", "0"): failsOnWarnings = false
-            // Docker's checks on trial, of which there are none here.
+            // Enables Docker's experimental checks, none of which exist here.
             case ("experimental", _): break
             default:
                 throw DockerfileError(

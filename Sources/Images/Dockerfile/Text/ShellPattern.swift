@@ -1,4 +1,4 @@
-/// A pattern of variables' modifiers: `*` is any text, `?` any character, `\` takes the meaning of the next one away.
+/// A pattern in a variable modifier: `*` matches any text, `?` any character, and `\` escapes the next one.
 struct ShellPattern: Hashable {
     private enum Part: Hashable {
         case scalar(Unicode.Scalar)
@@ -25,16 +25,16 @@ struct ShellPattern: Hashable {
         }
     }
 
-    /// For the end of a text that is read backwards.
+    /// The reversed pattern, for matching suffixes against reversed text.
     var reversed: ShellPattern {
         var pattern = self
         pattern.parts.reverse()
         return pattern
     }
 
-    /// How long the beginnings are that it matches, in ascending order.
+    /// The lengths of all matching prefixes, in ascending order.
     func prefixes(of text: ArraySlice<Unicode.Scalar>) -> [Int] {
-        // Which parts may come next.
+        // NFA states: the parts that may match next.
         var states = [Bool](repeating: false, count: parts.count + 1)
         states[0] = true
         skipAny(&states)
@@ -56,7 +56,7 @@ struct ShellPattern: Hashable {
         return lengths
     }
 
-    /// `*` may stand for nothing.
+    /// `*` may match the empty string.
     private func skipAny(_ states: inout [Bool]) {
         for index in parts.indices where states[index] && parts[index] == .any { states[index + 1] = true }
     }

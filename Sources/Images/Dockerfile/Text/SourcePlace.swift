@@ -1,4 +1,4 @@
-/// Where something stands in a file; both numbers begin with 1.
+/// A position in a file. Line and column start at 1.
 public struct SourcePlace: Hashable, Comparable, Sendable {
     public var line: Int
     public var column: Int
@@ -11,13 +11,13 @@ public struct SourcePlace: Hashable, Comparable, Sendable {
     public static func < (a: Self, b: Self) -> Bool { (a.line, a.column) < (b.line, b.column) }
 }
 
-/// What is wrong with a Dockerfile, and where.
+/// An error in a Dockerfile, with its position.
 public struct DockerfileError: Error, Hashable, Sendable, CustomStringConvertible {
     public var file: String
     public var place: SourcePlace
     public var message: String
 
-    /// - Parameter file: filled in by who knows its name.
+    /// - Parameter file: may be left empty for a caller to set with ``named(_:)``.
     public init(_ message: String, at place: SourcePlace, file: String = "") {
         self.message = message
         self.place = place
@@ -35,7 +35,7 @@ public struct DockerfileError: Error, Hashable, Sendable, CustomStringConvertibl
     }
 }
 
-/// A text of the file in which variables may stand, and its place.
+/// Text from the file that may contain variables, with its position.
 public struct Word: Hashable, Sendable {
     public var text: String
     public var place: SourcePlace

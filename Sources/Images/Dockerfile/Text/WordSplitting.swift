@@ -1,13 +1,13 @@
-/// Takes an instruction's text apart. Each way is one of Docker's.
+/// Splits an instruction's text into words. Each method matches one of Docker's parsers.
 struct WordSplitting {
     let escape: Unicode.Scalar
 
-    /// At blanks, whatever quotes there are.
+    /// Splits at whitespace, ignoring quotes.
     static func plain(_ text: ArraySlice<Unicode.Scalar>) -> [ArraySlice<Unicode.Scalar>] {
         text.split(whereSeparator: \.isBlank)
     }
 
-    /// At blanks outside of quotes; quotes and escapes stay for whoever replaces the variables.
+    /// Splits at whitespace outside quotes. Quotes and escapes are kept for variable expansion.
     func quoted(_ text: ArraySlice<Unicode.Scalar>) -> [ArraySlice<Unicode.Scalar>] {
         var words: [ArraySlice<Unicode.Scalar>] = []
         var start: Int?
@@ -37,14 +37,14 @@ struct WordSplitting {
         return words
     }
 
-    /// An option before an instruction's arguments: `--name` or `--name=value`, its quotes taken away.
+    /// An option before an instruction's arguments, `--name` or `--name=value`, with quotes removed.
     struct Option {
         var name: String
         var value: String?
         var place: SourcePlace
     }
 
-    /// The options that a line begins with, and the rest.
+    /// Returns the leading options of a line, and the remaining text.
     func options(
         _ text: ArraySlice<Unicode.Scalar>, of line: LogicalLine
     ) -> (options: [Option], rest: ArraySlice<Unicode.Scalar>) {
