@@ -1,19 +1,20 @@
-/// An answer on the wire, but for its number and for which of its records comes first.
+/// An encoded DNS response. Only the message id and the rotation of its records are filled in when it is written.
 struct DNSAnswer: Sendable {
-    /// From the flags to the end of the question.
+    /// The bytes from the flags to the end of the question.
     private let head: [UInt8]
-    /// Twice around, so that those that are told stand in a row wherever they begin.
+    /// The records, stored twice in a row so that every rotation is contiguous.
     private let records: [UInt8]
     private let recordBytes: Int
-    /// How many there are.
+    /// The number of records.
     let count: Int
-    /// How many an answer has room for.
+    /// The number of records that fit into a response.
     private let shown: Int
     private let tail: [UInt8]
 
-    /// An answer of records of one type, each `data`, which is of one length; what does not fit `maximumBytes` is left out and TC set.
+    /// A response with one record of `type` per element of `data`, all of the same length. Records beyond
+    /// `maximumBytes` are omitted, and TC is set.
     ///
-    /// - Parameter isCut: whether some were left out before.
+    /// - Parameter isCut: whether `data` is already truncated.
     init(
         _ query: DNSQuery, code: UInt8 = DNSCode.noError, type: UInt16 = DNSCode.a, data: [[UInt8]] = [],
         isCut: Bool = false, maximumBytes: Int
@@ -32,7 +33,7 @@ struct DNSAnswer: Sendable {
             records += Self.number(UInt16(item.count)) + item
         }
         self.records = count > 1 ? records + records : records
-        // Nobody has authority over what is not known.
+        // A server error is not an authoritative answer.
         var flags: UInt16 = (DNSCode.isOfServer(code) ? 0x8000 : 0x8400) | UInt16(code)
         if shown < count || isCut { flags |= 0x0200 }
         if query.recursionDesired { flags |= 0x0100 }
@@ -47,7 +48,7 @@ struct DNSAnswer: Sendable {
                 + [0, 0, 0, 0, 0, 0]
     }
 
-    /// The addresses of an answer to another name, as those of the one that is asked for.
+    /// Copies the addresses from a response for another name into a response for the queried name.
     init(_ query: DNSQuery, renaming message: [UInt8], maximumBytes: Int) {
         let length = query.type == DNSCode.a ? 4 : 16
         var data: [[UInt8]] = []
@@ -67,8 +68,8 @@ struct DNSAnswer: Sendable {
     var byteCount: Int { 2 + head.count + shown * recordBytes + tail.count }
 
     /// - Parameters:
-    ///   - first: the record that comes first; the others follow, round robin.
-    ///   - message: has room for ``byteCount``.
+    ///   - first: the index of the first record; the others follow round robin.
+    ///   - message: must have room for ``byteCount`` bytes.
     func write(number: UInt16, first: Int, into message: UnsafeMutableRawBufferPointer) {
         message.storeBytes(of: number.bigEndian, as: UInt16.self)
         var offset = 2
@@ -91,7 +92,7 @@ struct DNSAnswer: Sendable {
         return message
     }
 
-    /// An answer to what cannot be read, and so without its question.
+    /// An error response without a question section, for a query that cannot be parsed.
     static func error(number: UInt16, code: UInt8) -> [UInt8] {
         Self.number(number) + Self.number(0x8080 | UInt16(code)) + [0, 0, 0, 0, 0, 0, 0, 0]
     }

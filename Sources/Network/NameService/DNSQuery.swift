@@ -8,7 +8,7 @@ enum DNSCode {
     static let options: UInt16 = 41
     static let any: UInt16 = 255
     static let internet: UInt16 = 1
-    /// An options record without options (RFC 6891 section 6.1.2).
+    /// Size of an OPT record without options (RFC 6891 section 6.1.2).
     static let plainOptionsBytes = 11
 
     static let noError: UInt8 = 0
@@ -18,14 +18,14 @@ enum DNSCode {
     static let notImplemented: UInt8 = 4
     static let refused: UInt8 = 5
 
-    /// Whether another server may know more: what such an answer says is about the server, not about the name.
+    /// Whether the response code is about the server instead of the name, so that another server may have an answer.
     static func isOfServer(_ code: UInt8) -> Bool { [serverFailure, notImplemented, refused].contains(code) }
 
-    /// Whether a message with a header has no question.
+    /// Whether the message has no question. It must have a complete header.
     static func isBare(_ message: [UInt8]) -> Bool { message[4] == 0 && message[5] == 0 }
 }
 
-/// A question as a client sent it.
+/// A parsed DNS query.
 public struct DNSQuery: Hashable, Sendable {
     public let id: UInt16
     /// Lower case, without the final dot.
@@ -33,16 +33,16 @@ public struct DNSQuery: Hashable, Sendable {
     public let type: UInt16
     public let isInternet: Bool
     let recursionDesired: Bool
-    /// The question section, echoed as it came (case included: draft-vixie-dnsext-dns0x20).
+    /// The question section, echoed unchanged, including its case (draft-vixie-dnsext-dns0x20).
     let question: [UInt8]
-    /// From EDNS (RFC 6891); nil without.
+    /// The client's UDP payload size from EDNS (RFC 6891); nil without EDNS.
     let offeredBytes: Int?
-    /// Whether others ask in the same words: without what EDNS lets a client add, as a cookie of its own.
+    /// Whether the query has no client-specific EDNS options such as a cookie, so that identical queries recur.
     let isUsual: Bool
 
-    /// Why a message gets an error, or no answer at all.
+    /// The reason why a message gets an error response, or none at all.
     public enum Refusal: Error, Hashable, Sendable {
-        /// Not worth an answer: no header, or itself an answer.
+        /// Gets no response: the message has no header, or is itself a response.
         case ignored
         case malformed(id: UInt16)
         case notImplemented(id: UInt16)
@@ -81,12 +81,12 @@ public struct DNSQuery: Hashable, Sendable {
         return nil
     }
 
-    /// How long an answer over UDP may be.
+    /// The maximum size of a response over UDP.
     public var datagramBytes: Int {
         min(NameLimits.greatestDatagramBytes, max(NameLimits.plainDatagramBytes, offeredBytes ?? 0))
     }
 
-    /// Whether it is one that a search list is for: a host's, of one word.
+    /// Whether the search list applies: an address query for a single-label name.
     var isCompleted: Bool {
         isInternet && [DNSCode.a, DNSCode.ipv6].contains(type) && !name.isEmpty && !name.contains(".")
     }
@@ -109,7 +109,7 @@ public struct DNSQuery: Hashable, Sendable {
 
 /// Names on the wire.
 enum DNSName {
-    /// The name at an offset, in lower case, and where it ends there; nil when it is malformed.
+    /// Returns the name at an offset, in lower case, and the offset after it. Returns nil if the name is malformed.
     static func read(_ message: [UInt8], at start: Int) -> (name: String, end: Int)? {
         var text: [UInt8] = []
         var offset = start
@@ -124,7 +124,7 @@ enum DNSName {
                 pointers += 1
                 if end == nil { end = offset + 2 }
                 let target = (length & 0x3f) << 8 | Int(message[offset + 1])
-                // Only backwards, so that no name refers to itself; and there are no names in the header.
+                // Pointers may only point backwards, so that no name refers to itself, and not into the header.
                 guard (12..<offset).contains(target) else { return nil }
                 offset = target
             case 0:
@@ -142,7 +142,8 @@ enum DNSName {
         return nil
     }
 
-    /// Where a name ends that is not looked at. Its pointers are not followed: in each record of a long message that would take long.
+    /// Skips a name and returns the offset after it. Pointers are not followed, which would be slow for every record of
+    /// a long message.
     static func end(_ message: [UInt8], at start: Int) -> Int? {
         var offset = start
         while offset < message.count {
@@ -157,7 +158,7 @@ enum DNSName {
         return nil
     }
 
-    /// Nil for a name that cannot be on the wire.
+    /// Returns nil if the name or one of its labels is too long.
     static func encode(_ name: String) -> [UInt8]? {
         var bytes: [UInt8] = []
         for label in name.split(separator: ".") {

@@ -1,11 +1,11 @@
 public import Primitives
 
-/// DNS messages over one TCP connection (RFC 1035 section 4.2.2, RFC 7766), within limits and without any I/O.
+/// Frames and buffers DNS messages on one TCP connection (RFC 1035 section 4.2.2, RFC 7766). Does no I/O.
 ///
-/// A client that asks faster than it reads is not read from until it has caught up: the kernel's buffers fill, and the
-/// client waits. One that does not catch up is closed at the deadline.
+/// If a client sends faster than it reads, reading from it pauses, so that the kernel's buffers fill and the client
+/// blocks. A client that does not catch up is disconnected at the deadline.
 public struct MessageStream: Sendable {
-    /// Bytes with a start, so that taking from the front moves nothing but now and then.
+    /// A byte queue with a read offset, so that consuming from the front rarely moves memory.
     private struct Buffer: Sendable {
         private var bytes: [UInt8] = []
         private var start = 0
@@ -31,7 +31,7 @@ public struct MessageStream: Sendable {
     private var output = Buffer()
     private var unanswered = 0
     private let patience: Duration
-    /// When the connection is to be closed; later with each query and each time that the client has read everything.
+    /// When to close the connection. Extended by each query, and each time the client has read all output.
     public private(set) var deadline: Instant
 
     public init(patience: Duration, now: Instant) {
@@ -39,7 +39,7 @@ public struct MessageStream: Sendable {
         deadline = now + patience
     }
 
-    /// Whether the client has to read, or to wait for answers, before it is read from again.
+    /// Whether too much output is unread, or too many queries are pending, to read more from the client.
     private var isFull: Bool {
         output.count >= NameLimits.waitingAnswerBytes || unanswered >= NameLimits.queriesPerConnection
     }
@@ -47,7 +47,7 @@ public struct MessageStream: Sendable {
     /// Whether to read from the connection now.
     public var wantsInput: Bool { !isFull && !hasMessage }
 
-    /// What waits to be written.
+    /// The output that has not been written yet.
     public var waitingOutput: ArraySlice<UInt8> { output.content }
 
     private var messageLength: Int? {
@@ -56,12 +56,12 @@ public struct MessageStream: Sendable {
         return Int(content[content.startIndex]) << 8 | Int(content[content.startIndex + 1])
     }
 
-    /// Whether a whole message is here.
+    /// Whether a complete message is buffered.
     public var hasMessage: Bool { messageLength.map { input.count >= 2 + $0 } ?? false }
 
     public mutating func received(_ bytes: [UInt8]) { input.append(bytes) }
 
-    /// The next whole query; nil when there is none or the limits are reached. Each is told ``answered()`` once.
+    /// The next complete query; nil if there is none or a limit is reached. Call ``answered()`` once for each query.
     public mutating func nextQuery(now: Instant) -> [UInt8]? {
         guard !isFull, let message = takeMessage() else { return nil }
         if output.count == 0 { deadline = now + patience }
@@ -69,7 +69,7 @@ public struct MessageStream: Sendable {
         return message
     }
 
-    /// The next whole message, for the side that asks.
+    /// The next complete message, without the server's limits. Used on connections to upstreams.
     public mutating func takeMessage() -> [UInt8]? {
         guard let length = messageLength, hasMessage else { return nil }
         let message = Array(input.content.dropFirst(2).prefix(length))
@@ -77,17 +77,17 @@ public struct MessageStream: Sendable {
         return message
     }
 
-    /// A query has its answer, or gets none.
+    /// Records that a query was answered or dropped.
     public mutating func answered() { unanswered = max(0, unanswered - 1) }
 
-    /// Puts a message behind what waits; one that is too long for the length in front of it is left out.
+    /// Queues a message. A message too long for the 16-bit length prefix is dropped.
     public mutating func append(_ message: [UInt8]) {
         guard message.count <= NameLimits.greatestMessageBytes else { return }
         output.append([UInt8(message.count >> 8), UInt8(message.count & 0xff)])
         output.append(message)
     }
 
-    /// The socket has taken so many of the bytes that waited.
+    /// Records that `count` bytes of the output were written to the socket.
     public mutating func wrote(_ count: Int, now: Instant) {
         guard count > 0 else { return }
         output.drop(count)

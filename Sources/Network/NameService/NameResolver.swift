@@ -1,6 +1,6 @@
 public import Primitives
 
-/// Who asked, to be named in the directive that answers; only the shell knows what the number means.
+/// Identifies the client of a query, for the directive that answers it. Only the shell interprets the value.
 public struct NameClient: Hashable, Sendable {
     public enum Transport: Hashable, Sendable {
         case udp(IPv4Address, port: UInt16)
@@ -17,29 +17,30 @@ public struct NameClient: Hashable, Sendable {
     }
 }
 
-/// What the resolver asks its shell to do.
+/// An effect that the resolver asks its shell for.
 public enum NameDirective: Hashable, Sendable {
-    /// Sends a message to the client; the length in front of it (TCP) is the shell's.
+    /// Sends a message to the client. For TCP, the shell adds the length prefix.
     case answer([UInt8], to: NameClient)
-    /// Sends a message to an upstream from a new socket; what comes back goes to `onUpstreamAnswer` with the exchange.
+    /// Sends a message to an upstream from a new socket. The shell passes the response to `onUpstreamAnswer` with the
+    /// same exchange.
     case ask([UInt8], upstream: String, exchange: UInt64, stream: Bool)
     /// Closes the socket of an exchange.
     case close(exchange: UInt64)
 }
 
-/// The resolver of one container: it knows the names of the container's networks and asks others for the rest.
+/// The resolver of one container. It answers for names in the container's networks and forwards other queries.
 public struct NameResolver: Sendable {
-    /// Of the container's networks, in their order; nil until the managers have told anything of them.
+    /// One table per network of the container, in order. Nil until the managers have sent the networks.
     public var tables: [NameTable]? { didSet { ready.removeAll() } }
-    /// Numeric addresses of the host's resolvers, or of those that the container is to ask instead.
+    /// Numeric addresses of the host's resolvers, or of those configured for the container.
     public var upstreams: [String] { didSet { late.removeAll() } }
-    /// Those of them that are asked from the container's own place: they may be in its networks.
+    /// The upstreams that are queried from inside the container's namespace, because they may be in its networks.
     public let askedInside: Set<String>
-    /// Names that this container alone knows others by, in lower case.
+    /// Link aliases, visible only to this container, in lower case.
     public var links: [String: String] { didSet { ready.removeAll() } }
-    /// The container's own stack, whose services come before others of the same name; empty without.
+    /// The container's stack, whose services take precedence over others of the same name. Empty if it has none.
     public let stack: String
-    /// Domains that names of one word are tried with where nobody outside knows them.
+    /// Search domains for single-label names that no upstream knows.
     public let search: [String]
     private var ready = ReadyAnswers()
     private var late = LateAnswers()
@@ -47,10 +48,10 @@ public struct NameResolver: Sendable {
     /// The key in `pending` of each exchange.
     private var questions: [UInt64: UInt64] = [:]
     private var lastExchange: UInt64
-    /// Upstreams that did not answer, and until when they are asked after the others.
+    /// Unresponsive upstreams, and until when they are tried last.
     private var silent: [String: Instant] = [:]
 
-    /// `firstExchange` keeps the exchanges of several resolvers of one shell apart.
+    /// `firstExchange` keeps the exchange numbers of several resolvers in one shell distinct.
     public init(
         tables: [NameTable]?, upstreams: [String], askedInside: Set<String> = [], links: [String: String] = [:],
         stack: String = "", search: [String] = [], firstExchange: UInt64 = 0
@@ -64,15 +65,15 @@ public struct NameResolver: Sendable {
         lastExchange = firstExchange
     }
 
-    /// When `onTick` has something to do; nil when nothing waits.
+    /// When `onTick` has to be called next; nil if no query is pending.
     public var nextDeadline: Instant? { pending.values.map(\.deadline).min() }
 
     // MARK: Events
 
-    /// What ``onQuery`` does with a datagram that was asked before in the same words, without any memory of its own. Returns the answer's
-    /// length; nil where there is none ready.
+    /// Allocation-free fast path of ``onQuery`` for a datagram that repeats an earlier query. Returns the response's
+    /// length, or nil if none is cached.
     ///
-    /// - Parameter answer: has room for ``NameLimits/greatestDatagramBytes``.
+    /// - Parameter answer: must have room for ``NameLimits/greatestDatagramBytes``.
     public mutating func onRepeatedQuery(
         _ message: UnsafeRawBufferPointer, into answer: UnsafeMutableRawBufferPointer
     ) -> Int? {
@@ -88,7 +89,8 @@ public struct NameResolver: Sendable {
             guard let answer = localAnswer(query, isStream: client.isStream) else {
                 return forward(query, message, client, now: now, using: &random)
             }
-            // Anyone: clients that ask once, as when they start, are not all to go to the same task.
+            // Start at a random record, so that clients that resolve only once, for example at startup, do not all pick
+            // the same task.
             let first = answer.count > 1 ? Int.random(in: 0..<answer.count, using: &random) : 0
             if query.isUsual, !client.isStream {
                 ready.keep(answer, to: message, first: first + 1 < answer.count ? first + 1 : 0)
@@ -105,8 +107,8 @@ public struct NameResolver: Sendable {
         }
     }
 
-    /// An answer that belongs to no exchange, or to another question, is ignored. Where a server says only that it cannot tell,
-    /// the next one is asked.
+    /// Handles an upstream's response. One that matches no exchange or question is ignored. After a server error, the
+    /// next upstream is tried.
     public mutating func onUpstreamAnswer(
         _ message: [UInt8], exchange: UInt64, now: Instant, using random: inout some RandomNumberGenerator
     ) -> [NameDirective] {
@@ -115,7 +117,7 @@ public struct NameResolver: Sendable {
         else { return [] }
         silent.removeValue(forKey: asked.upstream)
         let code = message[3] & 0x0f
-        // One that does not know EDNS may say just that it cannot read the message (RFC 6891 section 7).
+        // A server without EDNS may respond with a bare format error (RFC 6891 section 7).
         if DNSCode.isOfServer(code) || DNSCode.isBare(message) {
             pending[key]?.code = code
             pending[key]?.others.removeAll { $0 == asked.upstream }
@@ -131,18 +133,19 @@ public struct NameResolver: Sendable {
         return directives
     }
 
-    /// The socket of an exchange failed: the next upstream is asked, or the client told.
+    /// Handles a socket error of an exchange: tries the next upstream, or sends the client an error.
     public mutating func onUpstreamFailure(
         exchange: UInt64, now: Instant, using random: inout some RandomNumberGenerator
     ) -> [NameDirective] {
         guard let key = questions[exchange], let asked = pending[key]?.exchanges[exchange] else { return [] }
         silent[asked.upstream] = now + .seconds(NameLimits.silenceSeconds)
-        // One that refuses does so again, until the kernel limits how often it says so: then everybody would wait.
+        // Do not retry this upstream: it would refuse again until the kernel rate-limits its ICMP errors, and then
+        // every query would time out.
         pending[key]?.others.removeAll { $0 == asked.upstream }
         return end(exchange, of: key, now: now, using: &random)
     }
 
-    /// Where nothing came the next upstream is asked, or the client told.
+    /// Handles timeouts: tries the next upstream, or sends the client an error.
     public mutating func onTick(now: Instant, using random: inout some RandomNumberGenerator) -> [NameDirective] {
         var directives: [NameDirective] = []
         for (key, waiting) in pending.filter({ $0.value.deadline <= now }).sorted(by: { $0.key < $1.key }) {
@@ -154,12 +157,12 @@ public struct NameResolver: Sendable {
         return directives
     }
 
-    // MARK: What is known here
+    // MARK: Local names
 
     private func localAnswer(_ query: DNSQuery, isStream: Bool) -> DNSAnswer? {
         let maximum = isStream ? NameLimits.greatestMessageBytes : query.datagramBytes
         guard query.isInternet, let tables else {
-            // Without a table nobody knows whether the name exists: the client shall ask again.
+            // Without tables it is unknown whether the name exists, so make the client retry.
             if query.isInternet, !query.name.contains(".") {
                 return DNSAnswer(query, code: DNSCode.serverFailure, maximumBytes: maximum)
             }
@@ -183,7 +186,7 @@ public struct NameResolver: Sendable {
         }
     }
 
-    /// With the network that they are of. Nil for a name that none of the networks has.
+    /// The addresses of a name, with the table of their network. Nil if no network has the name.
     private func addresses(of name: String, in tables: [NameTable]) -> ([IPv4Address], NameTable)? {
         let link = links[name]
         for kind in NameTable.Kind.allCases {
@@ -191,7 +194,7 @@ public struct NameResolver: Sendable {
                 let found = tables.compactMap { table in
                     table.destination(of: link ?? name, kind, in: stack, isLinked: link != nil).map { ($0, table) }
                 }
-                // The first network that has the name with a task that serves, as the order of the networks is the user's.
+                // Prefer the first network with a serving task, because the user chose the order of the networks.
                 let first =
                     found.first { $0.0.isServing } ?? found.first { !$0.0.addresses.isEmpty } ?? found.first
                 if let (destination, table) = first { return (destination.addresses, table) }
@@ -200,18 +203,18 @@ public struct NameResolver: Sendable {
         return nil
     }
 
-    // MARK: The rest
+    // MARK: Forwarding
 
     private mutating func forward(
         _ query: DNSQuery, _ message: [UInt8], _ client: NameClient, now: Instant,
         using random: inout some RandomNumberGenerator
     ) -> [NameDirective] {
         guard let tables else {
-            // Whether the container may ask outside is not known either.
+            // Without tables it is also unknown whether the container may query external servers.
             return [refusal(of: query, client)]
         }
-        // A name asked for outside carries what its asker likes (CVE-2024-29018): internal networks have no way there, but may have a
-        // server of their own.
+        // A forwarded name can exfiltrate data (CVE-2024-29018), so containers with only internal networks may only use
+        // a server inside those networks.
         let isInternal = !tables.isEmpty && tables.allSatisfy(\.isInternal)
         let reachable = isInternal ? upstreams.filter { isNeighbour($0, in: tables) } : upstreams
         guard !reachable.isEmpty else {
@@ -223,7 +226,7 @@ public struct NameResolver: Sendable {
         guard pending.count < NameLimits.pendingPerContainer else { return [refusal(of: query, client)] }
         silent = silent.filter { $0.value > now && upstreams.contains($0.key) }
         let ordered = reachable.filter { silent[$0] == nil } + reachable.filter { silent[$0] != nil }
-        // With few upstreams the first ones are asked again.
+        // If there are fewer upstreams than tries, start over with the first.
         let others = (0..<NameLimits.upstreamTries).map { ordered[$0 % ordered.count] }
         let key = lastExchange &+ 1
         pending[key] = PendingQuestion(query, message, from: client, to: others, search: search, now: now)
@@ -238,7 +241,7 @@ public struct NameResolver: Sendable {
     private func refusal(
         of query: DNSQuery, _ client: NameClient, code: UInt8 = DNSCode.serverFailure
     ) -> NameDirective {
-        // With its question: glibc waits on where an error has none.
+        // Include the question, because glibc ignores an error response without one and keeps waiting.
         let answer = DNSAnswer(query, code: code, maximumBytes: query.datagramBytes)
         return .answer(answer.bytes(number: query.id), to: client)
     }
@@ -248,7 +251,7 @@ public struct NameResolver: Sendable {
     ) -> [NameDirective] {
         guard var waiting = pending[key] else { return [] }
         guard !waiting.others.isEmpty else {
-            // As long as nobody has said anything, one that is slow may.
+            // If no upstream has responded at all, keep waiting for a slow one.
             if waiting.code == nil, !waiting.exchanges.isEmpty, now < waiting.end {
                 pending[key]?.deadline = waiting.end
                 return []
@@ -271,7 +274,7 @@ public struct NameResolver: Sendable {
         ]
     }
 
-    /// An exchange that brings nothing more. The next upstream is asked unless another one is about to answer.
+    /// Closes a failed exchange. Tries the next upstream, unless a later exchange is still in progress.
     private mutating func end(
         _ exchange: UInt64, of key: UInt64, now: Instant, using random: inout some RandomNumberGenerator
     ) -> [NameDirective] {
@@ -281,7 +284,7 @@ public struct NameResolver: Sendable {
         return [.close(exchange: exchange)] + (isAwaited ? [] : askNext(key, now: now, using: &random))
     }
 
-    /// Gives a client an upstream's answer, or tells it that there is none. A name that nobody knows is tried with the search list first.
+    /// Sends the client an upstream's response, or an error. An unknown name is first retried with the search list.
     private mutating func finish(
         _ key: UInt64, with answer: [UInt8]?, now: Instant, using random: inout some RandomNumberGenerator
     ) -> [NameDirective] {

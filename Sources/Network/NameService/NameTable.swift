@@ -1,28 +1,30 @@
 public import Primitives
 
-/// The names of one network and the addresses that they lead to.
+/// The DNS names of one network and their addresses.
 public struct NameTable: Hashable, Sendable {
-    /// One container's place in the network.
+    /// One container's address and names in the network.
     public struct Entry: Hashable, Sendable {
         public var address: IPv4Address
-        /// Shared with the service's other tasks; they lead here only while it serves.
+        /// Names shared with the service's other tasks. They resolve to this task only while it is serving.
         public var sharedNames: [String]
-        /// Where the shared names lead to instead, in turn.
+        /// If not empty, the shared names resolve to these addresses instead, round robin.
         public var virtualIPs: [IPv4Address]
-        /// They lead to the address itself, virtual IPs or not, and only while it serves, or ``isFoundBefore``.
+        /// Names that resolve to the task's own address even if there are virtual IPs, but only while it is serving or
+        /// ``isFoundBefore``.
         public var taskNames: [String]
-        /// It is not ready yet, and others of its kind look for it among its service's tasks.
+        /// Whether the task names resolve to it before it is ready, so that its peers can discover it.
         public var isFoundBefore: Bool
-        /// The container's own: they lead here as long as it runs, since others of its kind look for it before it serves.
+        /// Names of this container alone. They resolve as long as it runs, because its peers look it up before it is
+        /// serving.
         public var ownNames: [String]
-        /// What its address is called.
+        /// The name for reverse lookups.
         public var reverseName: String
-        /// Of the stack that its service belongs to; empty without.
+        /// The stack of its service; empty if there is none.
         public var stack: String
         public var isServing: Bool
 
-        /// - Parameter ownNames: beside the task's name; empty while its container does not run. With `tasks.SERVICE` among them it is
-        ///   found there, too, before it serves.
+        /// - Parameter ownNames: names besides the task's name; empty while its container is not running. If they
+        ///   include `tasks.SERVICE`, that name also resolves to the task before it is serving.
         public init(
             address: IPv4Address, service: String, task: String, aliases: [String], isServing: Bool,
             ownNames: [String] = [], stack: String = "", virtualIPs: [IPv4Address] = []
@@ -39,7 +41,7 @@ public struct NameTable: Hashable, Sendable {
             reverseName = task
         }
 
-        /// Of a container of no service; the first name is the address's too.
+        /// An entry for a plain container. The first name is also used for reverse lookups.
         public init(address: IPv4Address, names: [String]) {
             self.address = address
             sharedNames = names
@@ -53,13 +55,13 @@ public struct NameTable: Hashable, Sendable {
         }
     }
 
-    /// A service of the network: its names are known also while it has no task.
+    /// A service in the network. Its names exist even while it has no tasks.
     public struct Service: Hashable, Sendable {
         public var name: String
         public var aliases: [String]
-        /// Empty without.
+        /// Empty if the service is in no stack.
         public var stack: String
-        /// Where its names lead to, in turn; empty: to its tasks.
+        /// The addresses that its names resolve to, round robin. If empty, they resolve to its tasks.
         public var virtualIPs: [IPv4Address]
 
         public init(name: String, aliases: [String] = [], stack: String = "", virtualIPs: [IPv4Address] = []) {
@@ -70,16 +72,16 @@ public struct NameTable: Hashable, Sendable {
         }
     }
 
-    /// Which of a network's names are meant. A service's come before a container's, whoever is called like one.
+    /// The kinds of names, in order of precedence: a service's name wins over a container with the same name.
     enum Kind: Hashable, Sendable, CaseIterable {
         case service
         case container
     }
 
-    /// Where a name leads to. It may lead nowhere at a time: it is no unknown name then.
+    /// The addresses of a name. They may be empty, which is different from an unknown name.
     struct Destination: Hashable, Sendable {
         var addresses: [IPv4Address]
-        /// Otherwise these are virtual IPs of services without a task that serves, where one is refused.
+        /// If false, the addresses are virtual IPs of services without a serving task, which refuse connections.
         var isServing: Bool
     }
 
@@ -94,7 +96,7 @@ public struct NameTable: Hashable, Sendable {
 
             var count: Int { serving.count + idle.count }
 
-            /// Who shares a name with a service that serves is not asked for while it does not.
+            /// If services share a name, those without a serving task are left out as long as another one is serving.
             var destination: Destination {
                 Destination(addresses: (serving.isEmpty ? idle : serving).sorted(), isServing: !serving.isEmpty)
             }
@@ -114,31 +116,31 @@ public struct NameTable: Hashable, Sendable {
 
     private struct Answer: Hashable, Sendable {
         var all: Destination
-        /// What of it belongs to each stack that has the name.
+        /// The subset of `all` for each stack that has the name.
         var stacks: [String: Destination]
 
         init(_ target: Target) {
             let common = target.all.destination
             all = common
-            // Mostly there is one stack, which then has no list of its own.
+            // Usually there is only one stack, which then shares the common array.
             stacks = target.stacks.mapValues { $0.count == target.all.count ? common : $0.destination }
         }
     }
 
     private var answers: [Kind: [String: Answer]] = [:]
     private var names: [IPv4Address: String] = [:]
-    /// nil where containers have IPv4 alone.
+    /// Nil if the network is IPv4 only.
     private let dualSubnet: DualSubnet?
-    /// Of those whose address of IPv6 does not follow from that of IPv4.
+    /// IPv6 addresses that are not derived from the container's IPv4 address.
     private let givenIPv6: [IPv4Address: IPv6Address]
-    /// A network without a way outside.
+    /// Whether the network has no external access.
     public let isInternal: Bool
-    /// A network whose names are for links alone, as those of Docker's `bridge`.
+    /// Whether the names resolve only through links, as in Docker's `bridge`.
     let isHidden: Bool
-    /// Behind each name: `web.shop` is `web` in this network, whatever it is elsewhere.
+    /// An optional suffix of every name: `web.shop` is `web` in the network `shop`, regardless of other networks.
     private let suffix: String
 
-    /// `networkName` completes the reverse names: `TASK.NETWORK`, as Docker has it.
+    /// `networkName` is appended to reverse names, as in Docker: `TASK.NETWORK`.
     public init(
         _ entries: [Entry] = [], services all: [Service] = [], networkName: String = "",
         isInternal: Bool = false, isHidden: Bool = false, dualSubnet: DualSubnet? = nil,
@@ -179,9 +181,9 @@ public struct NameTable: Hashable, Sendable {
         answers = [.service: services.mapValues(Answer.init), .container: containers.mapValues(Answer.init)]
     }
 
-    /// Nil for a name that is not of this network, or not of that stack.
+    /// Returns nil if the name is not in this network, or not in that stack.
     ///
-    /// - Parameter stack: whose services are meant; nil is all.
+    /// - Parameter stack: restricts the lookup to a stack's services; nil means all.
     func destination(
         of name: String, _ kind: Kind = .service, in stack: String? = nil, isLinked: Bool = false
     ) -> Destination? {
@@ -207,10 +209,10 @@ public struct NameTable: Hashable, Sendable {
         }
     }
 
-    /// In a network without names nobody learns either who has an address: services of other stacks do.
+    /// A hidden network has no reverse lookups either, because they would reveal services of other stacks.
     func name(of address: IPv4Address) -> String? { isHidden ? nil : names[address] }
 
-    /// Of the same containers and services.
+    /// The IPv6 addresses that correspond to the given IPv4 addresses.
     func ipv6(of addresses: [IPv4Address]) -> [IPv6Address] {
         guard let dualSubnet else { return [] }
         return addresses.map { givenIPv6[$0] ?? dualSubnet.address(of: $0) }

@@ -1,16 +1,17 @@
 import Primitives
 
-/// A client's question that upstreams are asked, one after the other. Who was silent for too long may still answer it.
+/// A client's query that is forwarded to one upstream after another. An upstream that has timed out may still answer
+/// it.
 struct PendingQuestion: Sendable {
     struct Exchange: Sendable {
         var upstream: String
-        /// Of the message.
+        /// The DNS message id.
         var number: UInt16
-        /// From then on it is late.
+        /// A response after this time counts as late.
         var deadline: Instant
     }
 
-    /// What came of the client's own words.
+    /// The result for the client's original name.
     private struct Outcome: Sendable {
         var answer: [UInt8]?
         var code: UInt8?
@@ -18,30 +19,30 @@ struct PendingQuestion: Sendable {
 
     let query: DNSQuery
     let client: NameClient
-    /// What is asked, without the number: the client's words, or with a domain behind its name.
+    /// The query without its id: the client's original, or with a search domain appended to the name.
     private(set) var words: [UInt8]
-    /// In ``words``.
+    /// The name in ``words``.
     private var name: String
-    /// Of the search list, still to be tried.
+    /// The search domains still to try.
     private var domains: ArraySlice<String>
-    /// Nil while the client's own words are asked.
+    /// Nil while the original name is being queried.
     private var first: Outcome?
     private let upstreams: [String]
-    /// Of the client's words, behind the name.
+    /// The part of the client's query after the name.
     private let rest: ArraySlice<UInt8>
-    /// Who may still answer.
+    /// The exchanges that may still get a response.
     var exchanges: [UInt64: Exchange] = [:]
-    /// The exchange that began last.
+    /// The most recent exchange.
     var last: UInt64 = 0
-    /// To be asked next, in this order.
+    /// The upstreams to try next, in order.
     var others: [String]
-    /// When the next one is asked, or the client told that nobody answers.
+    /// When to try the next upstream, or to send the client an error.
     var deadline: Instant
     let end: Instant
-    /// What the last upstream said that answered nothing but an error of its own.
+    /// The response code of the last upstream that returned a server error.
     var code: UInt8?
 
-    /// - Parameter search: domains that the name is tried with where nobody knows it.
+    /// - Parameter search: domains to try if no upstream knows the name.
     init(
         _ query: DNSQuery, _ message: [UInt8], from client: NameClient, to upstreams: [String],
         search: [String] = [], now: Instant
@@ -58,12 +59,13 @@ struct PendingQuestion: Sendable {
         end = now + .seconds(NameLimits.questionSeconds)
     }
 
-    /// Whether the same answer serves both: clients ask again while they wait.
+    /// Whether the same response answers both. Clients repeat a query while they wait.
     func isLike(_ other: PendingQuestion) -> Bool {
         client.isStream == other.client.isStream && words == other.words && query.name == other.query.name
     }
 
-    /// Whether it is the answer to what was asked (RFC 5452 section 9.1); some servers leave the question out of an error.
+    /// Whether the message is the response to this exchange (RFC 5452 section 9.1). Some servers omit the question from
+    /// an error response.
     func isAnswered(by message: [UInt8], in exchange: Exchange) -> Bool {
         guard message.count >= 12, UInt16(message[0]) << 8 | UInt16(message[1]) == exchange.number,
             message[2] & 0x80 != 0
@@ -79,21 +81,21 @@ struct PendingQuestion: Sendable {
 
     // MARK: The search list
 
-    /// Whether the name is to be tried with a domain, since nobody knows it as it was asked.
+    /// Whether to retry with a search domain, because the name is unknown as queried.
     ///
-    /// - Parameter answer: an upstream's; nil: none had one.
+    /// - Parameter answer: the upstream's response, or nil if none answered.
     func wantsDomain(after answer: [UInt8]?) -> Bool {
         let isUnknown = answer.map { $0[3] & 0x0f == DNSCode.nameError } ?? (code != nil)
         return isUnknown && !domains.isEmpty
     }
 
-    /// Goes on to the next domain. False where there is none whose name would fit.
+    /// Advances to the next search domain. Returns false if no remaining domain gives a name within the length limits.
     mutating func takeNextDomain(after answer: [UInt8]?) -> Bool {
         if first == nil { first = Outcome(answer: answer, code: code) }
         while let domain = domains.popFirst() {
             let labels = [query.name] + domain.lowercased().split(separator: ".").map(String.init)
             guard let encoded = DNSName.encode(labels.joined(separator: ".")) else { continue }
-            // Around it all stays as the client has it: flags and counts, type and class, EDNS.
+            // Replace only the name. Flags, counts, type, class and EDNS stay as the client sent them.
             words = words[..<10] + encoded + rest
             name = labels.joined(separator: ".")
             others = upstreams
@@ -103,7 +105,7 @@ struct PendingQuestion: Sendable {
         return false
     }
 
-    /// What the client is told. Nil: only that there is no answer, by ``code``.
+    /// The response for the client, or nil if it is to get an error with ``code``.
     mutating func reply(to answer: [UInt8]?) -> [UInt8]? {
         guard let first else { return answer?.numbered(query.id) }
         guard let answer else { return nil }
@@ -116,14 +118,14 @@ struct PendingQuestion: Sendable {
     }
 }
 
-/// Answers that came when their clients may have given up, for those that ask again.
+/// Caches responses that arrived after their clients may have given up, for clients that retry.
 struct LateAnswers: Sendable {
     private struct Entry: Sendable {
         var answer: [UInt8]
         var end: Instant
     }
 
-    /// By what was asked, without the number.
+    /// Keyed by the query without its id.
     private var entries: [[UInt8]: Entry] = [:]
 
     mutating func removeAll() { entries.removeAll() }
@@ -134,7 +136,7 @@ struct LateAnswers: Sendable {
         entries[words] = Entry(answer: answer, end: now + .seconds(NameLimits.lateAnswerSeconds))
     }
 
-    /// nil: there is none, or not any more.
+    /// Returns nil if there is no entry or it has expired.
     func answer(to words: ArraySlice<UInt8>, now: Instant) -> [UInt8]? {
         guard !entries.isEmpty, let entry = entries[Array(words)], entry.end > now else { return nil }
         return entry.answer
@@ -142,6 +144,6 @@ struct LateAnswers: Sendable {
 }
 
 extension [UInt8] {
-    /// The same message under another number.
+    /// The same message with another DNS id.
     func numbered(_ number: UInt16) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xff)] + dropFirst(2) }
 }

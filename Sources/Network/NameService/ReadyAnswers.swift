@@ -1,11 +1,11 @@
-/// Answers that were made before, by the words of the question. Clients ask for a few names again and again, and mostly in the same
-/// words but for the query's number.
+/// A cache of encoded responses, keyed by the query's bytes. Clients look up a few names repeatedly, and their queries
+/// usually differ only in the id.
 struct ReadyAnswers: Sendable {
     private struct Entry {
-        /// What was asked, without the number.
+        /// The query without its id.
         let words: [UInt8]
         let answer: DNSAnswer
-        /// The record that comes first in the next one.
+        /// The index of the first record in the next response.
         var first: Int
 
         mutating func write(_ query: UnsafeRawBufferPointer, into message: UnsafeMutableRawBufferPointer) -> Int? {
@@ -31,25 +31,26 @@ struct ReadyAnswers: Sendable {
         }
     }
 
-    /// By a hash of the words: another question with the same one takes the place.
+    /// Keyed by a hash of the query. On a collision the new entry replaces the old one.
     private var entries: [Int: Entry] = [:]
 
     mutating func removeAll() { if !entries.isEmpty { entries.removeAll() } }
 
-    /// - Parameter first: the record that comes first in the next answer.
+    /// - Parameter first: the index of the first record in the next response.
     mutating func keep(_ answer: DNSAnswer, to query: [UInt8], first: Int) {
         if entries.count >= NameLimits.readyAnswersPerContainer { entries.removeAll() }
         let key = query.withUnsafeBytes { Self.key(of: $0) }
         entries[key] = Entry(words: Array(query.dropFirst(2)), answer: answer, first: first)
     }
 
-    /// Writes the answer to a query and returns its length; nil where it has to be made, or has no room.
+    /// Writes the cached response to a query and returns its length. Returns nil on a cache miss, or if the response
+    /// does not fit.
     mutating func write(_ query: UnsafeRawBufferPointer, into message: UnsafeMutableRawBufferPointer) -> Int? {
         guard !entries.isEmpty, query.count > 2 else { return nil }
         return entries[Self.key(of: query)]?.write(query, into: message)
     }
 
-    /// The same as a message of its own.
+    /// Like ``write(_:into:)``, but returns a new array.
     mutating func answer(to query: [UInt8]) -> [UInt8]? {
         guard !entries.isEmpty else { return nil }
         let answer = [UInt8](unsafeUninitializedCapacity: NameLimits.greatestDatagramBytes) { message, count in

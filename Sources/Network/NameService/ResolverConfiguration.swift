@@ -1,4 +1,4 @@
-/// What matters of a resolv.conf(5).
+/// The relevant settings of a resolv.conf(5).
 public struct ResolverConfiguration: Hashable, Sendable {
     /// Numeric, IPv4 or IPv6.
     public var nameservers: [String] = []
@@ -11,7 +11,8 @@ public struct ResolverConfiguration: Hashable, Sendable {
             guard let keyword = words.first else { continue }
             switch keyword {
             case "nameserver":
-                // A zone (fe80::1%eth0) means a link of the host, which a socket address of text cannot say here.
+                // Skip addresses with a zone (fe80::1%eth0): it names a host interface, which the socket addresses used
+                // here cannot express.
                 if words.count > 1, !words[1].contains("%") { nameservers.append(words[1]) }
             case "search", "domain": search = Array(words.dropFirst())
             case "options": options += words.dropFirst()
@@ -20,18 +21,18 @@ public struct ResolverConfiguration: Hashable, Sendable {
         }
     }
 
-    /// The file for a container: the node's resolver at 127.0.0.11, the host's search list or the one asked for. Names without a dot are
-    /// the networks' first of all, unless `ndots` says otherwise: with a search domain `web` would be asked outside before.
+    /// The resolv.conf of a container: the node's resolver at 127.0.0.11, and the given search list. `ndots` defaults
+    /// to 0, because otherwise `web` would be looked up with a search domain before the container's networks.
     public static func forContainer(search: [String], options: [String] = []) -> String {
         var text = "nameserver 127.0.0.11\n"
-        // The dot alone is how clients ask for no domain at all.
+        // Clients send a single dot to ask for no search domain.
         if !search.isEmpty, search != ["."] { text += "search \(search.joined(separator: " "))\n" }
         let all = options + (dots(in: options) == nil ? ["ndots:0"] : [])
         return text + "options \(all.joined(separator: " "))\n"
     }
 
-    /// Domains that the node's resolver tries names of one word with for a container that has this file: with `ndots:0` musl asks for them
-    /// as they are alone. Otherwise all programs try the list themselves.
+    /// The search domains that the node's resolver applies to single-label names on behalf of a container. With
+    /// `ndots:0`, musl does not use the search list. With a higher value, all programs apply it themselves.
     public static func searchedByResolver(search: [String], options: [String] = []) -> [String] {
         let isAskedAlone = (dots(in: options) ?? "0").allSatisfy { $0 == "0" }
         return isAskedAlone ? search.filter { $0 != "." } : []

@@ -2,9 +2,9 @@ import CNftables
 import Glibc
 import LinuxSystem
 
-/// nftables of the network namespace that the calling thread is in, through libnftables.
+/// Access to the nftables of the calling thread's network namespace, through libnftables.
 public enum Firewall {
-    /// Why a ruleset was refused, in nft's words.
+    /// The error message of nft for a rejected ruleset.
     public struct Refusal: Error, Hashable, Sendable, CustomStringConvertible {
         public var message: String
 
@@ -18,12 +18,12 @@ public enum Firewall {
         _ = try run(ruleset, flags: 0)
     }
 
-    /// The rules of a table as nft prints them, without counters and handles; nil where the table is not there.
+    /// The rules of a table as nft prints them, without counters and handles. Nil if the table does not exist.
     public static func listing(of table: String) -> String? {
         try? run("list table \(table)", flags: UInt32(NFT_CTX_OUTPUT_STATELESS))
     }
 
-    /// How many packets a named counter has seen; nil where it is not there.
+    /// The packet count of a named counter, or nil if it does not exist.
     public static func packets(counter: String, of table: String) -> UInt64? {
         guard let text = try? run("list counter \(table) \(counter)", flags: 0) else { return nil }
         let words = text.split(whereSeparator: \.isWhitespace)
@@ -35,7 +35,8 @@ public enum Firewall {
         try run("list ruleset", flags: UInt32(NFT_CTX_OUTPUT_HANDLE | NFT_CTX_OUTPUT_STATELESS))
     }
 
-    /// The library calls select(2) on its netlink socket.
+    /// Runs on a thread with its own descriptor table, because the library calls select(2) on its netlink socket, which
+    /// needs a low descriptor number.
     private static func run(_ commands: String, flags: UInt32) throws(Refusal) -> String {
         let result: Result<String, Refusal>
         do throws(Errno) {
@@ -48,7 +49,7 @@ public enum Firewall {
         return try result.get()
     }
 
-    // A context belongs to one call: its netlink socket stays in the namespace that it was opened in.
+    // Use a new context for each call: its netlink socket stays in the namespace where it was opened.
     private static func runHere(_ commands: String, flags: UInt32) throws(Refusal) -> String {
         guard let context = nft_ctx_new(UInt32(NFT_CTX_DEFAULT)) else {
             throw Refusal(message: "opening nftables: \(Errno.current)")
