@@ -1,6 +1,6 @@
 import Synchronization
 
-/// What is left to do when a build has its result. Nobody waits for it, and it is done one piece after the other.
+/// A serial queue for background work, such as cleanup, that a build's result does not wait for.
 final class Afterwork: Sendable {
     private let last = Mutex<Task<Void, Never>?>(nil)
 
@@ -14,11 +14,11 @@ final class Afterwork: Sendable {
         }
     }
 
-    /// Returns when all of it is done that there is now.
+    /// Waits for all work that has been queued so far.
     func end() async { await last.withLock { $0 }?.value }
 }
 
-/// Work that is done once for each key, by the first who asks; all others get the same result.
+/// Runs work once per key. The first caller starts it, and all callers get the same result.
 final class Shared<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private struct State {
         var tasks: [Key: Task<Value, any Error>] = [:]
@@ -27,7 +27,7 @@ final class Shared<Key: Hashable & Sendable, Value: Sendable>: Sendable {
 
     private let state = Mutex(State())
 
-    /// Begins it where nobody has, and does not wait.
+    /// Starts the work unless it has been started already. Does not wait.
     @discardableResult
     func start(_ key: Key, _ work: @escaping @Sendable () async throws -> Value) -> Task<Value, any Error> {
         state.withLock { state in
@@ -43,7 +43,7 @@ final class Shared<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         try await start(key, work).value
     }
 
-    /// Also what is asked for from now on.
+    /// Cancels all work, including work that is started later.
     func cancel() {
         let tasks = state.withLock { state in
             state.isCancelled = true
@@ -52,7 +52,7 @@ final class Shared<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         for task in tasks { task.cancel() }
     }
 
-    /// Returns when nothing of it goes on any more.
+    /// Waits until no work is running.
     func end() async {
         while true {
             let tasks = state.withLock { $0.tasks }

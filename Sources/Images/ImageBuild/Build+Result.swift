@@ -3,9 +3,9 @@ import ImageStore
 import LinuxSystem
 import Primitives
 
-/// Makes an image of the last stage.
+/// Creates the image from the target stage.
 extension Build {
-    /// Seconds since 1970, where whoever builds wants the same bytes of the same files.
+    /// `SOURCE_DATE_EPOCH`, if the user wants a reproducible build.
     private func epoch() throws(Failure) -> Timestamp? {
         guard let text = plan.sourceDateEpoch else { return nil }
         guard let seconds = Int64(text), (0..<Int64.max / 1_000_000_000).contains(seconds) else {
@@ -45,7 +45,7 @@ extension Build {
         return built
     }
 
-    /// Layers of this build, and what is said of them, without a later time than the given one.
+    /// Clamps the timestamps in this build's layers and in the image configuration to `epoch`.
     private func rewritten(_ result: StageResult, until epoch: Timestamp) async throws -> StageResult {
         var result = result
         var recipe = StepRecipe("times")
@@ -68,8 +68,8 @@ extension Build {
 }
 
 extension ImageConfig {
-    /// A step without files gets the time of the last one with some, or of the first: so that a build of which the cache has everything
-    /// gives the same image.
+    /// Gives each history entry without a layer the time of the previous layer, or of the first one, so that a fully
+    /// cached build produces the same image.
     mutating func fillInTimes() {
         var latest = history.first { $0.created != nil }?.created ?? Clock.wallTime
         for index in history.indices {

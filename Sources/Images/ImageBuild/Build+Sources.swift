@@ -3,33 +3,33 @@ import Dockerfile
 import ImageStore
 import Primitives
 
-/// An image that a stage begins with, or takes files of.
+/// An image that a stage is based on, or takes files from.
 struct BaseImage: Sendable {
     var config: ImageConfig
-    /// They may still be at the image's registry.
+    /// The layers may not have been downloaded yet.
     var layers: [StoredLayer]
-    /// The registry was asked.
+    /// Whether the registry was contacted.
     var isNew: Bool
 }
 
-/// Folders of the machine that steps take files of, the uppermost first.
+/// Host directories that steps take files from, topmost first.
 struct SourceFiles: Sendable {
     var name: String
     var folders: [String]
-    /// A folder as it came, and no layers.
+    /// A plain directory rather than a stack of layers.
     var isContext = false
 }
 
-/// What steps take files from.
+/// The sources that steps take files from.
 extension Build {
     enum Source: Sendable {
-        /// By its name; nil is the context itself.
+        /// A named context; nil means the main context.
         case context(String?)
         case stage(Int)
         case image(String)
     }
 
-    /// - Parameter name: as `--from` has it.
+    /// - Parameter name: the value of `--from`.
     func source(_ name: String?) -> Source {
         guard let name else { return .context(nil) }
         if let number = plan.stage(named: name) { return .stage(number) }
@@ -39,7 +39,7 @@ extension Build {
         }
     }
 
-    /// The files themselves, for who has to read them. A stage is made for that.
+    /// Returns the files of a source for reading. A stage is built if necessary.
     func files(of source: Source) async throws -> SourceFiles {
         switch source {
         case .context(let name): return try await context(name)
@@ -98,9 +98,9 @@ extension Build {
 
     // MARK: Images
 
-    /// One that is here, or else of its registry; once for the whole build.
+    /// Returns a local image, or gets it from its registry; once per build.
     ///
-    /// - Parameter step: what is told of it belongs to; nil: a step of its own.
+    /// - Parameter step: the step that progress is reported under; nil creates a separate step.
     func image(_ name: String, _ step: Int?) async throws -> BaseImage {
         var wanted = name
         switch request.context(named: name) {
@@ -117,13 +117,14 @@ extension Build {
         func local(_ image: ImageSummary, isNew: Bool) async throws -> BaseImage {
             BaseImage(config: image.config, layers: try await store.layers(of: image.id), isNew: isNew)
         }
-        // What has no name but its digest is nowhere else.
+        // An image id can only refer to a local image.
         if !request.options.pulls || ContentDigest(name) != nil, let image = try? await store.runnable(name) {
             return try await local(image, isNew: false)
         }
         let reference = try ImageReference(parsing: name)
         let account = try await request.credentials.account(at: reference.registry)
-        // Where caches have steps its files may never be needed. What fails here is told by the pull, if that fails, too.
+        // With remote caches the image's layers may never be needed, so fetch only its configuration. On errors fall
+        // back to the pull, which reports them.
         if remote.hasSteps, await !store.isOfCluster(reference),
             let found = try? await store.look(at: reference, credentials: account), case .image(let config) = found.kind
         {
@@ -145,7 +146,7 @@ extension Build {
 }
 
 extension BuildRequest {
-    /// `alpine` and `docker.io/library/alpine:latest` are one name.
+    /// Compares normalized names: `alpine` equals `docker.io/library/alpine:latest`.
     func context(named name: String) -> NamedContext? {
         if let context = contexts[name] { return context }
         func whole(_ text: String) -> ImageReference? { try? ImageReference(parsing: text) }

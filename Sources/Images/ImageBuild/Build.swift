@@ -5,8 +5,8 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// One build while it runs. First all stages that may be needed are read, then those are made that no cache has: at the same time, each one
-/// as soon as what it takes of others is there.
+/// A running build. It first reads all stages that may be needed. It then builds the uncached ones concurrently, each
+/// as soon as its dependencies are ready.
 final class Build: Sendable {
     let builder: ImageBuilder
     let request: BuildRequest
@@ -16,26 +16,25 @@ final class Build: Sendable {
     let upload: String
     let runner: any CommandRunner
     let progress: StepProgress
-    /// Steps' results that registries have, and layers that are still there.
+    /// Cached steps in registries, and layers that have not been downloaded yet.
     let remote: RemoteCache
 
-    /// What a stage has come to.
     struct StageResult: Sendable {
         var layers: [StoredLayer] = []
         var config = ImageConfig()
-        /// How many of the layers are the image's that it began with.
+        /// The number of layers that come from the base image.
         var inherited = 0
-        /// What the cache has of its steps.
+        /// The cache records of the stage's steps.
         var records: [CacheIndex.Record] = []
     }
 
     private struct State {
-        /// The first one: others follow from it.
+        /// The first failure; later ones are consequences of it.
         var failure: (any Error)?
         var isCancelled = false
-        /// Which stages wait for which.
+        /// For each stage, the stages that it waits for.
         var waits: [Int: Set<Int>] = [:]
-        /// What was found or made, by its key.
+        /// The records found or created by this build, by cache key.
         var records: [ContentDigest: CacheIndex.Record] = [:]
     }
 
@@ -45,9 +44,9 @@ final class Build: Sendable {
     private let stages = Shared<Int, StageResult>()
     let images = Shared<String, BaseImage>()
     let contexts = Shared<String, SourceFiles>()
-    /// By folders, the uppermost first.
+    /// Keyed by layer directories, topmost first.
     let opened = Shared<[String], OpenFiles>()
-    /// Of steps that have their layers: what is left of their containers.
+    /// Removes the containers of steps whose layers have been stored.
     let leftovers = Afterwork()
 
     init(_ prepared: PreparedBuild, _ runner: any CommandRunner, _ progress: StepProgress, _ remote: RemoteCache) {
@@ -69,7 +68,7 @@ final class Build: Sendable {
             let outcome: Result<StageResult, any Error>
             do { outcome = .success(try await stage(plan.target)) } catch { outcome = .failure(error) }
             if case .failure = outcome { cancel() }
-            // Their containers are gone before anybody hears of the end.
+            // Wait until all containers are removed before reporting the result.
             await stages.end()
             await known.end()
             await outlines.end()
@@ -93,7 +92,7 @@ final class Build: Sendable {
         remote.cancel()
     }
 
-    /// Has the first failure end all.
+    /// Runs `body`. The first failure is recorded and cancels the whole build.
     private func noting<Value>(_ body: () async throws -> Value) async throws -> Value {
         do {
             return try await body()
@@ -108,7 +107,7 @@ final class Build: Sendable {
         }
     }
 
-    /// Says where in the Dockerfile something went wrong.
+    /// Adds the step's position in the Dockerfile to an error.
     func placed(_ error: any Error, _ step: Step) -> any Error {
         guard let failure = error as? Failure else { return error }
         let place = "\(plan.file.name):\(step.instruction.place.line): \(step.title)"
@@ -128,15 +127,15 @@ final class Build: Sendable {
 
     private func readAhead(_ number: Int) { outlines.start(number, reading(number)) }
 
-    /// What the Dockerfile says of a stage.
+    /// Returns the outline of a stage, reading it if necessary.
     ///
-    /// - Parameter other: the stage that has to know, which waits for it.
+    /// - Parameter other: the stage that needs the outline, and waits for it.
     func outline(of number: Int, for other: Int? = nil) async throws -> StageOutline {
         if let other { try wait(for: number, other) }
         return try await outlines.value(number, reading(number))
     }
 
-    /// What an image's ONBUILD names was not known when the stages were put in order: none may wait for itself.
+    /// Detects dependency cycles. ONBUILD triggers can add dependencies that were unknown when the stages were ordered.
     private func wait(for number: Int, _ other: Int) throws(Failure) {
         let isCircle = state.withLock { state in
             var open = [number]
@@ -154,7 +153,7 @@ final class Build: Sendable {
             "the stage \(plan.stages[number].title) waits for \(plan.stages[other].title), which would wait for it")
     }
 
-    /// What a stage comes to where caches have all of it; nil where something has to be made.
+    /// The result of a stage if all its steps are cached; nil if any step must run.
     func known(_ number: Int) async throws -> StageResult? {
         try await known.value(number) { [self] in
             var run = StageRun(self, plan.stages[number], try await outline(of: number))
@@ -162,10 +161,10 @@ final class Build: Sendable {
         }
     }
 
-    /// Makes a stage unless it is known. Which others are needed for that shows then.
+    /// Builds a stage unless it is cached. Only then does it become clear which other stages are needed.
     func stage(_ number: Int) async throws -> StageResult { try await stages.value(number, making(number)) }
 
-    /// The same without waiting for them.
+    /// Starts building the stages without waiting for them.
     func begin(_ numbers: Set<Int>) { for number in numbers.sorted() { stages.start(number, making(number)) } }
 
     private func making(_ number: Int) -> @Sendable () async throws -> StageResult {
@@ -179,7 +178,7 @@ final class Build: Sendable {
 
     // MARK: Steps
 
-    /// What was made before under the key, here or elsewhere, unless whoever builds wants it anew.
+    /// Looks up a key in the local cache, then in remote caches. Nil if the build ignores the cache.
     func find(_ key: ContentDigest) async -> CacheIndex.Record? {
         if request.options.ignoresCache { return nil }
         if let record = await builder.cache.find(key) {
@@ -188,17 +187,17 @@ final class Build: Sendable {
         }
         guard let record = remote.find(key) else { return nil }
         note(record)
-        // With a layer it is the node's once that is here.
+        // A record with a layer is added to the local cache only after the layer is downloaded.
         if record.layer == nil { await builder.cache.adopt([record]) }
         return record
     }
 
     func note(_ record: CacheIndex.Record) { state.withLock { $0.records[record.key] = record } }
 
-    /// All that steps of this build have come to.
+    /// The records of all steps of this build.
     var records: [CacheIndex.Record] { state.withLock { Array($0.records.values) } }
 
-    /// The folders of layers, the uppermost first. Those that are still at a registry come from there.
+    /// The directories of the layers, topmost first. Downloads layers that are still in a registry.
     func folders(of layers: [StoredLayer]) async throws -> [String] {
         try await fetch(layers)
         return try await builder.images.folders(of: layers)

@@ -5,7 +5,7 @@ import LinuxSystem
 import Logging
 import Primitives
 
-/// The steps' results that are kept on the disk, in the image store. They are found again by what they follow from.
+/// The node's persistent cache of step results, keyed by the steps' inputs. The layers are in the image store.
 actor BuildCache {
     private let path: String
     private let images: LocalImages
@@ -13,9 +13,9 @@ actor BuildCache {
     private let log: Logger
     private var index: CacheIndex
     private let afterwork: Afterwork
-    /// Somebody will write what there is by then.
+    /// A save is queued, and will include all changes made until it runs.
     private var isSavePending = false
-    /// How often the store was to be told what stays.
+    /// Counts the calls of `keepLayers()`, to detect concurrent ones.
     private var changes = 0
 
     static func open(
@@ -31,7 +31,7 @@ actor BuildCache {
             }
         }
         let known = index
-        // Nothing goes between the look and the word that it stays.
+        // Block removals between checking that the layers exist and pinning them.
         index = try await images.undisturbed {
             var index = known
             index.keepOnly(try await images.present(among: Array(index.layers)))
@@ -57,7 +57,7 @@ actor BuildCache {
 
     func find(_ key: ContentDigest) -> CacheIndex.Record? { index.use(key, at: Clock.wallTime) }
 
-    /// Whoever made the layer still holds up what would remove it.
+    /// The caller that created the layer is still blocking its removal.
     func add(
         _ layer: StoredLayer?, for key: ContentDigest, also others: [ContentDigest] = [], _ text: String
     ) async -> CacheIndex.Record {
@@ -67,7 +67,7 @@ actor BuildCache {
         return record
     }
 
-    /// What another machine has made, once its layer is here.
+    /// Adds records from another machine. Call it after their layers have been downloaded.
     func adopt(_ records: [CacheIndex.Record]) async {
         for var record in records {
             record.lastUsedNanoseconds = Clock.wallTime.nanoseconds
@@ -78,13 +78,14 @@ actor BuildCache {
         saveSoon()
     }
 
-    /// The record is found by these keys, too.
+    /// Adds alias keys for a record.
     func link(_ keys: [ContentDigest], to key: ContentDigest) {
         index.link(keys, to: key)
         saveSoon()
     }
 
-    /// The store keeps what it was told last, and several may tell it at once.
+    /// Pins the cache's layers. The store keeps only the last set it received, so repeat if another call ran
+    /// concurrently.
     private func keepLayers() async {
         changes += 1
         var told: Int
@@ -94,16 +95,16 @@ actor BuildCache {
         } while told != changes
     }
 
-    // MARK: Room
+    // MARK: Disk usage
 
-    /// Makes room after a build: what was not used for longest goes first.
+    /// Enforces the size limit after a build, evicting the least recently used records first.
     func trim() async {
         var status = statvfs()
         guard statvfs(path, &status) == 0 else { return saveSoon() }
         let limit = Limits.cacheBytes(ofDisk: UInt64(status.f_blocks) * UInt64(status.f_frsize))
         let surplus = index.surplus(above: limit, shared: await images.layersOfImages)
         if !surplus.isEmpty { await remove(surplus) }
-        // When steps were used last.
+        // Persist the last-used times.
         saveSoon()
     }
 
@@ -113,7 +114,7 @@ actor BuildCache {
         var counted: Set<ContentDigest> = []
         return index.sorted.reversed().map { record in
             var bytes: Int64 = 0
-            // A layer that several steps have come to is there once.
+            // Count a layer only once, even if several steps produced it.
             if let layer = record.layer?.diffID, counted.insert(layer).inserted { bytes = sizes[layer] ?? 0 }
             return CacheEntry(
                 id: record.key.hex, kind: .step, text: record.text, sizeBytes: bytes,
@@ -122,7 +123,7 @@ actor BuildCache {
         }
     }
 
-    /// - Returns: bytes in the files of layers that nobody needs any more.
+    /// - Returns: the total file size of the layers that are no longer needed.
     @discardableResult
     func remove(_ keys: [ContentDigest]) async -> Int64 {
         let before = index.layers
@@ -136,7 +137,8 @@ actor BuildCache {
         return gone.subtracting(shared).reduce(0) { $0 + (sizes[$1] ?? 0) }
     }
 
-    /// No step waits for it, and one write serves many. What a crash loses of it is built again.
+    /// Saves in the background, so that no step waits and one write covers many changes. Entries lost in a crash are
+    /// rebuilt.
     private func saveSoon() {
         guard !isSavePending else { return }
         isSavePending = true

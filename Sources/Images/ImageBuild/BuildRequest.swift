@@ -1,36 +1,36 @@
 public import Dockerfile
 public import ImageStore
 
-/// Everything that a build is told.
+/// All inputs of a build, except for the context's files.
 public struct BuildRequest: Sendable {
     public var options: BuildOptions
-    /// The Dockerfile's text where it is in no context, and what messages call it.
+    /// The text and display name of a Dockerfile that is not part of a context.
     public var dockerfile: (text: String, name: String)?
     public var credentials: any BuildCredentials = GivenCredentials()
-    /// What `--build-context` says: names that stand for something else than an image.
+    /// The named contexts of `--build-context`, which take precedence over images of the same name.
     public var contexts: [String: NamedContext] = [:]
-    /// The Dockerfile and `.dockerignore` are in the context for the builder alone where the latter lists them: Docker's older clients send
-    /// them in any case. All else that is to be ignored they leave out themselves.
+    /// Removes the Dockerfile and `.dockerignore` from the context if `.dockerignore` lists them. Older Docker clients
+    /// always send these two for the builder, and filter all other files themselves.
     public var leavesOutOwnFiles = false
 
     public init(options: BuildOptions) { self.options = options }
 }
 
-/// What steps need of whoever builds, and ask for when they do. Nil is what there is none of.
+/// Credentials that steps request from the client when they need them. Each method returns nil if the client has none.
 public protocol BuildCredentials: Sendable {
     func secret(_ id: String) async throws -> [UInt8]?
-    /// A socket of this machine behind which an `ssh-agent` answers.
+    /// The path of a local socket that leads to an `ssh-agent`.
     func agent(_ id: String) async throws -> String?
-    /// - Parameter registry: as `docker.io`.
+    /// - Parameter registry: a host such as `docker.io`.
     func account(at registry: String) async throws -> RegistryCredentials?
 }
 
-/// Those that came with the request.
+/// Credentials that were sent with the request.
 public struct GivenCredentials: BuildCredentials {
-    /// By their ids.
+    /// Keyed by id.
     public var secrets: [String: [UInt8]] = [:]
     public var agents: [String: String] = [:]
-    /// By registry.
+    /// Keyed by registry.
     public var accounts: [String: RegistryCredentials] = [:]
 
     public init() {}
@@ -41,25 +41,25 @@ public struct GivenCredentials: BuildCredentials {
 }
 
 public enum NamedContext: Hashable, Sendable {
-    /// A folder of the upload.
+    /// A directory within the upload.
     case uploaded(String)
     case image(String)
-    /// A git repository, or the URL of an archive.
+    /// A Git repository, or the URL of an archive.
     case remote(String)
 }
 
-/// A command of the Dockerfile that has failed.
+/// The error for a RUN command that has failed.
 public struct CommandFailed: Error, Hashable, Sendable, CustomStringConvertible {
     public var exitCode: Int32
-    /// With the place in the Dockerfile, the command and its last output.
+    /// Includes the position in the Dockerfile, the command and its last output.
     public var description: String
 }
 
-/// What a build has made.
+/// The result of a build.
 public struct BuiltImage: Hashable, Sendable {
-    /// `sha256:…` of the configuration.
+    /// The `sha256:…` digest of the configuration.
     public var id: String
-    /// As people write them.
+    /// In the short form that users write.
     public var names: [String]
     public var warnings: [String]
 }

@@ -2,36 +2,37 @@ import FoundationEssentials
 import ImageStore
 public import Primitives
 
-/// What the build cache has of one step, or of one cache mount.
+/// Describes one entry of the build cache: a step or a cache mount.
 public struct CacheEntry: Hashable, Sendable {
     public enum Kind: String, Hashable, Sendable {
-        /// Docker's names.
+        /// The raw values are Docker's.
         case step = "regular"
         case mount = "exec.cachemount"
     }
 
     public var id: String
     public var kind: Kind
-    /// The instruction, or where the mount was.
+    /// The instruction, or a description of the mount.
     public var text: String
-    /// Of its files, as images count them.
+    /// Total file size, counted as for images.
     public var sizeBytes: Int64
     public var created: Timestamp
     public var lastUsed: Timestamp
     public var uses: Int
-    /// A build works with it at this moment.
+    /// A build is currently using the entry.
     public var isInUse: Bool
-    /// An image has the same layer, which stays with that.
+    /// An image has the same layer, so removing the entry does not free it.
     public var isShared: Bool
 }
 
-/// Steps' results by what they follow from: a node's own cache, and what goes to registries as one. A value, no I/O.
+/// Step results by cache key. Used for the node's own cache and for caches exported to registries. A value type without
+/// I/O.
 struct CacheIndex: Sendable {
     struct Record: Codable, Hashable, Sendable {
         var key: ContentDigest
-        /// Further keys that lead to it.
+        /// Alias keys of this record.
         var others: [ContentDigest]?
-        /// Nil where the step has changed nothing.
+        /// Nil if the step changed no files.
         var layer: StoredLayer?
         var text: String
         var createdNanoseconds: Int64
@@ -41,7 +42,7 @@ struct CacheIndex: Sendable {
         var created: Timestamp { Timestamp(nanoseconds: createdNanoseconds) }
         var lastUsed: Timestamp { Timestamp(nanoseconds: lastUsedNanoseconds) }
 
-        /// As it was when it was made: the same steps give the same cache.
+        /// The record without usage statistics, so that the same steps export the same cache.
         var unused: Record {
             var record = self
             record.lastUsedNanoseconds = createdNanoseconds
@@ -58,7 +59,7 @@ struct CacheIndex: Sendable {
     private static let version = 1
 
     private(set) var records: [ContentDigest: Record] = [:]
-    /// Which record a further key leads to.
+    /// Maps each alias key to the key of its record.
     private var links: [ContentDigest: ContentDigest] = [:]
 
     var layers: Set<StoredLayer> { Set(records.values.compactMap(\.layer)) }
@@ -67,7 +68,7 @@ struct CacheIndex: Sendable {
         (a.lastUsedNanoseconds, a.key) < (b.lastUsedNanoseconds, b.key)
     }
 
-    /// The one that was used last comes last.
+    /// Least recently used first.
     var sorted: [Record] { records.values.sorted(by: CacheIndex.isOlder) }
 
     func record(_ key: ContentDigest) -> Record? { records[key] ?? links[key].flatMap { records[$0] } }
@@ -93,7 +94,7 @@ struct CacheIndex: Sendable {
         return records[key] ?? record
     }
 
-    /// In place of what the key led to before.
+    /// Replaces any record or alias with the same key.
     mutating func add(_ record: Record) {
         remove([record.key])
         unlink(record.key)
@@ -108,7 +109,7 @@ struct CacheIndex: Sendable {
         remove([oldest.key])
     }
 
-    /// Has a record found by further keys, too; those that came last count.
+    /// Adds alias keys for a record. Only the most recent ones are kept.
     mutating func link(_ keys: [ContentDigest], to key: ContentDigest) {
         guard var others = records[key].map({ $0.others ?? [] }) else { return }
         for other in keys where other != key {
@@ -123,7 +124,7 @@ struct CacheIndex: Sendable {
         records[key]?.others = others.isEmpty ? nil : others
     }
 
-    /// The record that the key led to does not name it any more.
+    /// Removes an alias key, also from its record.
     private mutating func unlink(_ key: ContentDigest) {
         guard let former = links.removeValue(forKey: key), let others = records[former]?.others else { return }
         let left = others.filter { $0 != key }
@@ -136,12 +137,12 @@ struct CacheIndex: Sendable {
         }
     }
 
-    /// What a disk has lost is built again.
+    /// Drops records whose layers are missing from the disk; their steps are rebuilt.
     mutating func keepOnly(_ present: Set<StoredLayer>) {
         remove(records.values.filter { !($0.layer.map(present.contains) ?? true) }.map(\.key))
     }
 
-    /// Which records have to go for the layers that no image has to take no more than so many bytes.
+    /// The records to evict so that the layers not shared with an image take at most `bytes`.
     func surplus(above bytes: Int64, shared: Set<ContentDigest>) -> [ContentDigest] {
         var total: Int64 = 0
         var seen: Set<StoredLayer> = []
@@ -154,11 +155,11 @@ struct CacheIndex: Sendable {
             total += layer.blob.size
             if total > bytes { surplus.insert(layer) }
         }
-        // A layer that several steps have come to stays as long as one of them.
+        // A layer produced by several steps stays as long as any of them does.
         return sorted.filter { $0.layer.map(surplus.contains) ?? false }.map(\.key)
     }
 
-    // MARK: As a file
+    // MARK: Encoding
 
     init() {}
 
@@ -170,7 +171,7 @@ struct CacheIndex: Sendable {
         return [UInt8](try encoder.encode(Document(version: Self.version, records: sorted)))
     }
 
-    /// Nil for another version's, and for a damaged one: a cache can be made again.
+    /// Nil for corrupt data or another version; a cache can always be rebuilt.
     init?(decoding bytes: [UInt8]) {
         guard let document = try? JSONDecoder().decode(Document.self, from: Data(bytes)),
             document.version == Self.version

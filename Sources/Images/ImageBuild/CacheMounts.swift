@@ -6,14 +6,14 @@ import ImageStore
 import LinuxSystem
 import Primitives
 
-/// Folders that stay from build to build: `RUN --mount=type=cache`.
+/// The directories of `RUN --mount=type=cache`, which persist across builds.
 actor CacheMounts {
     private let folder: String
     private let files: ContainerFiles
     private let pool: BlockingPool
-    /// How many have each one now, by its folder's name.
+    /// The number of current users, by directory name.
     private var users: [String: Int] = [:]
-    /// Those that let nobody else in.
+    /// Directories that are held exclusively.
     private var locked: Set<String> = []
 
     private static let aboutName = "about"
@@ -24,17 +24,17 @@ actor CacheMounts {
         self.pool = pool
     }
 
-    /// One that a command has.
+    /// A cache directory that a command holds.
     struct Held: Sendable {
         let name: String
-        /// What is mounted.
+        /// The directory to mount.
         let path: String
-        /// Beside it, for overlayfs.
+        /// The overlayfs work directory next to it.
         let work: String
         let isNew: Bool
     }
 
-    /// Waits where another command has it for itself.
+    /// Acquires the cache, waiting while it is locked by another command.
     func take(_ mount: CacheMount) async throws -> Held {
         let base = ContentDigest(hashing: Array(mount.id.utf8)).hex
         var name = base
@@ -67,7 +67,7 @@ actor CacheMounts {
 
     func release(_ held: Held) { release(held.name) }
 
-    /// Of a new one that did not get all that it was to begin with: the next command finds none, and makes it anew.
+    /// Deletes a new cache whose initial content could not be copied completely, so that the next command recreates it.
     func forget(_ held: Held) async { try? await pool.run { try File.removeTree(held.path) } }
 
     private func release(_ name: String) {
@@ -76,7 +76,7 @@ actor CacheMounts {
         locked.remove(name)
     }
 
-    /// - Returns: whether it is new.
+    /// - Returns: whether the cache was created.
     private static func prepare(_ place: String, _ mount: CacheMount) throws(Errno) -> Bool {
         let isNew = !File.exists(place + "/data")
         if isNew {
@@ -87,12 +87,12 @@ actor CacheMounts {
             try data.changeOwner(user: mount.user, group: mount.group)
             guard fchmod(data.number, mount.mode) == 0 else { throw Errno.current }
         }
-        // When it was used last.
+        // Record the time of last use.
         _ = utimensat(AT_FDCWD, place, nil, 0)
         return isNew
     }
 
-    // MARK: Room
+    // MARK: Disk usage
 
     func entries() async -> [CacheEntry] {
         let names = (try? await pool.run { [folder] in try File.names(in: folder) }) ?? []
@@ -124,10 +124,10 @@ actor CacheMounts {
             isShared: false)
     }
 
-    /// - Returns: whether it is gone; one that a command has stays.
+    /// - Returns: whether the cache was removed; false if a command is using it.
     func remove(_ name: String) async throws -> Bool {
         guard users[name] == nil else { return false }
-        // Nobody takes it meanwhile.
+        // Lock the cache during the removal.
         users[name] = 1
         locked.insert(name)
         defer { release(name) }

@@ -2,31 +2,31 @@ public import ContainerFiles
 public import Dockerfile
 public import LaunchProtocol
 
-/// A command of a Dockerfile, with all that its container is made of.
+/// A RUN command with the configuration of its container.
 public struct BuildCommand: Sendable {
     public var arguments: [String]
     /// `NAME=value`
     public var environment: [String]
     public var user: String
     public var workingDirectory: String
-    /// Folders, the uppermost first.
+    /// Layer directories, topmost first.
     public var layers: [String]
     public var network: RunInstruction.Network
-    /// Nil: one of its own.
+    /// Nil means the container's default hostname.
     public var hostname: String?
     public var mounts: [LaunchMount] = []
-    /// Secrets, and scripts of the Dockerfile: in memory alone.
+    /// Secrets and heredoc scripts, which exist only in memory.
     public var files: [MemoryFile] = []
 }
 
-/// A command that has ended. Its files are there until they are let go.
+/// A command that has exited. Its files exist until ``discard`` is called.
 public struct EndedCommand: Sendable {
     public var exitCode: Int32
-    /// Why it could not be run or was killed; empty where its exit code says all.
+    /// Why the command could not start or was killed; empty if the exit code is enough.
     public var reason: String
-    /// With what it has written.
+    /// The container's file system, including the command's changes.
     public var tree: ContainerTree
-    /// Removes what is left of its container.
+    /// Removes the container.
     public var discard: @Sendable () async -> Void
 
     public init(exitCode: Int32, reason: String, tree: ContainerTree, discard: @escaping @Sendable () async -> Void) {
@@ -37,10 +37,10 @@ public struct EndedCommand: Sendable {
     }
 }
 
-/// Runs commands in containers, as confined as others.
+/// Runs commands in containers, with the same isolation as other containers.
 public protocol CommandRunner: Sendable {
-    /// Ends the command where the task is cancelled; nothing is left then, and after an error.
+    /// Stops the command if the task is cancelled. Nothing is left behind after cancellation or an error.
     ///
-    /// - Parameter said: gets what it writes, a line at a time and without newlines.
+    /// - Parameter said: receives the output line by line, without newlines.
     func run(_ command: BuildCommand, said: @escaping @Sendable (String) -> Void) async throws -> EndedCommand
 }

@@ -8,9 +8,9 @@ public import Logging
 public import NIOCore
 import Primitives
 
-/// Builds images of Dockerfiles on this node, and keeps what their steps have made.
+/// Builds images from Dockerfiles on this node, and caches the results of their steps.
 ///
-/// A build is in three parts: what it is made from comes in, its Dockerfile is read, and then it runs.
+/// A build has three phases: receive the context, parse the Dockerfile, and run the steps.
 public final class ImageBuilder: Sendable {
     let images: LocalImages
     let files: ContainerFiles
@@ -21,7 +21,7 @@ public final class ImageBuilder: Sendable {
     let log: Logger
     private let places: BuildPlaces
 
-    /// What was left of builds that were cut off is removed; the cache stays.
+    /// Removes the leftovers of interrupted builds, and keeps the cache.
     public static func open(
         folder: String, images: LocalImages, files: ContainerFiles, log: Logger
     ) async throws -> ImageBuilder {
@@ -53,7 +53,7 @@ public final class ImageBuilder: Sendable {
         self.log = log
     }
 
-    /// Returns when nothing goes on any more that builds have left behind.
+    /// Waits for the background work that builds have left.
     public func settle() async { await afterwork.end() }
 
     static func attempt<Result: ~Copyable>(
@@ -66,24 +66,24 @@ public final class ImageBuilder: Sendable {
         }
     }
 
-    /// What images are built for: this node alone.
+    /// The target platform of all builds, which is this node's.
     static let platform = BuildPlatform(os: ImagePlatform.host.os, architecture: ImagePlatform.host.architecture)
 
-    // MARK: What comes in
+    // MARK: Input
 
-    /// Takes an archive, plain or compressed, with the context in it. All of it belongs to root then, as Docker has it.
+    /// Receives the context as a plain or compressed archive. All files are then owned by root, as in Docker.
     public func receive(_ body: any AsyncSequence<ByteBuffer, any Error> & Sendable) async throws -> BuildSource {
         let source = BuildSource(try await Workspace(in: places))
         try ImageBuilder.attempt("make \(source.upload)") { () throws(Errno) in
             try File.createFolders(source.upload)
-            // Whatever the umask: it may become the root of an image.
+            // Set the mode regardless of the umask, because this directory may become an image's root.
             guard chmod(source.upload, 0o755) == 0 else { throw Errno.current }
         }
         try await files.receive(body, into: source.upload)
         return source
     }
 
-    /// A context that is at another place: a git repository, an archive, or a Dockerfile alone.
+    /// Fetches a remote context: a Git repository, an archive, or a single Dockerfile.
     public func fetch(_ address: String, for request: BuildRequest) async throws -> BuildSource {
         let source = BuildSource(try await Workspace(in: places))
         let remote = RemoteFiles(
@@ -93,9 +93,9 @@ public final class ImageBuilder: Sendable {
         return BuildSource(source.workspace, seconds: seconds)
     }
 
-    // MARK: What comes out
+    // MARK: Output
 
-    /// All files of an image.
+    /// Exports all files of an image.
     public func files(of image: String) async throws -> ArchivePieces {
         guard let found = try await images.runnable(image) else {
             throw Failure(.notFound, "No such image: \(image)")
@@ -105,14 +105,14 @@ public final class ImageBuilder: Sendable {
         return try await files.export(workspace.tree("the image", of: try await images.folders(of: layers)))
     }
 
-    // MARK: Room
+    // MARK: Disk usage
 
-    /// Of steps and cache mounts.
+    /// The cache entries of steps and of cache mounts.
     public func entries() async -> [CacheEntry] { await cache.entries() + mounts.entries() }
 
-    /// Forgets what `isWanted` chooses, unless a build works with it.
+    /// Removes the entries that `isWanted` selects, unless a build is using them.
     ///
-    /// - Returns: the ids of what is gone, and the bytes that this has given.
+    /// - Returns: the ids of the removed entries, and the bytes freed.
     public func prune(_ isWanted: @Sendable (CacheEntry) -> Bool) async throws -> (ids: [String], bytes: Int64) {
         let chosen = await entries().filter { isWanted($0) && !$0.isInUse }
         let steps = chosen.filter { $0.kind == .step }
@@ -127,10 +127,10 @@ public final class ImageBuilder: Sendable {
     }
 }
 
-/// What images are built from: the context, and others that have names.
+/// The files that a build starts from: the main context and the named contexts.
 public final class BuildSource: Sendable {
     let workspace: Workspace
-    /// Where the upload's files are.
+    /// The directory with the uploaded files.
     let upload: String
     /// Time of a fetched context's commit or file, in seconds since 1970; nil for an uploaded context.
     let seconds: Int?
@@ -149,13 +149,13 @@ public final class BuildSource: Sendable {
         return tree
     }
 
-    /// Where several contexts are uploaded together, the main one has this name among them.
+    /// The main context's directory in an upload that holds several contexts.
     public static let mainName = "context"
-    /// The others are in a folder for each, below this one.
+    /// The parent directory of the named contexts, with one subdirectory each.
     public static let othersName = "contexts"
 }
 
-/// Lets a number of commands run at once. Who waits leaves when its task is cancelled.
+/// A semaphore that limits concurrent commands. Waiting ends when the task is cancelled.
 actor CommandTurns {
     private var free: Int
 

@@ -3,12 +3,12 @@ import ImageStore
 import LinuxSystem
 
 extension ImageConfig {
-    /// Says what an instruction of a Dockerfile makes an image say.
+    /// Applies the configuration change of a Dockerfile instruction.
     mutating func apply(_ change: ImageChange, at place: SourcePlace) throws(DockerfileError) {
         switch change {
         case .environment(let name, let value):
             let variable = "\(name)=\(value)"
-            // It keeps its place.
+            // An existing variable keeps its position.
             if let index = environment.firstIndex(where: { $0.hasPrefix(name + "=") }) {
                 environment[index] = variable
             } else {

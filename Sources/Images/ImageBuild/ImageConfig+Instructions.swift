@@ -3,15 +3,16 @@ public import ImageStore
 public import Primitives
 
 extension ImageConfig {
-    /// Applies instructions of a Dockerfile, as `docker commit --change` has them: variables mean what the image's environment says.
+    /// Applies Dockerfile instructions, as for `docker commit --change`. Variables are expanded from the image's
+    /// environment.
     ///
-    /// - Throws: ``Failure`` with code `invalidArgument`, naming the instruction; nothing is changed then.
+    /// - Throws: ``Failure`` with code `invalidArgument`, naming the instruction. The configuration is then unchanged.
     public mutating func apply(instructions lines: [String]) throws(Failure) {
         guard !lines.isEmpty else { return }
         do throws(DockerfileError) {
             self = try changed(by: lines)
         } catch {
-            // The first line is none of them.
+            // Line 1 is the synthetic `FROM scratch`.
             let index = error.place.line - 2
             let line = lines.indices.contains(index) ? lines[index] : lines.joined(separator: "; ")
             throw Failure(.invalidArgument, "change \"\(line)\": \(error.message)")
@@ -39,7 +40,7 @@ extension ImageConfig {
 }
 
 extension Instruction {
-    /// Docker's choice of those that need no build.
+    /// Whether Docker allows the instruction outside a build.
     fileprivate var isOfImagesAlone: Bool {
         switch action {
         case .command, .entrypoint, .environment, .expose, .healthcheck, .labels, .onBuild, .stopSignal, .user,

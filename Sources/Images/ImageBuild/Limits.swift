@@ -1,34 +1,35 @@
-/// Every bound of the module, with its unit in its name.
+/// The limits of this module. Each name includes its unit.
 enum Limits {
-    /// Steps whose results are remembered; the ones that were used last stay.
+    /// Maximum cached steps; the least recently used are evicted.
     static let cacheRecords = 10_000
-    /// By which one result is found.
+    /// Maximum alias keys per cache record.
     static let keysOfRecord = 16
-    /// Of one cache at a registry, whose manifest has as many layers at most.
+    /// Maximum steps in a cache exported to a registry, which also bounds the layers in its manifest.
     static let exportedSteps = 400
-    /// Layers of registries that come at the same time, of one build.
+    /// Concurrent layer downloads per build.
     static let fetchedAtOnce = 4
     static let cacheFileBytes = 64 << 20
-    /// What the cache may take, compressed, of layers that no image has: 20 GiB, or a tenth of a smaller disk.
+    /// Maximum compressed size of cached layers that no image shares: 20 GiB or a tenth of the disk, whichever is
+    /// smaller.
     static func cacheBytes(ofDisk bytes: UInt64) -> Int64 { Int64(min(20 << 30, bytes / 10)) }
-    /// Commands that run at the same time, of all builds.
+    /// Concurrent commands across all builds.
     static let commandsAtOnce = 8
-    /// Of a command's output, told again where it fails.
+    /// Lines of a command's output that are repeated in its error.
     static let lastOutputLines = 20
-    /// A line of output is cut behind it.
+    /// Longer output lines are truncated.
     static let outputLineBytes = 4_096
     static let downloadBytes: Int64 = 16 << 30
     static let downloadMinutes: Int64 = 60
     static let connectSeconds: Int64 = 30
-    /// Without a byte in this time a download is given up.
+    /// A download is aborted after this long without data.
     static let idleSeconds: Int64 = 60
-    /// What is written of a download at once.
+    /// Write buffer size for downloads.
     static let writtenBytes = 1 << 20
     static let gitOutputBytes = 1 << 20
-    /// Threads for work that waits for the disk.
+    /// Threads for blocking disk I/O.
     static let blockingThreads = 2
-    /// How often it is looked whether a locked cache mount is free again.
+    /// Polling interval while waiting for a locked cache mount.
     static let lockLook = Duration.milliseconds(100)
-    /// Folders of one `--mount=type=cache,sharing=private`.
+    /// Maximum directories per `--mount=type=cache,sharing=private`.
     static let privateCaches = 64
 }

@@ -5,17 +5,17 @@ import ImageStore
 import LinuxSystem
 import Primitives
 
-/// A build whose Dockerfile has been read: what is left is to run it.
+/// A build whose Dockerfile has been parsed, ready to run.
 public struct PreparedBuild: Sendable {
     let builder: ImageBuilder
     let request: BuildRequest
     let source: BuildSource
     public let plan: BuildPlan
-    /// The context's files.
+    /// The directory of the main context.
     let context: String
 
-    /// - Parameter runner: what the Dockerfile's commands are run by.
-    /// - Throws: ``Failure``, ``DockerfileError`` or ``CommandFailed``; nothing but cached steps is left then.
+    /// - Parameter runner: runs the Dockerfile's commands.
+    /// - Throws: ``Failure``, ``DockerfileError`` or ``CommandFailed``. Only cached steps remain after an error.
     public func run(
         _ runner: any CommandRunner, report: @escaping @Sendable (BuildEvent) -> Void
     ) async throws -> BuiltImage {
@@ -29,7 +29,7 @@ public struct PreparedBuild: Sendable {
             source.workspace.remove()
             builder.afterwork.add { [cache = builder.cache] in await cache.trim() }
         }
-        // What steps have made belongs to no image yet.
+        // Block removals, because the layers of the steps belong to no image yet.
         return try await builder.images.undisturbed {
             let remote = try await RemoteCache.open(request, builder.images, progress)
             do {
@@ -45,7 +45,7 @@ public struct PreparedBuild: Sendable {
 extension ImageBuilder {
     /// Reads the Dockerfile.
     ///
-    /// - Parameter hasNames: whether the upload has several contexts, each in a folder.
+    /// - Parameter hasNames: whether the upload holds several contexts, each in its own directory.
     /// - Throws: ``DockerfileError`` with file, line and column.
     public func prepare(
         _ request: BuildRequest, _ source: BuildSource, hasNames: Bool = false
@@ -63,7 +63,7 @@ extension ImageBuilder {
         for place in options.cacheSources + options.cacheTargets {
             if let name = place.reference { _ = try ImageReference(parsing: name) }
         }
-        // Nobody sends an empty one.
+        // Clients do not upload an empty context.
         try ImageBuilder.attempt("make \(source.upload)") { () throws(Errno) in try File.createFolders(source.upload) }
         let context =
             hasNames ? try Workspace.folder(BuildSource.mainName, in: source.upload, creating: true) : source.upload
@@ -71,7 +71,8 @@ extension ImageBuilder {
         if let dockerfile = request.dockerfile {
             file = try ParsedDockerfile(dockerfile.text, name: dockerfile.name, checks: options.checks)
         } else {
-            // Of a folder the client knows how it is spelled; of a repository nobody does before it is here.
+            // Also try the lowercase name. A client can check the spelling in a local directory, but not in a remote
+            // repository.
             let names = [options.dockerfile] + (options.dockerfile == "Dockerfile" ? ["dockerfile"] : [])
             let found = names.compactMap { name in
                 ImageBuilder.text(of: name, in: context).map { text in (name, text) }
@@ -93,7 +94,7 @@ extension ImageBuilder {
         return PreparedBuild(builder: self, request: request, source: source, plan: plan, context: context)
     }
 
-    /// Takes those of the files out that `.dockerignore` lists.
+    /// Removes the given files from the context if `.dockerignore` excludes them.
     private static func removeIgnored(_ names: [String], in context: String) throws {
         guard let text = text(of: ".dockerignore", in: context), let root = try? AnchoredFolder(path: context) else {
             return
@@ -108,7 +109,7 @@ extension ImageBuilder {
         }
     }
 
-    /// Nil for what is no file.
+    /// Nil if the path is not a readable file.
     private static func text(of path: String, in context: String) -> String? {
         guard let root = try? AnchoredFolder(path: context), let file = try? root.open(path, O_RDONLY | O_NONBLOCK),
             let bytes = try? file.readAll(maximumBytes: DockerfileLimits.fileBytes)

@@ -1,8 +1,9 @@
 import FoundationEssentials
 
-/// Build secrets that are meant for servers, by the names that BuildKit gives them.
+/// Build secrets that authenticate downloads, under BuildKit's names.
 extension BuildCredentials {
-    /// The `Authorization` header for a URL: all of it in `HTTP_AUTH_HEADER_HOST`, or a bearer token in `HTTP_AUTH_TOKEN_HOST`.
+    /// The `Authorization` header for a URL: the full value from `HTTP_AUTH_HEADER_HOST`, or a bearer token from
+    /// `HTTP_AUTH_TOKEN_HOST`.
     func authorization(forDownload address: String) async throws -> String? {
         for host in RemoteAddress.hosts(of: address) {
             if let header = try await text("HTTP_AUTH_HEADER_" + host) { return header }
@@ -11,10 +12,11 @@ extension BuildCredentials {
         return nil
     }
 
-    /// The `Authorization` header for a repository: `GIT_AUTH_TOKEN` or `GIT_AUTH_HEADER`, with `.HOST` behind it for one host. The header
-    /// may be a scheme alone, `basic` or `bearer`, and goes with the token then.
+    /// The `Authorization` header for a repository, from `GIT_AUTH_TOKEN` or `GIT_AUTH_HEADER`. The suffix `.HOST`
+    /// restricts either to one host. The header may be just a scheme, `basic` or `bearer`, and is then combined with
+    /// the token.
     func authorization(forRepository address: String) async throws -> String? {
-        // A secret that names no host is not sent in clear text.
+        // A secret without a host suffix is sent only over HTTPS.
         let general = address.hasPrefix("https://") ? [""] : []
         for place in RemoteAddress.hosts(of: address).map({ "." + $0 }) + general {
             let header = try await text("GIT_AUTH_HEADER" + place)
@@ -29,7 +31,7 @@ extension BuildCredentials {
         return nil
     }
 
-    /// The first line of a secret: files often end with a newline.
+    /// Returns only the first line of a secret, because files often end with a newline.
     private func text(_ id: String) async throws -> String? {
         guard let bytes = try await secret(id) else { return nil }
         let line = String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).first
@@ -44,7 +46,7 @@ extension StringProtocol {
 }
 
 enum RemoteAddress {
-    /// `HOST:PORT` and `HOST`, or the latter alone.
+    /// Returns `HOST:PORT` and `HOST`, or only `HOST` if the URL has no port.
     static func hosts(of address: String) -> [String] {
         guard let start = address.firstRange(of: "://")?.upperBound else { return [] }
         let authority = address[start...].prefix { !"/?#".contains($0) }.split(separator: "@").last ?? ""

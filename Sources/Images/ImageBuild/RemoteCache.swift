@@ -4,25 +4,25 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// What registries have for a build: results of steps, and layers that are fetched when somebody needs their files.
+/// A build's view of registries: cached step results, and layers that are downloaded only when their files are needed.
 final class RemoteCache: Sendable {
     private struct Place {
         var reference: ImageReference
         var account: RegistryCredentials?
-        /// A build can do without it.
+        /// The layer comes from a cache, so the build can do without it.
         var isCache: Bool
     }
 
     private struct State {
         var index = CacheIndex()
-        /// Where layers are, by their digests before compression.
+        /// The location of each layer, by uncompressed digest.
         var places: [ContentDigest: Place] = [:]
     }
 
     private let state = Mutex(State())
     private let fetches = Shared<ContentDigest, Void>()
 
-    /// A layer that a cache tells of cannot be had: then its step has to be done.
+    /// A layer listed in a cache cannot be fetched, so its step must be run.
     struct Lost: Error {
         var reason: String
     }
@@ -37,13 +37,13 @@ final class RemoteCache: Sendable {
         state.withLock { state in for record in records { state.index.add(record) } }
     }
 
-    /// - Parameter isCache: whether a build can do without them.
+    /// - Parameter isCache: whether the build can do without these layers.
     func add(
         _ layers: [StoredLayer], at reference: ImageReference, _ account: RegistryCredentials?, isCache: Bool = false
     ) {
         let place = Place(reference: reference, account: account, isCache: isCache)
         state.withLock { state in
-            // An image has to be where a build begins with it, a cache may lose what it has.
+            // Prefer an image's location to a cache's: a base image must exist, whereas a cache may lose layers.
             for layer in layers where !isCache || state.places[layer.diffID] == nil {
                 state.places[layer.diffID] = place
             }
@@ -55,10 +55,10 @@ final class RemoteCache: Sendable {
         state.withLock { $0.places[layer.diffID]?.reference.name == reference.name }
     }
 
-    /// Has layers here that are still at a registry.
+    /// Downloads the layers that are still only in a registry.
     ///
-    /// - Returns: what the node's own cache may have from then on.
-    /// - Throws: ``Lost`` for those of caches.
+    /// - Returns: the records that the local cache can now adopt.
+    /// - Throws: ``Lost`` if a layer of a cache cannot be fetched.
     func fetch(
         _ layers: [StoredLayer], into images: LocalImages, _ progress: StepProgress
     ) async throws -> [CacheIndex.Record] {
@@ -103,10 +103,10 @@ final class RemoteCache: Sendable {
 // MARK: --cache-from
 
 extension RemoteCache {
-    /// What other caches are known by at a registry.
+    /// The media type that identifies these build caches in a registry.
     static let type = "application/vnd.swarm.build-cache.v1+json"
 
-    /// Asks for all caches at once. One that is not there, or cannot be read, is told of and does no harm.
+    /// Reads all cache sources concurrently. A missing or unreadable one is reported, and does not fail the build.
     static func open(
         _ request: BuildRequest, _ images: LocalImages, _ progress: StepProgress
     ) async throws -> RemoteCache {
@@ -135,7 +135,7 @@ extension RemoteCache {
         }
     }
 
-    /// - Returns: what is told of it.
+    /// - Returns: a message for the progress output.
     private func read(
         _ name: String, isLocal: Bool, _ request: BuildRequest, _ images: LocalImages
     ) async throws -> String {
@@ -173,9 +173,9 @@ extension RemoteCache {
 }
 
 extension ImageConfig {
-    /// The steps that its history tells the recipes of.
+    /// Cache records for the steps whose recipes are recorded in the image history.
     ///
-    /// - Parameter layers: the image's, the lowest first.
+    /// - Parameter layers: the image's layers, lowest first.
     func steps(of layers: [StoredLayer]) -> [CacheIndex.Record] {
         var below: [StoredLayer] = []
         var records: [CacheIndex.Record] = []
@@ -198,7 +198,7 @@ extension ImageConfig {
 
 extension Build {
     func export(_ result: StageResult, to target: CachePlace) async throws {
-        // Its history tells of its steps in any case.
+        // An inline cache needs no export: the image history always records the steps.
         guard let name = target.reference else { return }
         let step = progress.begin("exporting cache to \(name)")
         do {

@@ -11,24 +11,24 @@ import NIOCore
 import NIOHTTP1
 import Primitives
 
-/// Fetches what a Dockerfile or a context names by an address.
+/// Fetches URLs and Git repositories for ADD and for remote contexts.
 struct RemoteFiles: Sendable {
     let workspace: Workspace
     let files: ContainerFiles
-    /// Arguments of the build: proxies are among them.
+    /// The build arguments, which may include proxy settings.
     let environment: [String: String]
     var credentials: any BuildCredentials = GivenCredentials()
 
-    /// The build's own come before the daemon's.
+    /// Build arguments take precedence over the daemon's environment.
     private func variable(_ name: String) -> String? {
         environment[name] ?? getenv(name).map { String(cString: $0) }
     }
 
     // MARK: Contexts
 
-    /// A git repository, an archive of any compression, or a Dockerfile by itself.
+    /// Fetches a Git repository, an archive with any compression, or a single Dockerfile.
     ///
-    /// - Returns: seconds since 1970: when the commit was made, or the file was changed.
+    /// - Returns: the commit time or the file's modification time, in seconds since 1970.
     func fetchContext(_ address: String, into source: BuildSource) async throws -> Int {
         if let git = GitAddress(address, allowsShort: true) {
             let place = workspace.newPlace()
@@ -46,11 +46,11 @@ struct RemoteFiles: Sendable {
         }
         let place = workspace.newPlace()
         let name = try await download(address, to: place, checksum: nil)
-        // The server's time, if it has said one.
+        // The download has the server's modification time, if it sent one.
         var status = stat()
         _ = lstat("\(place)/\(name)", &status)
         let file = try await files.select([FileChoice(literal: "/" + name)], in: workspace.tree(address, of: [place]))
-        // A context's files belong to root, whatever an archive says.
+        // Files of a context are owned by root, regardless of the archive.
         let root = CopyDestination(path: "/", isFolder: true, owner: "0:0")
         if try await !files.unpack("/" + name, of: file, to: root, in: source.uploadTree) {
             try await files.copy(file, to: CopyDestination(path: "/Dockerfile", isFolder: false), in: source.uploadTree)
@@ -60,7 +60,7 @@ struct RemoteFiles: Sendable {
 
     // MARK: HTTP
 
-    /// What a file is called that an URL has; nil where that does not say it.
+    /// The file name in a URL; nil if it has none.
     static func fileName(of address: String) -> String? {
         let path = address.prefix { $0 != "?" && $0 != "#" }
         guard let last = path.split(separator: "/").dropFirst(2).last, !path.hasSuffix("/") else { return nil }
@@ -70,8 +70,8 @@ struct RemoteFiles: Sendable {
 
     /// - Parameters:
     ///   - checksum: `sha256:…`
-    ///   - mayBeUnnamed: it gets a name where it is copied to.
-    /// - Returns: the name of the file in the folder.
+    ///   - mayBeUnnamed: accepts a URL without a file name, because the destination supplies one.
+    /// - Returns: the name of the downloaded file within `folder`.
     func download(
         _ address: String, to folder: String, checksum: String?, mayBeUnnamed: Bool = true
     ) async throws -> String {
@@ -102,7 +102,7 @@ struct RemoteFiles: Sendable {
         _ address: String, to path: String, in folder: String, _ checksum: String?, _ client: HTTPClient
     ) async throws {
         var request = HTTPClientRequest(url: address)
-        // Some servers, such as GitHub's API, refuse requests without one.
+        // Some servers, such as GitHub's API, reject requests without a user agent.
         request.headers.add(name: "User-Agent", value: "swarm")
         let authorization = try await credentials.authorization(forDownload: address)
         if let authorization { request.headers.add(name: "Authorization", value: authorization) }
@@ -144,7 +144,7 @@ struct RemoteFiles: Sendable {
         guard let text = response.headers.first(name: "Last-Modified"), let time = RemoteFiles.time(text) else {
             return
         }
-        // So that the next one who downloads it gets the same layer.
+        // Use the server's time, so that downloading the file again gives the same layer.
         _ = utimensat(AT_FDCWD, path, [time, time], 0)
     }
 
@@ -160,7 +160,7 @@ struct RemoteFiles: Sendable {
 
     // MARK: git
 
-    /// - Returns: the commit that it is at, and when that was made, in seconds since 1970.
+    /// - Returns: the checked-out commit, and its time in seconds since 1970.
     func checkOut(
         _ address: GitAddress, to folder: String, keepsGitFolder: Bool
     ) async throws -> (commit: String, seconds: Int) {
@@ -185,7 +185,7 @@ struct RemoteFiles: Sendable {
             try await git.run("fetch", "--quiet", "--depth=1", "--no-tags", "--", address.remote, reference)
             try await git.run("checkout", "--quiet", "FETCH_HEAD")
         } catch let failure as Failure where address.reference != nil {
-            // Servers need not know of commits by their digest: then all is fetched, and looked for.
+            // Not every server can fetch by commit hash. Fetch everything, and resolve the reference locally.
             do {
                 try await git.run(
                     "fetch", "--quiet", "--tags", "--", address.remote, "+refs/heads/*:refs/remotes/origin/*")
@@ -227,13 +227,13 @@ struct RemoteFiles: Sendable {
     }
 }
 
-/// The machine's git, which asks nobody and reads nobody's settings.
+/// The host's git, run without prompts and without system or user configuration.
 private struct GitProgram {
     let folder: String
     let home: String
     let variable: (String) -> String?
     let remote: String
-    /// For the remote's host alone.
+    /// Sent only to the remote's host.
     let authorization: String?
     let agent: String?
 
@@ -243,7 +243,7 @@ private struct GitProgram {
             "GIT_ALLOW_PROTOCOL=http:https:git:ssh", "LC_ALL=C.UTF-8",
             "GIT_SSH_COMMAND=ssh -o BatchMode=yes -o StrictHostKeyChecking=accept-new "
                 + "-o ConnectTimeout=\(Limits.connectSeconds) -o ServerAliveInterval=\(Limits.idleSeconds)",
-            // Bytes each second, and for how long fewer are borne.
+            // Abort if the transfer stays below this many bytes per second for this long.
             "GIT_HTTP_LOW_SPEED_LIMIT=1", "GIT_HTTP_LOW_SPEED_TIME=\(Limits.idleSeconds)",
         ]
         for name in ["http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"] {
@@ -260,8 +260,8 @@ private struct GitProgram {
         return variables
     }
 
-    /// - Returns: what it writes.
-    /// - Throws: ``Failure`` with what it says is wrong.
+    /// - Returns: git's output.
+    /// - Throws: ``Failure`` with git's error message.
     @discardableResult
     func run(_ arguments: String...) async throws -> String {
         let child = RunningChild()

@@ -3,7 +3,7 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// A program of this machine that is run to its end, or ended before.
+/// A child process on the host that runs to completion unless it is terminated.
 final class RunningChild: Sendable {
     private struct State {
         var process: Int32?
@@ -14,9 +14,9 @@ final class RunningChild: Sendable {
 
     private static let folders = ["/usr/local/bin", "/usr/bin", "/bin"]
 
-    /// Blocks.
+    /// Runs the program and blocks until it exits.
     ///
-    /// - Returns: its exit code, and what it has written to either stream.
+    /// - Returns: the exit code, and the combined stdout and stderr.
     func run(_ name: String, _ arguments: [String], _ environment: [String]) throws(Failure) -> (Int32, String) {
         guard let path = RunningChild.folders.map({ "\($0)/\(name)" }).first(where: File.exists) else {
             throw Failure(.failedPrecondition, "\(name) is not installed on this node")
@@ -25,7 +25,7 @@ final class RunningChild: Sendable {
             let program = try File.open(path, File.pathOnly)
             let null = try File.open("/dev/null", O_RDWR)
             let output = try File.inMemory(named: "output", [])
-            // Nothing can end it before its number is known.
+            // Spawn under the lock, so that `end()` cannot run before the pid is known.
             let process = try state.withLock { state throws(Errno) -> Int32? in
                 guard !state.isEnded else { return nil }
                 state.process = try ChildProcess.spawn(
@@ -34,7 +34,7 @@ final class RunningChild: Sendable {
                 return state.process
             }
             guard let process else { return (128 + SIGTERM, "") }
-            // It is waited for without taking it away: its number stays its own until nobody can signal it any more.
+            // Wait without reaping, so that the pid is not reused while `end()` could still signal it.
             var information = siginfo_t()
             while waitid(P_PID, id_t(process), &information, Int32(WEXITED | WNOWAIT)) == -1 {
                 guard Errno.current == .interrupted else { break }
@@ -46,7 +46,7 @@ final class RunningChild: Sendable {
         }
     }
 
-    /// With all that it has started.
+    /// Terminates the process and its process group.
     func end() {
         state.withLock { state in
             state.isEnded = true

@@ -2,41 +2,42 @@ import ContainerFiles
 import Dockerfile
 import ImageStore
 
-/// A stage as its Dockerfile and its contexts say it, with nothing made yet.
+/// A description of a stage, derived from the Dockerfile and the contexts before anything is built.
 struct StageOutline: Sendable {
-    /// What there is before its first step.
+    /// The starting point of the stage.
     enum Base: Sendable {
-        /// An image, or no files at all.
+        /// The layers of an image; empty for `scratch`.
         case layers([StoredLayer])
-        /// An earlier stage, by its number.
+        /// An earlier stage, by number.
         case stage(Int)
     }
 
     /// One instruction.
     struct Part: Sendable {
         var step: Step
-        /// `[build 2/5] RUN make`; empty where no file changes.
+        /// `[build 2/5] RUN make`; empty if the step changes no files.
         var title = ""
-        /// Nil where that shows only when it is done, as of a download.
+        /// Nil if the inputs are known only after running the step, as for a download.
         var recipe: StepRecipe?
-        /// Stages that it takes files of, in the recipe's order.
+        /// The stages that the step takes files from, in the recipe's order.
         var stages: [Int] = []
-        /// The recipe without a look at what those stages come to; nil where it cannot be known before.
+        /// Digest of the recipe with the definitions of those stages instead of their results; nil if it cannot be
+        /// known in advance.
         var definition: ContentDigest?
-        /// What is copied of a context.
+        /// The files copied from a context.
         var files: FileSelection?
     }
 
     var base = Base.layers([])
     var parts: [Part] = []
-    /// What the image says, without layers.
+    /// The image configuration, without layers.
     var config = ImageConfig()
-    /// `NAME=value`, ARGs included: stages that begin with this one have them, too.
+    /// `NAME=value`, including ARGs. Stages based on this one inherit them.
     var variables: [String] = []
-    /// What all of it follows from; nil where that cannot be known before it is made.
+    /// Digest of all inputs of the stage; nil if they cannot be known before it is built.
     var definition: ContentDigest?
 
-    /// The stages that it takes something of itself.
+    /// The stages that this one depends on directly.
     var takes: Set<Int> {
         var numbers = Set(parts.flatMap(\.stages))
         if case .stage(let number) = base { numbers.insert(number) }
@@ -45,14 +46,14 @@ struct StageOutline: Sendable {
 }
 
 extension StepRecipe {
-    /// Without what is copied.
+    /// The recipe of a copy, without its sources.
     init(copying copy: CopyStep) {
         self.init("copy")
         add("to", [copy.destination, copy.endsInFolder ? "folder" : "", copy.owner ?? "", copy.mode?.text ?? ""])
-        // A single file goes into a folder then.
+        // With `--parents`, even a single file is copied into a directory.
         if copy.keepsParents { add("parents", "") }
         if copy.unpacksFiles || copy.unpacksDownloads { add("unpacks", "") }
-        // A commit or a checksum says what there is, and not what of it is taken.
+        // A commit or checksum identifies the source, but not which of its files are copied.
         if copy.paths.count < copy.sources.count, !copy.excludes.isEmpty { add("leaves out", copy.excludes) }
     }
 }
@@ -60,13 +61,13 @@ extension StepRecipe {
 extension CopyStep {
     var paths: [String] { sources.compactMap { if case .path(let path) = $0 { path } else { nil } } }
 
-    /// What is chosen of a tree; nil where everything comes from elsewhere.
+    /// The files to select from the source tree; nil if no source is a path.
     func choices(at place: SourcePlace) throws(DockerfileError) -> [FileChoice]? {
         let excludes = try IgnoreRules(patterns: excludes, at: place)
         let choices = paths.map { FileChoice(path: $0, keepsParents: keepsParents, excludes: excludes) }
         return choices.isEmpty ? nil : choices
     }
 
-    /// Of a git repository, where `--checksum` says all of it.
+    /// The Git commit, if `--checksum` gives the full hash.
     var commit: String? { checksum.flatMap { $0.utf8.count == 40 ? $0 : nil } }
 }

@@ -3,14 +3,14 @@ import Dockerfile
 import ImageStore
 import Primitives
 
-/// Reads a stage. Files of contexts are read for that, and images looked up.
+/// Creates the outline of a stage. This reads files of contexts and looks up images.
 struct StageReading {
     private let build: Build
     private let stage: BuildPlan.Stage
     private var outline = StageOutline()
     private var shownSteps = 0
     private var totalSteps: Int
-    /// What the stage's beginning is known by; nil as for ``StageOutline/definition``.
+    /// Digest of the stage's base; nil if unknown, like ``StageOutline/definition``.
     private var base: ContentDigest?
 
     private static let usualPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -78,7 +78,7 @@ struct StageReading {
             totalSteps += triggers.count { $0.changesFiles }
             outline.config.triggers = []
         }
-        // Commands are looked for in the usual places, whatever the image says.
+        // Use the default PATH if the image sets none.
         var environment = outline.variables + outline.config.environment
         if !environment.contains(where: { $0.hasPrefix("PATH=") }) { environment.append(StageReading.usualPath) }
         var scope = StageScope(
@@ -144,7 +144,7 @@ struct StageReading {
 
     private func describe(_ run: RunStep, _ part: inout StageOutline.Part) async throws {
         var recipe = StepRecipe("run")
-        // Machines of several kinds may have one cache.
+        // Machines of different platforms may share a cache.
         recipe.add("platform", ImageBuilder.platform.description)
         recipe.add("arguments", run.arguments)
         recipe.add("environment", run.environment)
@@ -161,7 +161,7 @@ struct StageReading {
                 if let known { recipe.add("content", try await build.builder.files.digest(of: known).hex) }
             case .cache(let cache): recipe.add("cache", [mount.target, cache.id])
             case .memory: recipe.add("memory", mount.target)
-            // What it is does not count: it is in no layer, and in nobody's cache.
+            // The secret's value is not part of the key: it must not reach any layer or cache.
             case .secret(let secret): recipe.add("secret", [mount.target, secret.id, secret.variable ?? ""])
             case .agent(let id, _, _): recipe.add("agent", [mount.target, id])
             }
@@ -169,7 +169,7 @@ struct StageReading {
         part.recipe = recipe
     }
 
-    /// What is copied decides whether it was done before, not when it was changed.
+    /// The cache key depends on the content of the copied files, not on their modification times.
     private func describe(_ copy: CopyStep, _ part: inout StageOutline.Part) async throws {
         var recipe = StepRecipe(copying: copy)
         var isOpen = false
@@ -207,8 +207,8 @@ struct StageReading {
         part.recipe = isOpen ? nil : recipe
     }
 
-    /// - Parameter name: as `--from` and `from=` have it.
-    /// - Returns: the files where these are a context's; of images and stages it is enough to know which.
+    /// - Parameter name: the value of `--from` or `from=`.
+    /// - Returns: the selected files if the source is a context. For an image or a stage, its identity is enough.
     private func describe(
         _ name: String?, _ recipe: inout StepRecipe, _ part: inout StageOutline.Part,
         _ select: (OpenFiles) async throws -> FileSelection
@@ -216,7 +216,7 @@ struct StageReading {
         switch build.source(name) {
         case .context(let name): return try await select(try await build.open(try await build.context(name)))
         case .stage(let number):
-            // Its outline is there before this one goes on.
+            // Wait for the other stage's outline.
             _ = try await build.outline(of: number, for: stage.number)
             part.stages.append(number)
         case .image(let name): recipe.add("image", ContentDigest(of: try await build.image(name, nil).layers).hex)

@@ -6,7 +6,7 @@ import LinuxSystem
 import Primitives
 
 extension StageRun {
-    /// RUN: a container on what is there so far, and what that has written.
+    /// RUN: runs a container on the current layers, and stores its changes as a layer.
     func perform(
         _ run: RunStep, _ part: StageOutline.Part, _ keys: [ContentDigest], _ number: Int
     ) async throws -> Outcome {
@@ -19,7 +19,8 @@ extension StageRun {
             command.files.append(MemoryFile(target: RunStep.scriptPath, contents: Array(script.utf8), mode: 0o755))
         }
         for mount in run.mounts { try await add(mount, to: &command) }
-        // What caches begin with is there before any is taken: a stage that makes it may want the same ones.
+        // Resolve the initial content of all caches before acquiring any: the stage that builds it may need the same
+        // caches.
         let caches: [CacheMount] = run.mounts.compactMap { if case .cache(let cache) = $0.kind { cache } else { nil } }
         var origins: [String: SourceFiles] = [:]
         for cache in caches {
@@ -27,7 +28,7 @@ extension StageRun {
         }
         var held: [String: CacheMounts.Held] = [:]
         do {
-            // All commands take them in the same order, and each one once, so that none waits for another one for ever.
+            // Acquire each cache once and in sorted order, to avoid deadlocks.
             for cache in caches.sorted(by: { $0.id < $1.id }) where held[cache.id] == nil {
                 let folder = try await builder.mounts.take(cache)
                 held[cache.id] = folder
@@ -61,7 +62,7 @@ extension StageRun {
             throw error
         }
         await builder.turns.end()
-        // The next step need not wait for that.
+        // Remove the container in the background; the next step need not wait.
         defer { build.leftovers.add(ended.discard) }
         guard ended.exitCode == 0 else { throw failure(ended, run, step, number) }
         let places = command.mounts.map(\.target) + command.files.map(\.target)
@@ -72,7 +73,7 @@ extension StageRun {
 
     private func failure(_ ended: EndedCommand, _ run: RunStep, _ step: Step, _ number: Int) -> CommandFailed {
         let file = build.plan.file
-        // In one line, as some clients show that alone; the others are in the excerpt.
+        // Keep the command on one line, because some clients show only the first. The excerpt has the rest.
         let lines = run.arguments.joined(separator: " ").split(separator: "\n", maxSplits: 1)
         let command = (lines.first ?? "") + (lines.count > 1 ? " ..." : "")
         var text = "\(file.name):\(step.instruction.place.line): The command '\(command)' "
@@ -86,7 +87,7 @@ extension StageRun {
 
     // MARK: Mounts
 
-    /// Cache mounts are taken only where the command is run.
+    /// Skips cache mounts, which are acquired just before the command runs.
     private func add(_ mount: RunMount, to command: inout BuildCommand) async throws {
         switch mount.kind {
         case .files(let from, let path, let isReadOnly):
@@ -112,7 +113,7 @@ extension StageRun {
             }
             command.mounts.append(
                 LaunchMount(.bind(source: socket, propagation: .private, isRecursive: false), target: mount.target))
-            // Of several it is the first.
+            // With several agents, the first one sets the variable.
             if !command.environment.contains(where: { $0.hasPrefix("SSH_AUTH_SOCK=") }) {
                 command.environment.append("SSH_AUTH_SOCK=\(mount.target)")
             }
@@ -134,7 +135,7 @@ extension StageRun {
                 target: target, contents: content, mode: secret.mode, user: secret.user, group: secret.group))
     }
 
-    /// What a new cache begins with.
+    /// Copies the initial content into a new cache.
     private func fill(_ folder: CacheMounts.Held, _ cache: CacheMount, _ origin: SourceFiles) async throws {
         var tree = build.workspace.newTree("cache \(cache.id)", onto: [])
         tree.upper = folder.path

@@ -5,7 +5,7 @@ import LinuxSystem
 import Primitives
 
 extension StageRun {
-    /// Files that one source of a COPY comes to.
+    /// The files selected by one source of a COPY.
     private struct Chosen {
         var files: FileSelection
         /// Whether archives among them are unpacked.
@@ -14,14 +14,14 @@ extension StageRun {
 
     /// COPY and ADD.
     ///
-    /// - Parameter keys: of what can be known without a look at the files.
+    /// - Parameter keys: the cache keys that are known without reading the files.
     func perform(
         _ copy: CopyStep, _ part: StageOutline.Part, _ keys: [ContentDigest], _ number: Int
     ) async throws -> Outcome {
         let chosen = try await chosen(copy, part, number)
         var keys = keys
         var content: ContentDigest?
-        // A context's have been looked at.
+        // Files from a context have been hashed already.
         if part.files == nil || part.recipe == nil {
             var recipe = StepRecipe(copying: copy)
             for part in chosen { recipe.add("content", try await builder.files.digest(of: part.files).hex) }
@@ -42,7 +42,8 @@ extension StageRun {
         return outcome
     }
 
-    /// The layer that it makes. Files are copied for it only where what is there may be in their way.
+    /// Creates the archive of the step's layer. Files are physically copied only if existing files may conflict with
+    /// them.
     private func archive(
         of chosen: [Chosen], at destination: CopyDestination, _ step: Step
     ) async throws -> ArchivePieces {
@@ -67,7 +68,7 @@ extension StageRun {
         return try await builder.files.layer(of: tree, hasProcess: false)
     }
 
-    // MARK: What is copied
+    // MARK: Sources
 
     private func chosen(_ copy: CopyStep, _ part: StageOutline.Part, _ number: Int) async throws -> [Chosen] {
         var chosen: [Chosen] = []
@@ -86,7 +87,7 @@ extension StageRun {
         return chosen
     }
 
-    /// What is in no context: a text of the Dockerfile, or something to download.
+    /// Obtains a source that is not in a context: a heredoc, a URL or a Git repository.
     private func fetch(
         _ source: CopyStep.Source, _ copy: CopyStep, _ excludes: IgnoreRules, _ number: Int
     ) async throws -> Chosen {

@@ -4,20 +4,21 @@ import ImageStore
 import LinuxSystem
 import Primitives
 
-/// Makes one stage of its outline, an instruction after the other, or finds what was made before.
+/// Builds one stage from its outline, instruction by instruction, or finds its result in the cache.
 struct StageRun {
     let build: Build
     let stage: BuildPlan.Stage
     let outline: StageOutline
     private var result = Build.StageResult()
 
-    /// What a step has come to.
+    /// The result of a step.
     struct Outcome: Sendable {
         var record: CacheIndex.Record
-        /// As the image's history tells it; nil where others could not know it before they have done the step.
+        /// The recipe recorded in the image history; nil if other builders could not compute it before running the
+        /// step.
         var recipe: ContentDigest?
         var isCached = true
-        /// Stages whose definition alone has been looked at.
+        /// Stages that were matched only by their definition, not by their result.
         var unseen: Set<Int> = []
     }
 
@@ -30,9 +31,9 @@ struct StageRun {
     var builder: ImageBuilder { build.builder }
     var layers: [StoredLayer] { result.layers }
 
-    // MARK: Finding
+    // MARK: Cache lookup
 
-    /// Nil where something has to be made.
+    /// Nil if any step is not cached.
     mutating func find() async throws -> Build.StageResult? {
         guard try await beginKnown() else { return nil }
         for outcome in try await beginning(without: []) { add(outcome) }
@@ -59,13 +60,14 @@ struct StageRun {
         result = base
     }
 
-    /// How many instructions have had their turn.
+    /// The number of instructions processed so far.
     private var done = 0
     private var isComplete: Bool { done == outline.parts.count }
 
-    /// What caches have from the first step on; nil for instructions that change no file.
+    /// The cached outcomes of the leading steps, up to the first miss. Instructions that change no files have nil.
     ///
-    /// - Parameter stages: what is made in this build in any case: what was copied of an earlier result does not count.
+    /// - Parameter stages: the stages that this build will build anyway. Cached copies from their earlier results are
+    ///   not used.
     private func beginning(without stages: Set<Int>) async throws -> [Outcome?] {
         var run = self
         var found: [Outcome?] = []
@@ -102,7 +104,7 @@ struct StageRun {
         return Outcome(record: record, recipe: definition, unseen: unseen)
     }
 
-    // MARK: Making
+    // MARK: Building
 
     mutating func make() async throws -> Build.StageResult {
         if let known = try await build.known(stage.number) {
@@ -110,7 +112,7 @@ struct StageRun {
             return known
         }
         if try await !beginKnown(), case .stage(let number) = outline.base {
-            // What it takes of others is made meanwhile.
+            // Build the other dependencies concurrently with the base stage.
             build.begin(outline.takes)
             begin(try await build.stage(number))
         }
@@ -127,7 +129,8 @@ struct StageRun {
         return finished
     }
 
-    /// A later step may need a stage that an earlier one was found without: then both get the same files.
+    /// The cached leading steps, excluding hits that bypassed a stage which a later step needs to build. Both steps
+    /// must see the same files of that stage.
     private func consistentBeginning() async throws -> [Outcome?] {
         var made: Set<Int> = []
         while true {
@@ -146,9 +149,9 @@ struct StageRun {
         }
     }
 
-    // MARK: What comes of it
+    // MARK: Result
 
-    /// Goes on behind the next instruction.
+    /// Records the outcome of the next instruction, and advances past it.
     private mutating func add(_ outcome: Outcome?) {
         let step = outline.parts[done].step
         done += 1
@@ -176,7 +179,7 @@ struct StageRun {
             var stages: [ContentDigest] = []
             for number in part.stages { stages.append(ContentDigest(of: try await build.stage(number).layers)) }
             let recipe = part.recipe?.digest(taking: stages)
-            // The more exact one comes first.
+            // The more precise key comes first.
             let keys = [recipe, part.definition].compactMap { $0?.key(onto: layers) }
             var outcome: Outcome
             if let key = keys.first, recipe != nil, let known = await build.find(key) {
@@ -190,7 +193,7 @@ struct StageRun {
                 }
                 build.note(outcome.record)
             }
-            // Of a download its content.
+            // For a download, the recipe is based on the content.
             outcome.recipe = part.definition ?? (part.recipe == nil ? outcome.recipe : nil)
             build.progress.end(number, isCached: outcome.isCached)
             return outcome
@@ -200,7 +203,7 @@ struct StageRun {
         }
     }
 
-    /// Keeps what a step has come to under all keys that lead to it; the first is its own.
+    /// Caches a step's result under all its keys. The first is the primary key.
     func keep(_ layer: StoredLayer?, for keys: [ContentDigest], _ step: Step) async throws -> Outcome {
         guard let key = keys.first else { throw Failure(.internal, "the step has no key") }
         let record = await builder.cache.add(layer, for: key, also: Array(keys.dropFirst()), step.title)

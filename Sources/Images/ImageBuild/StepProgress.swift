@@ -3,7 +3,7 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Numbers a build's steps and tells of them, and keeps what was said last of each.
+/// Numbers a build's steps, reports their progress, and keeps the last output lines of each.
 final class StepProgress: Sendable {
     private struct State {
         var count = 0

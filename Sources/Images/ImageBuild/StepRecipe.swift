@@ -1,6 +1,6 @@
 import ImageStore
 
-/// What a step is made by, but for the layers below it. Steps with the same recipe on the same layers have the same result.
+/// All inputs of a step except the layers below it. The same recipe on the same layers gives the same result.
 struct StepRecipe: Hashable, Sendable {
     private var text = ""
 
@@ -8,13 +8,13 @@ struct StepRecipe: Hashable, Sendable {
 
     mutating func add(_ name: String, _ value: String) { add(name, [value]) }
 
-    /// Each text has its length before it, so that no other texts give the same bytes.
+    /// Each value is prefixed with its length, so that different inputs never encode to the same bytes.
     mutating func add(_ name: String, _ values: [String]) {
         text += "\(name) \(values.count)\n"
         for value in values { text += "\(value.utf8.count):\(value)\n" }
     }
 
-    /// - Parameter stages: what the stages are known by that the step takes files of.
+    /// - Parameter stages: the digests of the stages that the step takes files from.
     func digest(taking stages: [ContentDigest] = []) -> ContentDigest {
         var recipe = self
         if !stages.isEmpty { recipe.add("stages", stages.map(\.hex)) }
@@ -23,10 +23,11 @@ struct StepRecipe: Hashable, Sendable {
 }
 
 extension ContentDigest {
-    /// Of other forms of recipes and keys, or of what is made of them, nothing is found again.
+    /// Part of every key. Changing it invalidates all caches, as needed when recipes, keys or step results change their
+    /// form.
     private static let version = "2"
 
-    /// By which the result of a step with this recipe is found.
+    /// The cache key of a step with this recipe on the given layers.
     func key(onto layers: [StoredLayer]) -> ContentDigest {
         var key = StepRecipe("step")
         key.add("version", ContentDigest.version)
@@ -35,7 +36,7 @@ extension ContentDigest {
         return key.digest()
     }
 
-    /// What a stage is known by that has been made, or found.
+    /// The digest that identifies a built or cached stage by its layers.
     init(of layers: [StoredLayer]) {
         var recipe = StepRecipe("files")
         recipe.add("layers", layers.map(\.diffID.hex))
@@ -43,7 +44,7 @@ extension ContentDigest {
     }
 }
 
-/// How an image's history tells the recipe of a step: whoever has the image can go on from there.
+/// Encodes a step's recipe in the image history, so that any builder with the image can use it as a cache.
 enum RecipeMark {
     private static let start = "swarm.step:"
 

@@ -6,7 +6,7 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// The folder of one build: its contexts, and what is made on the way. It goes with the last who knows it.
+/// The directory of one build, with its contexts and intermediate files. Removed when the last reference is released.
 final class Workspace: Sendable {
     let path: String
     private let count = Atomic<Int>(0)
@@ -24,16 +24,17 @@ final class Workspace: Sendable {
 
     deinit { places.remove(path) }
 
-    /// As soon as nothing of it is needed: whoever waits for the build's end finds nothing of it.
+    /// Removes the directory early, so that it is gone when the client sees the build end.
     func remove() { places.remove(path) }
 
-    /// What stands for no files at all: overlayfs wants a lower folder.
+    /// An empty directory that stands in for no layers, because overlayfs needs a lower directory.
     private var empty: String { path + "/empty" }
 
-    /// A place that nobody else has; not made yet.
+    /// Returns a unique path, without creating it.
     func newPlace() -> String { "\(path)/\(count.wrappingAdd(1, ordering: .relaxed).newValue)" }
 
-    /// Where a folder of an upload or a repository is. Strangers have written both: no link and no `..` leads out of the root.
+    /// Resolves a directory within an upload or a repository. Both are untrusted, so neither symlinks nor `..` can
+    /// leave the root.
     static func folder(_ path: String, in root: String, creating: Bool = false) throws(Failure) -> String {
         do throws(Errno) {
             let anchor = try AnchoredFolder(path: root)
@@ -46,13 +47,13 @@ final class Workspace: Sendable {
         } catch { throw Failure(.invalidArgument, "cannot open the folder \"\(path)\" of the context: \(error)") }
     }
 
-    /// Files to read, which nobody changes.
+    /// A tree for reading only.
     func tree(_ name: String, of layers: [String]) -> ContainerTree {
         ContainerTree(
             name: name, layers: lowerFolders(layers), upper: path + "/reading/upper", work: path + "/reading/work")
     }
 
-    /// Files to change: what is written goes into a folder of its own.
+    /// A writable tree, whose changes go into a new directory.
     func newTree(_ name: String, onto layers: [String]) -> ContainerTree {
         let place = newPlace()
         var tree = ContainerTree(
@@ -64,13 +65,14 @@ final class Workspace: Sendable {
     func lowerFolders(_ layers: [String]) -> [String] { layers.isEmpty ? [empty] : layers }
 }
 
-/// Where builds have their folders, and where these go: to delete all of a large context's files takes long.
+/// The directories of builds. Removed ones are moved aside and deleted in the background, because deleting a large
+/// context is slow.
 struct BuildPlaces: Sendable {
     let builds: String
     private let removed: String
     private let afterwork: Afterwork
 
-    /// Blocks. What was left of builds that were cut off is removed.
+    /// Removes the leftovers of interrupted builds. Blocks.
     init(below folder: String, _ afterwork: Afterwork) throws(Errno) {
         builds = folder + "/builds"
         removed = folder + "/removed"
@@ -81,11 +83,11 @@ struct BuildPlaces: Sendable {
         }
     }
 
-    /// A folder that has gone already is fine.
+    /// Does nothing if the directory is already gone.
     func remove(_ path: String) {
         let new = "\(removed)/\(UnixPath.name(of: path))"
         guard rename(path, new) == 0 else { return }
-        // What cannot be deleted now is tried again by the next daemon.
+        // If the deletion fails, the daemon retries at its next start.
         afterwork.add { try? await OwnThread.run("build") { try File.removeTree(new) } }
     }
 }

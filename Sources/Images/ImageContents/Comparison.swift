@@ -1,20 +1,20 @@
 import Primitives
 
-/// What a layer, or all layers up to one, did to a path.
+/// The effect of a layer, or of all layers up to it, on a path.
 public enum FileChange: Hashable, Sendable, CaseIterable {
     case added, changed, removed, same
 }
 
-/// Two states of an image's files beside each other.
+/// The differences between two states of an image's files.
 struct Comparison: Sendable {
-    /// By node; nil for what is in neither state.
+    /// Indexed by node; nil for a path that is in neither state.
     private(set) var changes: [FileChange?]
-    /// Of files their own size, of folders that of all in them.
+    /// The size of each file, and the total size of each directory's content.
     private(set) var sizes: [Int64]
 
     /// - Parameters:
-    ///   - before: the last layer of the first state; -1 for nothing.
-    ///   - after: the last layer of the second one.
+    ///   - before: the top layer of the first state; -1 for an empty state.
+    ///   - after: the top layer of the second state.
     init(_ tree: FileTree, from before: Int, to after: Int) {
         changes = tree.nodes.map { Comparison.change(of: $0, from: before, to: after) }
         sizes = zip(tree.nodes, changes).map { node, change in
@@ -24,11 +24,11 @@ struct Comparison: Sendable {
             case .added, .changed, .same: node.file(at: after)?.sizeBytes ?? 0
             }
         }
-        // Parents stand before their children.
+        // Parents precede their children, so reverse order visits children first.
         for (index, node) in tree.nodes.enumerated().dropFirst().reversed() {
             guard let change = changes[index] else { continue }
             if changes[node.parent] == .same, change != .same { changes[node.parent] = .changed }
-            // What has gone takes no room in what is left.
+            // A removed entry does not count toward the size of a remaining directory.
             if change != .removed || changes[node.parent] == .removed {
                 sizes[node.parent] = sizes[node.parent].saturatingAdd(sizes[index])
             }
@@ -42,7 +42,7 @@ struct Comparison: Sendable {
         case (nil, _?): return .added
         case (_?, nil): return .removed
         case (let old?, let new?):
-            // A file that comes again is stored again, though it may be the same.
+            // A file that a layer repeats is stored again, so it counts as changed even if it is identical.
             let comesAgain = node.versions.contains { (before + 1...max(after, before + 1)).contains($0.layer) }
             guard comesAgain, after > before else { return .same }
             return new.kind == .folder && old.hasAttributes(of: new) ? .same : .changed

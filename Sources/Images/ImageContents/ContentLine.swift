@@ -1,15 +1,15 @@
 public import Primitives
 
-/// A line of what a node tells of an image's files: fields with tabs between them (docs/protocols.md, "An image's files").
+/// One line of a node's listing of an image's files, with tab-separated fields (docs/protocols.md, "An image's files").
 public enum ContentLine: Hashable, Sendable {
     case image(id: PrintableText, names: [PrintableText])
-    /// The files behind it are this layer's.
+    /// The files that follow belong to this layer.
     case layer(digest: PrintableText, command: PrintableText)
     case file(LayerFile)
-    /// Without it the answer broke off.
+    /// A response without this line is truncated.
     case end
 
-    /// With its end.
+    /// Includes the newline.
     public var text: String { fields.joined(separator: "\t") + "\n" }
 
     private var fields: [String] {
@@ -39,7 +39,7 @@ public enum ContentLine: Hashable, Sendable {
         }
     }
 
-    /// - Parameter line: without its end.
+    /// - Parameter line: without the newline.
     /// - Throws: ``Failure`` with code `dataLoss`.
     public init(parsing line: Substring) throws(Failure) {
         let fields = line.split(separator: "\t", omittingEmptySubsequences: false)

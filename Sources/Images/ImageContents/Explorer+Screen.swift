@@ -1,10 +1,10 @@
-/// How it looks.
+/// Rendering.
 extension Explorer {
     /// Below this width one panel is shown at a time.
     private static let columnsForBoth = 90
     private static let layerColumnsMax = 80
 
-    /// So many lines, each as wide as the screen.
+    /// Renders `rows` lines, each `columns` wide.
     public func screen(columns: Int, rows: Int) -> [ScreenLine] {
         let height = max(0, rows - 1)
         let lines: [ScreenLine]
@@ -51,7 +51,7 @@ extension Explorer {
         ScreenLine("added", .added), ScreenLine("changed", .changed), ScreenLine("removed", .removed),
     ]
 
-    /// The part of a list that shows its chosen line.
+    /// The visible range of a list, which contains the selected line.
     private static func window(of count: Int, around chosen: Int, room: Int) -> Swift.Range<Int> {
         let start = max(0, min(chosen - room / 2, count - room))
         return start..<min(count, start + max(0, room))

@@ -1,15 +1,15 @@
 import Primitives
 
-/// Somebody looking into an image: what is on the screen follows from this value, and what a key does to it from ``press(_:)``.
+/// The state of the interactive image explorer. The screen is derived from this value, and ``press(_:)`` handles keys.
 public struct Explorer: Sendable {
     enum Panel: Hashable { case layers, files }
     enum Order: Hashable { case name, size }
 
-    /// What the files are compared with.
+    /// The baseline that the files are compared with.
     enum Range: Hashable {
-        /// Those before this layer.
+        /// The state before this layer.
         case layer
-        /// Those of the lowest layer.
+        /// The lowest layer.
         case all
     }
 
@@ -18,7 +18,7 @@ public struct Explorer: Sendable {
         var node: Int
         var depth: Int
         var isLast: Bool
-        /// A bit for each folder above it that goes on below it, the outermost first.
+        /// One bit per ancestor directory whose guide line continues past this row, outermost first.
         var guides: UInt64
     }
 
@@ -31,18 +31,18 @@ public struct Explorer: Sendable {
     private(set) var hidden: Set<FileChange> = []
     private(set) var showsAttributes = true
     private(set) var showsHelp = false
-    /// Folders whose content is shown.
+    /// Expanded directories.
     private var unfolded: Set<Int> = [0]
     private(set) var filter = ""
     private(set) var isTyping = false
     private(set) var comparison: Comparison
     private(set) var rows: [Row] = []
-    /// Of ``rows``.
+    /// An index into ``rows``.
     private(set) var cursor = 0
-    /// Lines that one page has, as of the last screen.
+    /// Lines per page, from the most recent screen size.
     private var pageRows = 20
 
-    /// - Parameter image: a whole one.
+    /// - Parameter image: must be complete.
     public init(_ image: ImageContents) {
         self.image = image
         figures = ImageFigures(image)
@@ -50,12 +50,12 @@ public struct Explorer: Sendable {
         arrange()
     }
 
-    /// How many lines there are for files, for keys that go by pages.
+    /// Sets the page size for page up and page down from the screen height.
     public mutating func resize(rows: Int) { pageRows = max(1, rows - 4) }
 
     // MARK: Keys
 
-    /// - Returns: whether to go on.
+    /// - Returns: false if the user quits.
     public mutating func press(_ key: Key) -> Bool {
         if isTyping { return type(key) }
         if showsHelp {
@@ -131,7 +131,7 @@ public struct Explorer: Sendable {
             if unfolded.remove(node) == nil { unfolded.insert(node) }
         case .right: unfolded.insert(node)
         case .left:
-            // From what is closed it goes on to the folder above.
+            // On a collapsed entry, move to the parent directory.
             if unfolded.remove(node) == nil {
                 let parent = image.tree.nodes[node].parent
                 cursor = rows.firstIndex { $0.node == parent } ?? cursor
@@ -160,7 +160,7 @@ public struct Explorer: Sendable {
 
     // MARK: Lines
 
-    /// Makes the tree's lines anew; the cursor stays where it was, if that is still there.
+    /// Rebuilds the rows of the tree. The cursor stays on its entry if that is still visible.
     private mutating func arrange() {
         let former = rows.indices.contains(cursor) ? rows[cursor].node : nil
         let visible = FileSearch(filter).visible(in: image.tree)
@@ -182,7 +182,7 @@ public struct Explorer: Sendable {
         for child in children {
             let isLast = child == children.last
             rows.append(Row(node: child, depth: depth, isLast: isLast, guides: guides))
-            // What is looked for is shown wherever it is.
+            // Search results are shown even inside collapsed directories.
             guard unfolded.contains(child) || visible != nil else { continue }
             let guide: UInt64 = isLast || depth >= UInt64.bitWidth ? 0 : 1 << UInt64(depth)
             add(childrenOf: child, depth: depth + 1, guides: guides | guide, visible)
@@ -192,13 +192,13 @@ public struct Explorer: Sendable {
     func isUnfolded(_ node: Int) -> Bool { unfolded.contains(node) || !filter.isEmpty }
 }
 
-/// Finds paths by a part of them, without regard to case.
+/// Case-insensitive substring search over paths.
 struct FileSearch {
     private let text: String
 
     init(_ text: String) { self.text = text.lowercased() }
 
-    /// By node: what is found, what is in it and what leads there; nil where everything is.
+    /// Marks the matching nodes, their descendants and their ancestors; nil if everything is visible.
     func visible(in tree: FileTree) -> [Bool]? {
         guard !text.isEmpty else { return nil }
         let isPath = text.contains("/")

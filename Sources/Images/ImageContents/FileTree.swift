@@ -1,20 +1,20 @@
-/// All paths that an image's layers have, each with what became of it from layer to layer.
+/// All paths in an image's layers, each with its history from layer to layer.
 public struct FileTree: Sendable {
-    /// What a path is from a layer on, until its next version.
+    /// The state of a path from one layer until its next version.
     struct Version: Hashable, Sendable {
         var layer: Int
-        /// Nil where the layer removes it.
+        /// Nil if the layer removes the path.
         var file: LayerFile?
     }
 
     struct Node: Sendable {
         var name: PrintableText
         var parent: Int
-        /// In the order in which they came.
+        /// In insertion order.
         var children: [Int] = []
         var versions: [Version] = []
 
-        /// What it is once this layer has been added; -1 stands for nothing at all.
+        /// The file after this layer is applied; layer -1 is the empty state.
         func file(at layer: Int) -> LayerFile? { versions.last { $0.layer <= layer }?.file }
     }
 
@@ -23,17 +23,17 @@ public struct FileTree: Sendable {
         var name: String
     }
 
-    /// The first is the root; each stands behind its parent.
+    /// The first node is the root; every node comes after its parent.
     private(set) var nodes = [Node(name: "", parent: 0, versions: [Version(layer: 0, file: FileTree.folder)])]
     private var places: [Place: Int] = [:]
     private(set) var layerCount = 0
 
-    /// What holds others without having been named.
+    /// The attributes of an implicit directory, which has children but no entry of its own.
     private static let folder = LayerFile(path: "", kind: .folder, mode: 0o755)
 
     init() {}
 
-    /// Puts one more layer above the others. What it removes is about those below it, wherever that stands among its files.
+    /// Adds a layer on top. Its whiteouts apply only to lower layers, regardless of their position among its files.
     mutating func add(_ files: [LayerFile]) {
         let layer = layerCount
         layerCount += 1
@@ -80,9 +80,10 @@ public struct FileTree: Sendable {
         return nodes.count - 1
     }
 
-    /// Where these names lead, links on the way followed: a layer may have `lib/x` where `lib` is a link of a lower one.
+    /// Resolves a directory path, following symlinks: a layer may contain `lib/x` where `lib` is a symlink in a lower
+    /// layer.
     ///
-    /// - Parameter layer: makes what is missing; nil: then there is none.
+    /// - Parameter layer: the layer in which missing directories are created; if nil, a missing directory gives nil.
     private mutating func folder(
         _ names: some Sequence<String>, from start: Int = 0, _ layer: Int?, hops: Int = 0
     ) -> Int? {
@@ -102,7 +103,7 @@ public struct FileTree: Sendable {
                 guard let end = folder(self.names(in: target), from: start, layer, hops: hops + 1) else { return nil }
                 node = end
             default:
-                // Whoever has something in it is a folder, though nobody may have said so.
+                // A path with children is a directory, even without an entry that says so.
                 guard let layer else { return nil }
                 set(FileTree.folder, node, layer)
             }

@@ -1,6 +1,6 @@
 import Primitives
 
-/// Decompresses gzip (RFC 1952, RFC 1951) piece by piece, for programs that have no library for it.
+/// A streaming gzip decompressor (RFC 1952, RFC 1951) for programs that link no compression library.
 public struct GzipReader {
     private enum State {
         case header
@@ -14,7 +14,7 @@ public struct GzipReader {
     private var input: BitReader
     private var state = State.header
     private var isLastBlock = false
-    /// What was written last, as far as later text may point back, and what has not been given out yet.
+    /// The window for back-references, followed by output that has not been returned yet.
     private var output: [UInt8] = []
     private var given = 0
     private var checksum = CRC32()
@@ -23,16 +23,17 @@ public struct GzipReader {
     private static let windowBytes = 32 << 10
     private static let pieceBytes = 128 << 10
 
-    /// - Parameter next: gives the next piece; nil at the end.
+    /// - Parameter next: returns the next input chunk, or nil at the end.
     public init(_ next: @escaping () throws -> [UInt8]?) {
         input = BitReader(next)
     }
 
     public static func isGzip(_ bytes: some Collection<UInt8>) -> Bool { bytes.prefix(2).elementsEqual([0x1f, 0x8b]) }
 
-    /// The next piece; nil at the end.
+    /// The next decompressed chunk; nil at the end.
     ///
-    /// - Throws: ``Failure`` with code `dataLoss` for what is no gzip, damaged or cut off; what the source throws.
+    /// - Throws: ``Failure`` with code `dataLoss` for data that is not gzip, corrupt or truncated; any error of the
+    ///   source.
     public mutating func next() throws -> [UInt8]? {
         if given > GzipReader.windowBytes {
             output.removeFirst(given - GzipReader.windowBytes)
@@ -82,10 +83,10 @@ public struct GzipReader {
             throw Failure(.dataLoss, "the data is not compressed with gzip")
         }
         let flags = try input.bits(8)
-        // Time, hints and system.
+        // Skip the modification time, extra flags and OS.
         for _ in 0..<6 { _ = try input.bits(8) }
         if flags & 4 != 0 { for _ in 0..<(try input.bits(16)) { _ = try input.bits(8) } }
-        // A name and a remark, each with a zero at its end.
+        // Skip the zero-terminated name and comment.
         for flag in [UInt64(8), 16] where flags & flag != 0 { while try input.bits(8) != 0 {} }
         if flags & 2 != 0 { _ = try input.bits(16) }
         (checksum, memberBytes, isLastBlock, state) = (CRC32(), 0, false, .block)
@@ -96,7 +97,7 @@ public struct GzipReader {
         guard try input.bits(32) == UInt64(checksum.value), try input.bits(32) == UInt64(memberBytes) else {
             throw GzipReader.damage
         }
-        // Zeros may fill up a tape's block; other members are more of the same content.
+        // Skip zero padding, as on tapes. Further members continue the same content.
         while let byte = try input.peekByte() {
             guard byte == 0 else {
                 state = .header
@@ -153,7 +154,7 @@ public struct GzipReader {
             try HuffmanTable(Array(all[..<literals])), distances: try HuffmanTable(Array(all[literals...])))
     }
 
-    /// RFC 1951, section 3.2.5: the least length or distance of a symbol, and how many further bits it has.
+    /// RFC 1951, section 3.2.5: the base length or distance of each symbol, and its number of extra bits.
     private static let lengths: [(base: Int, extra: Int)] = [
         (3, 0), (4, 0), (5, 0), (6, 0), (7, 0), (8, 0), (9, 0), (10, 0), (11, 1), (13, 1), (15, 1), (17, 1), (19, 2),
         (23, 2), (27, 2), (31, 2), (35, 3), (43, 3), (51, 3), (59, 3), (67, 4), (83, 4), (99, 4), (115, 4), (131, 5),
@@ -185,19 +186,19 @@ public struct GzipReader {
             let (base, extra) = GzipReader.distances[place]
             let distance = base + Int(try input.bits(extra))
             guard distance <= output.count else { throw GzipReader.damage }
-            // What is copied may be what was just written.
+            // Copy byte by byte, because source and destination may overlap.
             for _ in 0..<length { output.append(output[output.count - distance]) }
         }
     }
 }
 
-/// Codes by the bits that stand for them, the first one lowest.
+/// A Huffman decoding table, indexed by the next input bits with the first bit lowest.
 private struct HuffmanTable {
-    /// Symbol and length of the code that the index begins with; zero for none.
+    /// The symbol and length of the code that each index starts with; zero if there is none.
     private(set) var entries: [UInt16]
     private(set) var bits: Int
 
-    /// - Throws: ``Failure`` where there are more codes than bits for them.
+    /// - Throws: ``Failure`` if the code lengths are over-subscribed.
     init(_ lengths: [UInt8]) throws(Failure) {
         bits = max(1, Int(lengths.max() ?? 0))
         entries = [UInt16](repeating: 0, count: 1 << bits)
@@ -212,7 +213,7 @@ private struct HuffmanTable {
         }
     }
 
-    /// Of codes that are known to be right.
+    /// For code lengths that are known to be valid.
     init(fixed lengths: [UInt8]) {
         do throws(Failure) { self = try HuffmanTable(lengths) } catch { preconditionFailure("\(error)") }
     }
@@ -225,7 +226,7 @@ private struct HuffmanTable {
     }
 }
 
-/// Bits of pieces that come one after the other, the lowest of a byte first.
+/// Reads bits from a sequence of chunks, least significant bit first.
 private struct BitReader {
     private let next: () throws -> [UInt8]?
     private var piece: [UInt8] = []
@@ -235,7 +236,7 @@ private struct BitReader {
 
     init(_ next: @escaping () throws -> [UInt8]?) { self.next = next }
 
-    /// Until there are so many bits, or nothing more comes.
+    /// Buffers input until `wanted` bits are available or the input ends.
     private mutating func fill(_ wanted: Int) throws {
         while count < wanted {
             while position == piece.count {
@@ -262,7 +263,7 @@ private struct BitReader {
     }
 
     mutating func symbol(_ table: HuffmanTable) throws -> Int {
-        // The last code may be shorter than what is looked at.
+        // The input may end before `table.bits` bits, because the last code can be shorter.
         if count < table.bits { try fill(table.bits) }
         let entry = table.entries[Int(buffer & UInt64(table.entries.count - 1))]
         let length = Int(entry & 15)
@@ -273,7 +274,7 @@ private struct BitReader {
 
     mutating func skipToByte() { drop(count % 8) }
 
-    /// At the beginning of a byte; nil at the end.
+    /// The next byte; nil at the end. The reader must be at a byte boundary.
     mutating func peekByte() throws -> UInt8? {
         try fill(8)
         return count >= 8 ? UInt8(truncatingIfNeeded: buffer) : nil

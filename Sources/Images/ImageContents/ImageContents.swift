@@ -1,12 +1,12 @@
 public import Primitives
 
-/// What an image is made of: its layers, and the files that each of them adds, changes and removes.
+/// An image's layers, and the files that each one adds, changes and removes.
 public struct ImageContents: Sendable {
     public struct Layer: Hashable, Sendable {
         public var digest: PrintableText
-        /// What made it, as people wrote it.
+        /// The instruction that created the layer, as the user wrote it.
         public var command: PrintableText
-        /// Of all its files.
+        /// Total size of the layer's files.
         public var sizeBytes: Int64
     }
 
@@ -15,16 +15,16 @@ public struct ImageContents: Sendable {
     /// The lowest first.
     public private(set) var layers: [Layer] = []
     private(set) var tree = FileTree()
-    /// Of the last layer, which may go on.
+    /// The files of the current layer, which may be incomplete.
     private var files: [LayerFile] = []
     private var fileCount = 0
     public private(set) var isComplete = false
 
     public init() {}
 
-    /// Takes the next line in.
+    /// Consumes the next line of the listing.
     ///
-    /// - Throws: ``Failure`` for lines in an order that says nothing, or more files than there is room for.
+    /// - Throws: ``Failure`` for lines in an invalid order, or for too many files.
     public mutating func add(_ line: ContentLine) throws(Failure) {
         guard !isComplete else { throw Failure(.dataLoss, "something follows the end of the image's files") }
         switch line {
@@ -52,7 +52,7 @@ public struct ImageContents: Sendable {
         files = []
     }
 
-    /// Builders write the shell that they started before each command.
+    /// Strips the shell prefix that builders record before each command.
     private static func shortened(_ command: PrintableText) -> PrintableText {
         var text = command.text[...]
         if text.hasPrefix("/bin/sh -c #(nop) ") {

@@ -1,19 +1,19 @@
 import Primitives
 
-/// How much of an image nobody sees: files that a later layer replaces or removes are kept, sent and stored all the same.
+/// The wasted space in an image: files that a later layer replaces or removes are still stored and transferred.
 public struct ImageFigures: Hashable, Sendable {
     public struct WastedPath: Hashable, Sendable {
         public var path: PrintableText
-        /// How many layers have it, removals included.
+        /// The number of layers that contain the path, including removals.
         public var layers: Int
         public var wastedBytes: Int64
     }
 
     public var totalBytes: Int64 = 0
-    /// Of all layers but the lowest, which mostly is somebody else's image.
+    /// Size of all layers except the lowest, which is usually a third-party base image.
     public var userBytes: Int64 = 0
     public var wastedBytes: Int64 = 0
-    /// Those that waste most come first; at most a thousand.
+    /// Largest first; at most a thousand.
     public var waste: [WastedPath] = []
 
     public init(_ image: ImageContents) {
@@ -34,18 +34,18 @@ public struct ImageFigures: Hashable, Sendable {
         }
     }
 
-    /// From 0 to 1: how much of all that is stored can be seen.
+    /// The fraction of stored bytes that is visible, from 0 to 1.
     public var efficiency: Double {
         totalBytes == 0 ? 1 : Double(totalBytes - wastedBytes) / Double(totalBytes)
     }
 
-    /// The waste as a part of what was put above the lowest layer, from 0 to 1 and beyond.
+    /// Wasted bytes as a fraction of ``userBytes``; can exceed 1.
     public var userWaste: Double { userBytes == 0 ? 0 : Double(wastedBytes) / Double(userBytes) }
 }
 
-/// What an image must keep to for a build to pass.
+/// The thresholds that an image must meet for a build to pass.
 public struct ImageThresholds: Hashable, Sendable {
-    /// Nil ones are not looked at. Both parts are from 0 to 1.
+    /// A nil threshold is not checked. Both fractions range from 0 to 1.
     public var lowestEfficiency: Double?
     public var highestWastedBytes: Int64?
     public var highestUserWaste: Double?
@@ -60,7 +60,7 @@ public struct ImageThresholds: Hashable, Sendable {
         case lowestEfficiency, highestWastedBytes, highestUserWastedPercent
     }
 
-    /// Whether each rule is kept; nil for one that is not looked at.
+    /// Whether the rule passes; nil if it is not checked.
     public func outcome(of rule: Rule, for figures: ImageFigures) -> Bool? {
         switch rule {
         case .lowestEfficiency: lowestEfficiency.map { figures.efficiency >= $0 }

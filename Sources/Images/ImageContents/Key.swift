@@ -1,12 +1,13 @@
-/// What somebody has pressed.
+/// A key press.
 public enum Key: Hashable, Sendable {
     case character(Character)
-    /// With its letter in lower case; a blank is ctrl-space.
+    /// Holds the letter in lower case; a space means ctrl-space.
     case control(Character)
     case up, down, left, right, pageUp, pageDown, home, end
     case tab, backTab, enter, escape, backspace
 
-    /// What a terminal sends, as far as it is known. A lone escape is the key; before others it begins a sequence.
+    /// Decodes the known keys in terminal input. A lone escape byte is the Escape key; followed by other bytes it
+    /// starts a sequence.
     public static func read(_ bytes: some Collection<UInt8>) -> [Key] {
         var keys: [Key] = []
         var rest = Array(bytes)[...]
@@ -17,7 +18,7 @@ public enum Key: Hashable, Sendable {
                 continue
             }
             if byte >= 0x80 {
-                // As many bytes as the first one says belong to it.
+                // The lead byte gives the length of the UTF-8 sequence.
                 let length = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2
                 if let text = String(validating: rest.prefix(length), as: UTF8.self), let letter = text.first {
                     keys.append(.character(letter))
@@ -43,7 +44,8 @@ public enum Key: Hashable, Sendable {
         }
     }
 
-    /// `ESC [ … letter` and `ESC O letter` (ECMA-48, xterm); nil where none begins. One that means nothing here has no key.
+    /// Parses `ESC [ … letter` and `ESC O letter` (ECMA-48, xterm); nil if no sequence starts here. The key is nil for
+    /// an unknown sequence.
     private static func sequence(_ bytes: ArraySlice<UInt8>) -> (key: Key?, length: Int)? {
         let body = bytes.dropFirst(2)
         guard let kind = bytes.dropFirst().first, kind == UInt8(ascii: "[") || kind == UInt8(ascii: "O"),

@@ -1,24 +1,24 @@
-/// A member of a layer.
+/// An entry of a layer.
 public struct LayerFile: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
         case file, folder, device, pipe
         case link(target: PrintableText)
         /// Another name of a file of the same layer.
         case hardLink(target: PrintableText)
-        /// What lower layers have at the path is gone.
+        /// A whiteout, which hides this path in lower layers.
         case removal
-        /// What lower layers have in the folder is gone.
+        /// An opaque directory, which hides the directory's content in lower layers.
         case emptying
     }
 
-    /// Without a slash at its beginning or end; the root's is empty.
+    /// Without leading or trailing slash; empty for the root.
     public var path: PrintableText
     public var kind: Kind
     /// Permissions.
     public var mode: UInt32
     public var owner: UInt32
     public var group: UInt32
-    /// Of its content; what has none has zero.
+    /// Content size; zero for entries without content.
     public var sizeBytes: Int64
 
     public init(
@@ -33,7 +33,7 @@ public struct LayerFile: Hashable, Sendable {
         self.sizeBytes = sizeBytes
     }
 
-    /// `-rwxr-xr-x`, as `ls -l` has it.
+    /// The mode as `ls -l` shows it: `-rwxr-xr-x`.
     var permissions: String {
         let letter: Character =
             switch kind {

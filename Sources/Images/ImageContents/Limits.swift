@@ -1,11 +1,11 @@
-/// Every bound of this module.
+/// The limits of this module.
 enum Limits {
-    /// Each takes a few hundred bytes while an image is looked into.
+    /// Each file takes a few hundred bytes of memory while an image is explored.
     static let files = 4_000_000
-    /// Symbolic links on the way of one path, as Linux has it.
+    /// Maximum symlinks followed in one path, as in Linux.
     static let linkHops = 40
-    /// A name of Linux's has 255 bytes.
+    /// A Linux file name has at most 255 bytes.
     static let filterCharacters = 255
-    /// Paths that are listed for what they waste.
+    /// Maximum paths in the list of wasted space.
     static let listedWaste = 1_000
 }

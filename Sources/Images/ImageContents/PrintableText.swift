@@ -1,14 +1,14 @@
-/// Text that a terminal shows as it is: nothing in it moves the cursor, changes colours or turns the direction of what follows. Names of
-/// files may hold all of that.
+/// Text that is safe to print on a terminal: it cannot move the cursor, change colors or reverse the text direction, as
+/// file names otherwise could.
 ///
-/// What would do so is written as `\x1b` or `\u{202e}`, a backslash as two, so that different names stay different.
+/// Such characters are escaped as `\x1b` or `\u{202e}`. A backslash is doubled, so that different names stay different.
 public struct PrintableText: Hashable, Comparable, Sendable, CustomStringConvertible, ExpressibleByStringLiteral {
     public let text: String
 
-    /// A name or any other text, as somebody wrote it.
+    /// Escapes a name or any other raw text.
     public init(escaping text: String) { self.init(text, keepsBackslashes: false) }
 
-    /// As the bytes of a name; those that are not UTF-8 are written as numbers.
+    /// Escapes the bytes of a name. Invalid UTF-8 is written as hexadecimal escapes.
     public init(escaping bytes: some Collection<UInt8>) {
         if let text = String(validating: bytes, as: UTF8.self) {
             self.init(escaping: text)
@@ -21,7 +21,8 @@ public struct PrintableText: Hashable, Comparable, Sendable, CustomStringConvert
         }
     }
 
-    /// What has been escaped before, by whoever sent it; it is not relied upon.
+    /// Takes text that its sender has already escaped. The sender is not trusted, so control characters are still
+    /// escaped.
     public init(escaped text: String) { self.init(text, keepsBackslashes: true) }
 
     public init(stringLiteral text: StaticString) { self.text = text.description }
@@ -54,18 +55,18 @@ public struct PrintableText: Hashable, Comparable, Sendable, CustomStringConvert
 
     public static func + (a: Self, b: Self) -> Self { Self(joined: a.text + b.text) }
 
-    /// Of parts that are printable.
+    /// For text joined from parts that are already printable.
     private init(joined text: String) { self.text = text }
 
-    // MARK: On a screen
+    // MARK: Layout
 
-    /// How many columns a terminal gives it.
+    /// The display width in terminal columns.
     public var columns: Int {
         text.utf8.count == text.unicodeScalars.count
             ? text.utf8.count : text.unicodeScalars.reduce(0) { $0 + PrintableText.columns(of: $1) }
     }
 
-    /// Cut to so many columns, with a mark of it.
+    /// Truncates the text to this width, ending it with an ellipsis.
     public func cut(to columns: Int) -> PrintableText {
         guard self.columns > columns else { return self }
         guard columns > 0 else { return "" }
@@ -78,7 +79,7 @@ public struct PrintableText: Hashable, Comparable, Sendable, CustomStringConvert
         return PrintableText(joined: cut + "…")
     }
 
-    /// Characters of East Asia and pictures are wide (Unicode Standard Annex 11); what joins the letter before it has no width.
+    /// East Asian characters and emoji are wide (Unicode Standard Annex 11); combining marks have zero width.
     private static func columns(of scalar: Unicode.Scalar) -> Int {
         if scalar.value < 0x300 { return 1 }
         switch scalar.properties.generalCategory {

@@ -1,4 +1,4 @@
-/// A line on a screen: texts, each in one style.
+/// A screen line made of styled spans.
 public struct ScreenLine: Hashable, Sendable {
     public enum Style: Hashable, Sendable, CaseIterable {
         case plain, title, faint, added, changed, removed
@@ -7,7 +7,7 @@ public struct ScreenLine: Hashable, Sendable {
     public struct Span: Hashable, Sendable {
         public var text: PrintableText
         public var style: Style
-        /// Where the cursor is.
+        /// Highlights the cursor line.
         public var isMarked = false
     }
 
@@ -23,7 +23,7 @@ public struct ScreenLine: Hashable, Sendable {
 
     var columns: Int { spans.reduce(0) { $0 + $1.text.columns } }
 
-    /// Cut or filled up to so many columns.
+    /// Truncates or pads the line to this width.
     func fitted(to columns: Int) -> ScreenLine {
         var (line, rest) = (ScreenLine(), columns)
         for span in spans where rest > 0 {
@@ -45,17 +45,17 @@ public struct ScreenLine: Hashable, Sendable {
         return line
     }
 
-    /// What it says, without styles.
+    /// The text without styles.
     public var text: String { spans.map(\.text.text).joined() }
 }
 
 extension PrintableText {
     init(blanks count: Int) { self.init(escaped: String(repeating: " ", count: max(0, count))) }
 
-    /// With blanks before it.
+    /// Right-aligns the text with leading spaces.
     func right(in columns: Int) -> PrintableText { PrintableText(blanks: columns - self.columns) + self }
 
-    /// Decimal, three digits: `12.3 MB`.
+    /// Formats a size in decimal units with three digits: `12.3 MB`.
     public init(bytes: Int64) {
         var value = Double(bytes)
         var units = ["B", "kB", "MB", "GB", "TB", "PB"][...]
@@ -70,7 +70,7 @@ extension PrintableText {
                 ? "\(Int64(value.rounded())) \(unit)" : "\(tenths / 10).\(tenths % 10) \(unit)")
     }
 
-    /// `93.4 %`, of a part from 0 to 1.
+    /// Formats a fraction from 0 to 1 as `93.4 %`.
     public init(part: Double) {
         let tenths = Int64((part * 1000).rounded())
         self.init(escaped: "\(tenths / 10).\(tenths % 10) %")
