@@ -2,17 +2,17 @@ public import NIOCore
 import NIOPosix
 import Synchronization
 
-/// Accepts connections at a socket, and handles each in a task of its own.
+/// Accepts connections on a socket, and handles each in its own task.
 ///
-/// NIO's own sequence of accepted connections drops those that wait in it when its reader is cancelled. One that is dropped ends the
-/// process: "Deinited NIOAsyncWriter without calling finish()".
+/// NIO's own sequence of accepted connections drops the queued ones when its reader is cancelled. A dropped connection
+/// crashes the process: "Deinited NIOAsyncWriter without calling finish()".
 public struct ConnectionListener: Sendable {
     private let listener: any Channel
     private let connections: ConnectionTasks
 
     /// - Parameters:
-    ///   - socket: has its address already, and is owned from now on.
-    ///   - allowsHalfClosure: clients may end what they send before they have read everything.
+    ///   - socket: a bound socket; the listener takes ownership.
+    ///   - allowsHalfClosure: clients may close their write side before they have read everything.
     ///   - prepare: adds a connection's handlers.
     ///   - handle: must close the connection, also if its task is cancelled before it begins.
     public init<Connection: Sendable>(
@@ -33,7 +33,7 @@ public struct ConnectionListener: Sendable {
             .withBoundSocket(socket).get()
     }
 
-    /// Ends with its connections when the task is cancelled.
+    /// Runs until the task is cancelled, then cancels the connections and waits for them.
     public func run() async throws {
         try await withTaskCancellationHandler {
             try await listener.closeFuture.get()
@@ -45,7 +45,7 @@ public struct ConnectionListener: Sendable {
     }
 }
 
-/// Hands a connection over once it can be closed: NIO takes some ways of closing for an error before that.
+/// Hands a connection over once it is active. Before that, NIO treats some ways of closing it as errors.
 private final class ActivationHandler: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = Any
 
@@ -78,7 +78,7 @@ private final class ConnectionTasks: Sendable {
                 self.state.withLock { $0.tasks[number] = nil }
             }
             state.tasks[number] = task
-            // Accepted while the listener ended.
+            // Accepted while the listener was shutting down.
             if state.isOver { task.cancel() }
         }
     }

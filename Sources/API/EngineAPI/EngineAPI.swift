@@ -12,8 +12,8 @@ import Primitives
 /// - Throws: ``Failure`` with the status the client is to get; `invalidArgument` names the field.
 public typealias ServiceCheck = @Sendable (_ spec: ServiceSpec, _ tables: ClusterTables) throws -> [String]
 
-/// The operations of the Engine API over the node's ports. It holds no state of its own but where programs were prepared on other nodes, and
-/// what it has answered.
+/// The Engine API's operations, implemented on the node's ports. Its own state is limited to caches and bookkeeping,
+/// such as the nodes of remote execs and request metrics.
 public struct EngineAPI: Sendable {
     let cluster: any ClusterPort
     let images: any ImagePort
@@ -24,7 +24,7 @@ public struct EngineAPI: Sendable {
     let networks: any NetworkPort
     let remote: (any RemoteContainerPort)?
     let builds: any BuildPort
-    /// Nil until the daemon has made it: it needs an API itself, to push.
+    /// Set by the daemon after initialization, because the BuildKit server itself needs this API to push.
     public var buildKit: (any BuildKitPort)?
     let metrics: (any MetricsPort)?
     let registry: any RegistryPort
@@ -39,8 +39,8 @@ public struct EngineAPI: Sendable {
     let endContainers: MachineEnd
 
     /// - Parameters:
-    ///   - remote: what managers reach other nodes' containers by; without it they are not found here.
-    ///   - metrics: without it, `GET /metrics` tells of containers and requests alone.
+    ///   - remote: lets managers reach containers on other nodes. If nil, those containers are not found.
+    ///   - metrics: if nil, `GET /metrics` reports only containers and requests.
     ///   - check: runs after the built-in checks of names and amounts.
     public init(
         cluster: any ClusterPort, images: any ImagePort, volumes: any VolumePort, node: any NodePort,
@@ -66,20 +66,21 @@ public struct EngineAPI: Sendable {
         self.endContainers = endContainers
     }
 
-    /// The state, on a manager of an active cluster.
+    /// The cluster state.
     ///
-    /// - Throws: ``Failure`` with code `unavailable` and Docker's text elsewhere.
+    /// - Throws: ``Failure`` with code `unavailable` and Docker's message unless this node is an active manager.
     func managerTables() async throws -> ClusterTables {
         if let refusal = DockerTexts.refusal(of: await cluster.membership()) { throw refusal }
         return try await cluster.tables()
     }
 
-    /// Proposes what `change` makes of the newest state, again while only the cluster's own writes came between.
+    /// Proposes the changes that `change` derives from the newest state, and retries on a conflict with the cluster's
+    /// own writes.
     ///
-    /// `change` throws when a user's write came between, because it compares the spec's version.
+    /// A conflict with another user's write is not retried: `change` compares the spec version and throws.
     ///
-    /// - Parameter picksName: `change` finds a free name for a new object, and finds another one if that was taken since.
-    /// - Returns: the version that the changed objects have now; nil where there was nothing to change.
+    /// - Parameter picksName: also retry if a name is taken, because `change` picks a free one for its new object.
+    /// - Returns: the new version of the changed objects; nil if there was nothing to change.
     @discardableResult
     func write(
         picksName: Bool = false, _ change: (ClusterTables) async throws -> [Change]
@@ -100,14 +101,14 @@ public struct EngineAPI: Sendable {
         }
     }
 
-    /// Proposes a new object that depends on no other: whether its name is free is found where it is applied, so nothing
-    /// has to be read before.
+    /// Proposes a new object that depends on no other. Name conflicts are detected when the transaction is applied, so
+    /// no read is needed first.
     func create(_ object: ClusterObject) async throws {
         if let refusal = DockerTexts.refusal(of: await cluster.membership()) { throw refusal }
         _ = try await cluster.propose(Transaction([.create(object)], time: cluster.now()))
     }
 
-    /// The update that a user based on a version.
+    /// Checks that a user's update is based on the current spec version.
     ///
     /// - Throws: ``Failure`` with code `conflict` when another user's update came first.
     static func checkVersion(_ version: UInt64, _ meta: Meta, _ what: String) throws(Failure) {
@@ -124,7 +125,7 @@ public struct EngineAPI: Sendable {
 struct Exchange: Sendable {
     var request: Request
     var target: RequestTarget
-    /// Of its connection.
+    /// The event loop of the request's connection.
     var eventLoop: any EventLoop
 
     var query: Query { target.query }
@@ -136,7 +137,7 @@ struct Exchange: Sendable {
         try DockerSchema.RequestBody(decoding: try await wholeBody().readableBytesView, as: type)
     }
 
-    /// - Throws: ``Failure`` with code `invalidArgument` where it is longer than JSON may be.
+    /// - Throws: ``Failure`` with code `invalidArgument` if the body exceeds the size limit for JSON.
     func wholeBody() async throws -> ByteBuffer {
         do {
             return try await request.body.collect(upTo: EngineLimits.jsonBodyBytes)
@@ -145,7 +146,7 @@ struct Exchange: Sendable {
         }
     }
 
-    /// What `X-Registry-Auth` carries; nil without the header or with an empty object.
+    /// The credentials in `X-Registry-Auth`; nil if the header is missing or holds an empty object.
     func credentials() throws(Failure) -> RegistryCredentials? {
         let credentials = try object(Docker.AuthConfig.self, inHeader: "X-Registry-Auth").map {
             RegistryCredentials($0)
@@ -153,7 +154,8 @@ struct Exchange: Sendable {
         return credentials == RegistryCredentials() ? nil : credentials
     }
 
-    /// What a header carries as JSON in base64; nil without it, and for `null`, which Go's clients write where they have nothing.
+    /// Decodes a header's base64-encoded JSON. Returns nil if the header is missing or holds `null`, which Go clients
+    /// send for no value.
     func object<Value: Decodable>(_ type: Value.Type, inHeader header: String) throws(Failure) -> Value? {
         guard let name = HTTPField.Name(header), let text = request.headers[name], !text.isEmpty else { return nil }
         guard let bytes = DockerJSON.bytes(base64: text) else {

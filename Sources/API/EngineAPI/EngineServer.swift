@@ -8,7 +8,7 @@ public import Logging
 import NIOCore
 import Primitives
 
-/// Serves ``EngineAPI`` on a unix socket, and over TLS where that is asked for.
+/// Serves ``EngineAPI`` on a unix socket, and optionally over TLS.
 public struct EngineServer: Sendable {
     private let api: EngineAPI
     private let socket: LocalSocket
@@ -17,17 +17,17 @@ public struct EngineServer: Sendable {
     private let logger: Logger
     private let onListening: @Sendable () async -> Void
 
-    /// What is answered.
+    /// The requests that a server accepts.
     public enum Scope: Sendable {
         case all
-        /// What is asked of one container that there is, or of what this node alone knows: for managers.
+        /// For managers: only requests about one existing container, or for information that only this node has.
         case containers
 
         func allows(_ target: RequestTarget) -> Bool { self == .all || target.isForManagers }
     }
 
     /// - Parameters:
-    ///   - socket: where nobody listens yet.
+    ///   - socket: bound, but not listening yet.
     ///   - onListening: called once clients can connect.
     public init(
         api: EngineAPI, socket: LocalSocket, secure: SecureListener? = nil, scope: Scope = .all, logger: Logger,
@@ -65,7 +65,7 @@ public struct EngineServer: Sendable {
     }
 }
 
-/// Turns a request into a route, and what fails into Docker's error body.
+/// Routes requests, and converts errors to Docker's error body.
 struct EngineResponder: HTTPResponder {
     let api: EngineAPI
     let scope: EngineServer.Scope
@@ -92,13 +92,13 @@ struct EngineResponder: HTTPResponder {
         }
         api.requests.route(request.method, path).note(status: response.status.code, after: Clock.now - begun)
         for (name, value) in CommonFields.all { response.headers[name] = value }
-        // A manager passes this on to its client, whose next request may be for another node.
+        // The manager forwards this header to its client, whose next request may be for another node.
         if scope == .containers { response.headers[.connection] = "close" }
         return request.method == .head ? response.createHeadResponse() : response
     }
 }
 
-/// HTTP/1.1 connections of which ``BriefRequests`` takes what it can answer.
+/// HTTP/1.1 connections with the ``BriefRequests`` fast path in front of Hummingbird.
 private struct EngineChannel: ServerChildChannel {
     let base: HTTP1Channel
     let api: EngineAPI

@@ -1,87 +1,95 @@
-/// Every bound of this module.
+/// All limits and timeouts of this module.
 public enum EngineLimits {
-    /// At the API's socket, which are not accepted yet: who comes when it is full is refused at once. The kernel has its own limit, usually
-    /// this one (net.core.somaxconn).
+    /// Listen backlog of the API's socket. When it is full, clients are refused at once. The kernel caps it at
+    /// net.core.somaxconn, usually the same value.
     static let waitingConnections: CInt = 4_096
-    /// At the metrics' own address, where anybody may ask. Each costs a descriptor, of which containers need some, too.
+    /// Maximum connections to the unauthenticated metrics address. Each costs a file descriptor, which containers need
+    /// too.
     static let metricsConnections = 64
-    /// Prometheus keeps its connection from one scrape to the next, and makes another one where it has gone.
+    /// Idle timeout of a metrics connection. Prometheus reuses its connection between scrapes, and reconnects if it was
+    /// closed.
     static let metricsRest = Duration.seconds(30)
-    /// Until the metrics' own address is tried again, where another program has its port, or the machine does not have it yet.
+    /// Retry interval for binding the metrics address, while its port is in use or the machine does not have the
+    /// address yet.
     public static let metricsRetryPause = Duration.seconds(10)
-    /// For the cluster's part of `GET /info`, which is asked for when something is wrong.
+    /// Timeout for the cluster's part of `GET /info`, which users request when something is wrong.
     public static let infoWait = Duration.seconds(3)
-    /// For Raft to go on without a manager that was demoted, before its node is removed.
+    /// Timeout for a demoted manager to leave Raft before its node is removed.
     static let demotionWait = Duration.seconds(10)
     static let demotionLook = Duration.milliseconds(100)
-    /// A request whose body is JSON.
+    /// Maximum size of a JSON request body.
     public static let jsonBodyBytes = 4 << 20
-    /// A request with a larger body is not answered on an event loop: JSON of 64 KiB takes less than a millisecond.
+    /// Maximum body size for requests answered on an event loop: 64 KiB of JSON take less than a millisecond.
     public static let briefBodyBytes = 64 << 10
-    /// Of services, tasks and nodes as JSON, kept for the next answer: a task has about 1 KiB.
+    /// Size of the JSON cache for services, tasks and nodes. A task takes about 1 KiB.
     static let encodedObjectsBytes = 32 << 20
-    /// Accounts of the cluster at registries, and a name with its password: they are all in the cluster's object.
+    /// Maximum number of registry logins, and size of a user name plus password. They are all stored in the cluster
+    /// object.
     static let registryLogins = 100
     static let registryLoginBytes = 8 << 10
-    /// Blobs that clients of the cluster's registry send at the same time. Each has a file open.
+    /// Maximum concurrent blob uploads to the cluster's registry. Each keeps a file open.
     static let registryUploads = 256
-    /// Without a byte for so long an upload is given up.
+    /// Idle timeout of an upload.
     static let registryUploadRest = Duration.seconds(900)
-    /// What the distribution spec asks registries for.
+    /// The manifest size that the distribution spec asks registries to support.
     static let manifestBytes = 4 << 20
-    /// Names that one request gives a manifest. What the distribution spec asks registries for.
+    /// Maximum tags in one manifest push; the number that the distribution spec asks registries to support.
     static let manifestTags = 10
-    /// Nodes know an image as `docker.io/library/NAME`, which has at most 255.
+    /// Nodes store an image as `docker.io/library/NAME`, which is limited to 255 characters.
     static let repositoryNameCharacters = 237
-    /// Whoever pushes waits for a copy at another manager, but for no longer than proxies and clients wait for an answer.
+    /// How long a push waits for a copy on another manager. Must not exceed the response timeouts of proxies and
+    /// clients.
     static let registryCopyWait = Duration.seconds(50)
-    /// Of a blob, given to a connection and not encrypted yet.
+    /// Maximum bytes of a blob that are written to a connection but not encrypted yet.
     static let unsentBytes = 1 << 20
-    /// Tags or repositories in one answer, where the client does not say how many it wants.
+    /// Default page size for lists of tags and repositories.
     static let registryListItems = 1_000
-    /// Names of images that were pushed to the cluster; they are in its object, too.
+    /// Maximum number of image names pushed to the cluster. They are stored in the cluster object too.
     static let clusterImages = 200
-    /// How often a write is tried again when the cluster's own writes came between.
+    /// Maximum attempts for a write that conflicts with the cluster's own writes.
     public static let writeAttempts = 8
-    /// Programs prepared in containers of other nodes whose node is known.
+    /// Maximum number of execs on other nodes for which the node is remembered.
     static let remoteExecs = 4_096
     /// Progress events kept for a slow client; older ones are dropped.
     public static let progressEvents = 256
-    /// Output of a build's commands that its client has not read yet. Further lines are skipped.
+    /// Maximum buffered output of a build's commands that the client has not read yet. Further lines are skipped.
     static let buildOutputBytes = 32 << 20
-    /// How soon a build notices that its client has gone.
+    /// Interval of the keepalive lines by which a build detects that its client has disconnected.
     static let buildPulse = Duration.seconds(2)
     public static let containerNameBytes = 253
-    /// Of a log that is not followed, so much is sent at once.
+    /// Write batch size for a log that is not followed.
     static let logWriteBytes = 32 << 10
-    /// Between two samples of what a container uses, as clients expect them.
+    /// Sampling interval for container stats, as clients expect it.
     static let statsPause = Duration.seconds(1)
-    /// Between two scrapes of metrics the files stay open for so long that containers' figures are in.
+    /// How long the containers' stats files stay open after a metrics scrape.
     static let meterRest = Duration.seconds(150)
-    /// From the end of a program to that of its output: it may leave others behind that hold it open. As long as Docker waits.
+    /// How long to wait for EOF after an exec exits, because its children may keep the output open. Docker waits as
+    /// long.
     static let execEndWait = Duration.seconds(2)
-    /// From the end of a program's output to its own, which a busy machine tells late. Who closes its output and goes on is left then.
+    /// How long to wait for the exit code after EOF, since a busy machine reports it late. A program that closes its
+    /// output and keeps running is then no longer waited for.
     static let exitCodeWait = Duration.seconds(10)
-    /// What a program can have written before its end and nobody has read yet: Linux's usual size of a pipe.
+    /// Maximum unread output that a program can leave behind when it exits: the default pipe size on Linux.
     static let execLeftBytes = 64 << 10
-    /// Until it is first looked whether a client has read the head of its stream, and at most between two looks.
+    /// First and maximum polling interval for whether a client has read the response head of its stream.
     static let firstHeadLook = Duration.microseconds(50)
     static let lastHeadLook = Duration.milliseconds(5)
-    /// For a client to end its side of a connection after all was sent: what it still sends then must not cut the last output off.
+    /// Timeout for a client to close its side after all output was sent. Closing earlier would let late input cut off
+    /// the last output.
     static let lastInputWait = Duration.seconds(10)
-    /// Between two looks at whether attached clients have read all of a container that has ended.
+    /// Polling interval for whether attached clients have read all output of an exited container.
     static let outputLook = Duration.milliseconds(20)
-    /// A client that reads nothing is waited for so long: two seconds, as Docker waits for a container's streams. Looks, not a time: on a
-    /// busy machine the client is late, too.
+    /// Polls for a client that reads nothing: two seconds, as Docker waits for a container's streams. Counted in polls,
+    /// not in time, because on a busy machine the client is delayed too.
     static let idleOutputLooks = 100
-    /// One that reads slowly: half a minute.
+    /// Polls for a client that reads slowly: half a minute.
     static let outputLooks = 1_500
-    /// For clients to show what they have read last.
+    /// Time for clients to display the last output they have read.
     static let lastOutputWait = Duration.milliseconds(100)
-    /// As many as Docker does.
+    /// Number of past events retained, as in Docker.
     static let rememberedEvents = 256
-    /// In the answer to who asks for a rebalance; the others go, too.
+    /// Maximum moves listed in a rebalance response. Further tasks are moved too.
     static let listedMoves = 100
-    /// For one reader of a node's events.
+    /// Maximum events buffered for one reader of a node's events.
     static let waitingEvents = 1024
 }

@@ -1,6 +1,6 @@
 import Primitives
 
-/// Where something listens: `HOST:PORT`, an address of IPv6 in brackets.
+/// A `HOST:PORT` to listen on, with IPv6 addresses in brackets.
 struct ListenAddress: Hashable, Sendable {
     /// Without brackets.
     let host: String

@@ -7,23 +7,23 @@ import NIOCore
 import NIOHTTP1
 import Primitives
 
-/// Serves a socket that has its place already; Hummingbird's own server would make the file anew.
+/// Serves an already bound socket. Hummingbird's own server would recreate the socket file.
 struct LocalListener<ChildChannel: ServerChildChannel>: Sendable {
     let socket: LocalSocket
     let connections: ChildChannel
     let logger: Logger
     let onListening: @Sendable () async -> Void
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func run() async throws {
-        // NIO closes its own.
+        // NIO closes the descriptor that it is given, so pass a duplicate.
         let number = try socket.descriptor.duplicate().release()
         let listener = try await ConnectionListener(number, allowsHalfClosure: true) { [connections, logger] in
             connections.setup(channel: $0, logger: logger)
         } handle: { [connections, logger] in
             await connections.handle(value: $0, logger: logger)
         }
-        // NIO's own option does nothing for a socket that is there.
+        // NIO's backlog option has no effect on an existing socket.
         try socket.listen(waiting: EngineLimits.waitingConnections)
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { [onListening] in await onListening() }
@@ -34,7 +34,7 @@ struct LocalListener<ChildChannel: ServerChildChannel>: Sendable {
 }
 
 extension EngineResponder {
-    /// What Hummingbird's `Application` does around a responder.
+    /// Wraps the responder as Hummingbird's `Application` would.
     func answering(_ logger: Logger) -> HTTPChannelHandler.Responder {
         { [self] request, writer, channel in
             let context = EngineContext(source: ApplicationRequestContextSource(channel: channel, logger: logger))
@@ -43,7 +43,7 @@ extension EngineResponder {
             do {
                 try await writer.write(response: response.head, body: response.body)
             } catch is HTTPParserError {
-                // The connection would get a second answer for it.
+                // Rethrowing the parser error would send a second response.
                 throw ChannelError.inputClosed
             }
         }

@@ -2,9 +2,9 @@ import NIOCore
 import NIOHTTP1
 
 extension ChannelPipeline.SynchronousOperations {
-    /// Puts a handler behind the decoder of a connection's requests.
+    /// Adds a handler after the connection's request decoder.
     ///
-    /// - Parameter handler: gets the encoder's place, to write bytes past it.
+    /// - Parameter handler: receives the encoder's context, for writing raw bytes that bypass the encoder.
     func addRequestHandler(_ handler: (ChannelHandlerContext) -> some ChannelHandler) throws {
         let encoder = try context(handlerType: HTTPResponseEncoder.self)
         let decoder = try self.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)

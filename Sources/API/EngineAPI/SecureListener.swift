@@ -3,7 +3,7 @@ import LinuxSystem
 import NIOSSL
 public import Primitives
 
-/// Where the API answers over TCP: with TLS, to clients with a certificate of a given authority, and to nobody else.
+/// The API's TCP listener. Uses mutual TLS and accepts only clients with a certificate from the given CA.
 public struct SecureListener: Sendable {
     let host: String
     let port: Int
@@ -12,7 +12,7 @@ public struct SecureListener: Sendable {
     /// - Parameters:
     ///   - address: `HOST:PORT`.
     ///   - authority: PEM file of the authority that signs clients' certificates.
-    ///   - certificate: PEM file of the daemon's certificate, its chain behind it.
+    ///   - certificate: PEM file of the daemon's certificate, followed by its chain.
     ///   - key: PEM file of the certificate's key.
     /// - Throws: ``Failure`` `invalidArgument` naming the file that cannot be used.
     public init(address: String, authority: String, certificate: String, key: String) throws(Failure) {
@@ -27,7 +27,8 @@ public struct SecureListener: Sendable {
             try SecureListener.read(authority, "certificates") { _ in
                 try TrustedAuthorities.file(authorities) { (try $0.toDERBytes(), $0.notValidAfter) }
             })
-        // A client's name is not its address; that the authority has signed it is what counts, as in dockerd's tlsverify.
+        // A client's certificate does not name its address. Only the CA's signature counts, as with dockerd's
+        // tlsverify.
         configuration.certificateVerification = .noHostnameVerification
         configuration.minimumTLSVersion = .tlsv12
         configuration.applicationProtocols = ["http/1.1"]

@@ -5,7 +5,7 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// What is asked without a look at the state, which may be large: it waits for Raft alone.
+/// Routes that wait only for Raft and never scan the state, which may be large.
 enum BriefRoute: Hashable, Sendable, CaseIterable {
     case ping
     case secretCreate, configCreate
@@ -20,7 +20,7 @@ enum BriefRoute: Hashable, Sendable, CaseIterable {
     }
 }
 
-/// An answer that is there as a whole before any of it is sent.
+/// A response that is fully built before it is sent.
 struct BriefAnswer: Sendable {
     var status = HTTPResponse.Status.ok
     var fields: [(name: String, value: String)] = [("Content-Type", "application/json")]
@@ -29,14 +29,14 @@ struct BriefAnswer: Sendable {
 }
 
 extension BriefAnswer {
-    /// Docker's answer where an object was made: `{"ID":"…"}`.
+    /// Docker's response for a created object: `{"ID":"…"}`.
     ///
     /// - Parameter id: letters and digits, which JSON does not escape.
     static func created(_ id: String) -> BriefAnswer {
         BriefAnswer(status: .created, body: Array("{\"ID\":\"\(id)\"}\n".utf8))
     }
 
-    /// Docker's error body; without one where it cannot be written, since the status says most.
+    /// Docker's error response. If the body cannot be encoded it is left empty, since the status code says most.
     init(failure error: any Error) {
         let failure = error as? Failure ?? Failure(.internal, "\(error)")
         self.init(
@@ -44,16 +44,16 @@ extension BriefAnswer {
             body: (try? Reply.line(Docker.ErrorBody(message: failure.description))) ?? [])
     }
 
-    /// The same for who answers through Hummingbird.
+    /// The same response for Hummingbird.
     var response: Response {
         var response = Response(status: status, body: ResponseBody(byteBuffer: ByteBuffer(bytes: body)))
         for (name, value) in fields { HTTPField.Name(name).map { response.headers[$0] = value } }
         return response
     }
 
-    /// Head and body as HTTP/1.1 sends them (RFC 9112 §2.1): one piece of memory, one record of TLS, one call of the kernel.
+    /// Serializes head and body as HTTP/1.1 (RFC 9112 §2.1) into one buffer, for one TLS record and one system call.
     ///
-    /// - Parameter common: lines that all answers have.
+    /// - Parameter common: the header lines of every response.
     func write(to buffer: inout ByteBuffer, common: String) {
         buffer.writeString("HTTP/1.1 \(status.code) \(status.reasonPhrase)\r\nContent-Length: \(body.count)\r\n")
         for (name, value) in fields { buffer.writeString("\(name): \(value)\r\n") }

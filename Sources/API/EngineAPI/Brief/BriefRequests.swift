@@ -5,10 +5,11 @@ import NIOCore
 import NIOHTTP1
 import Primitives
 
-/// Answers brief requests on the event loop that reads them, before Hummingbird sees them: its way from a connection to an answer
-/// and back crosses several queues and threads, which costs more than what is asked. All others go on to it.
+/// Fast path that answers ``BriefRoute`` requests on the event loop that reads them. Hummingbird's path crosses several
+/// queues and threads, which costs more than these requests themselves. All other requests are passed on to
+/// Hummingbird.
 ///
-/// The managers' heartbeats use the same loops, so nothing that may take long is answered here.
+/// The managers' heartbeats share these event loops, so nothing slow may run here.
 final class BriefRequests: ChannelDuplexHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias InboundOut = HTTPServerRequestPart
@@ -17,13 +18,13 @@ final class BriefRequests: ChannelDuplexHandler {
 
     private enum State {
         case idle
-        /// Its head has come, its end has not.
+        /// The request's head has arrived, but not its end.
         case reading(BriefRoute, ByteBuffer)
-        /// What comes meanwhile waits: answers go out in the order of the requests (RFC 9112 §9.3.2).
+        /// Further input is queued, because responses must be sent in request order (RFC 9112 §9.3.2).
         case answering
-        /// Its connection becomes a stream when its end has come.
+        /// The connection becomes a stream once the request is complete.
         case opening(StreamRequest)
-        /// The connection belongs to somebody else.
+        /// The connection was handed over to a stream.
         case gone
     }
 
@@ -37,7 +38,7 @@ final class BriefRequests: ChannelDuplexHandler {
     private let scope: EngineServer.Scope
     private let logger: Logger
     private let executor: EventLoopExecutor
-    /// Writes bytes past the encoder; as long as this is in its channel.
+    /// Writes raw bytes, bypassing the HTTP encoder. Set while this handler is in the pipeline.
     private var socket: ChannelHandlerContext?
     private var state = State.idle
     /// Requests that Hummingbird has not answered yet.
@@ -45,7 +46,7 @@ final class BriefRequests: ChannelDuplexHandler {
     private var held = CircularBuffer<Held>()
     private var isResuming = false
     private var holdsRead = false
-    /// The last request; clients ask for the same again.
+    /// Caches the route of the last request, because clients tend to repeat it.
     private var last: (method: HTTPMethod, uri: String, route: BriefRoute?)?
 
     private var isAnswering: Bool { if case .answering = state { true } else { false } }
@@ -60,7 +61,7 @@ final class BriefRequests: ChannelDuplexHandler {
         executor = EventLoopExecutor(socket.eventLoop)
     }
 
-    /// Puts one behind the decoder of a connection's requests.
+    /// Adds the handler after the connection's request decoder.
     static func add(
         to pipeline: ChannelPipeline.SynchronousOperations, _ api: EngineAPI, _ scope: EngineServer.Scope,
         _ logger: Logger
@@ -90,12 +91,12 @@ final class BriefRequests: ChannelDuplexHandler {
                 context.fireChannelRead(wrapInboundOut(part))
             }
         case (.body(var piece), .reading(let route, var body)):
-            // Nearly always there is one.
+            // The body nearly always arrives in one chunk, so avoid the copy.
             if body.readableBytes == 0 { swap(&body, &piece) } else { body.writeBuffer(&piece) }
             state = .reading(route, body)
         case (.end, .reading(let route, let body)): answer(route, body, context)
         case (.body(var piece), .opening(var request)):
-            // One above the limit is refused, however long it is.
+            // Stop buffering above the limit: the request will be rejected anyway.
             if request.body.readableBytes <= EngineLimits.briefBodyBytes { request.body.writeBuffer(&piece) }
             state = .opening(request)
         case (.end, .opening(let request)): open(request, context)
@@ -103,12 +104,13 @@ final class BriefRequests: ChannelDuplexHandler {
         }
     }
 
-    /// nil for what Hummingbird is to answer: also where a connection ends with the answer, or the body is long or of unknown length.
+    /// Returns nil if Hummingbird has to answer, which includes requests without keep-alive and bodies that are long or
+    /// of unknown length.
     private func route(of head: HTTPRequestHead) -> BriefRoute? {
         guard scope == .all, head.isKeepAlive, head.version == .http1_1, isShort(head.headers) else { return nil }
         if let last, last.method == head.method, last.uri == head.uri { return last.route }
         var route: BriefRoute?
-        // What is wrong with a path, Hummingbird's answer says.
+        // Hummingbird reports invalid paths.
         if let method = HTTPRequest.Method(head.method.rawValue), method != .head,
             let path = try? RequestTarget(head.uri).path,
             case .brief(let found)? = try? Route(method: method, path: path)
@@ -135,13 +137,13 @@ final class BriefRequests: ChannelDuplexHandler {
         }
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     private func answer(_ route: BriefRoute, _ body: ByteBuffer, _ context: ChannelHandlerContext) {
         state = .answering
         let here = NIOLoopBound((self, context), eventLoop: context.eventLoop)
         let begun = Clock.now
-        // Ends by itself: what it waits for has time limits.
+        // Needs no cancellation: everything it awaits has a timeout.
         Task.immediate(executorPreference: executor) { [api, logger, last] in
             var answer: BriefAnswer
             do {
@@ -165,9 +167,10 @@ final class BriefRequests: ChannelDuplexHandler {
         resume(context)
     }
 
-    /// Takes what came during an answer.
+    /// Processes the input that was queued during a response.
     private func resume(_ context: ChannelHandlerContext) {
-        // An answer that is there at once leads back here: the loop below goes on, or thousands of requests would nest.
+        // An immediate response re-enters this method. Let the outer loop continue, or thousands of requests would
+        // recurse.
         guard !isResuming, !held.isEmpty else { return readOn(context) }
         isResuming = true
         while !isAnswering, let next = held.popFirst() {
@@ -178,7 +181,7 @@ final class BriefRequests: ChannelDuplexHandler {
             }
         }
         isResuming = false
-        // Hummingbird looks at its requests then.
+        // Hummingbird processes its requests on this event.
         context.fireChannelReadComplete()
         readOn(context)
     }
@@ -188,10 +191,10 @@ final class BriefRequests: ChannelDuplexHandler {
         context.write(data, promise: promise)
     }
 
-    // MARK: Reading on
+    // MARK: Backpressure
 
-    /// Who sends further requests before the answer, or does not take its answers, is not read from for so long. Of its own answers
-    /// Hummingbird takes care.
+    /// Pauses reading while the client pipelines requests ahead of a response or does not read its responses.
+    /// Hummingbird applies backpressure for its own responses.
     func read(context: ChannelHandlerContext) {
         let isBehind = isAnswering && !held.isEmpty || others == 0 && !context.channel.isWritable
         if isBehind { holdsRead = true } else { context.read() }
@@ -208,18 +211,18 @@ final class BriefRequests: ChannelDuplexHandler {
         context.fireChannelWritabilityChanged()
     }
 
-    // MARK: Whatever else happens
+    // MARK: Errors and events
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         if isAnswering { return held.append(.error(error)) }
         if case .gone = state { return }
-        // No end of a request comes any more.
+        // The rest of the current request will not arrive.
         state = .idle
         context.fireErrorCaught(error)
         resume(context)
     }
 
-    /// The end of what the client sends, or of the server: both come behind the answer.
+    /// Delays the client's half-close and the server's shutdown event until the response is sent.
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         switch state {
         case .idle: context.fireUserInboundEventTriggered(event)

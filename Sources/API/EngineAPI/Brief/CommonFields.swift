@@ -3,7 +3,7 @@ import HTTPTypes
 import Primitives
 import Synchronization
 
-/// What every answer says of its server, whoever writes it.
+/// The header fields that describe the server, sent in every response on every code path.
 enum CommonFields {
     private static let texts = [
         ("Api-Version", Docker.apiVersion.description), ("Docker-Experimental", "false"), ("Ostype", "linux"),
@@ -16,7 +16,7 @@ enum CommonFields {
 
     private static let known = Mutex((second: Int64.min, lines: ""))
 
-    /// With the date, as lines of a head. Made once a second.
+    /// The fields and `Date` as header lines. Cached per second.
     static func lines(at now: Timestamp) -> String {
         let second = now.nanoseconds / 1_000_000_000
         return known.withLock { known in

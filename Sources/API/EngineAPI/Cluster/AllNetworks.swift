@@ -23,7 +23,7 @@ extension ClusterModel.Network: ObjectKind {
         return try Reply.json(
             found.map { entry in
                 var network = entry.network
-                // Its inspection names them.
+                // Only `inspect` lists the containers.
                 network.Containers = [:]
                 return network
             })
@@ -55,25 +55,25 @@ extension ClusterModel.Network: ObjectKind {
     }
 }
 
-/// This node's own networks and, on a manager, the cluster's beside them.
+/// This node's local networks and, on a manager, the cluster's.
 extension EngineAPI {
     /// A network, and whether containers or services use it.
     fileprivate struct Entry {
         var network: Docker.Network
         var isUsed: Bool
-        /// Docker's own.
+        /// One of Docker's predefined networks.
         var isPredefined: Bool
     }
 
     func localNetworks() async throws -> [Docker.Network] {
         let all = try await networks.networks()
-        // A manager knows more of the cluster's than the containers in them.
+        // A manager takes the cluster's networks from the state, which is more complete than the node's view.
         return isManaging(await cluster.membership()) ? all.filter { $0.Scope == "local" } : all
     }
 
     private func isManaging(_ membership: Membership) -> Bool { DockerTexts.refusal(of: membership) == nil }
 
-    /// nil where this node does not answer for a cluster.
+    /// nil unless this node is an active manager.
     func clusterTables() async throws -> ClusterTables? {
         guard isManaging(await cluster.membership()) else { return nil }
         return try await cluster.tables()
@@ -84,7 +84,7 @@ extension EngineAPI {
             let isPredefined = Docker.predefinedNetworks.contains(network.Name)
             return Entry(
                 network: network,
-                // One of the cluster's, as this node knows it, is for a manager to remove.
+                // Only a manager may remove a cluster network, so the node's view of one counts as used.
                 isUsed: isPredefined || network.Scope != "local" || !network.Containers.isEmpty,
                 isPredefined: isPredefined)
         }
@@ -97,11 +97,11 @@ extension EngineAPI {
         return found
     }
 
-    /// One of this node's; nil where there is none of that id, name or beginning of an id.
+    /// Finds a network of this node by id, name or id prefix; nil if there is none.
     func localNetwork(_ text: String) async throws -> Docker.Network? {
         let all = try await localNetworks()
         if let exact = all.first(where: { $0.Id == text }) ?? all.first(where: { $0.Name == text }) { return exact }
-        // A name of the cluster's may begin an id here.
+        // The name of a cluster network takes precedence over a local id prefix.
         if let tables = try await clusterTables(), tables.network(named: text) != nil { return nil }
         let found = text.isEmpty ? [] : all.filter { $0.Id.hasPrefix(text) }
         guard found.count <= 1 else {
@@ -136,14 +136,14 @@ extension EngineAPI {
         }
     }
 
-    /// Removes what nothing uses, of this node and of the cluster, as Docker does.
+    /// Removes unused networks, both local and cluster-wide, as Docker does.
     func networkPrune(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["until", "label", "label!"])
         let until = try filters["until"].map { try Query.timeOrAge($0, "filters.until", now: cluster.now()) }.min()
         var removed: [String] = []
         for entry in try await entries() where !entry.isUsed {
             let network = entry.network
-            // As with Docker: a macvlan network of the cluster's may need a config-only one here.
+            // Keep these, as Docker does. A macvlan network of the cluster may need a config-only network on this node.
             if network.ConfigOnly || network.Ingress { continue }
             let isLater = until.map { until in Timestamp(rfc3339: network.Created).map { $0 > until } ?? true } ?? false
             guard !isLater, filters.allowsLabels("label", network.Labels),
@@ -159,7 +159,7 @@ extension EngineAPI {
             } catch let failure as Failure
                 where [.notFound, .permissionDenied, .failedPrecondition].contains(failure.code)
             {
-                // Somebody uses it by now, or has removed it.
+                // The network was removed or came into use in the meantime.
                 continue
             }
         }
@@ -193,12 +193,13 @@ extension EngineAPI {
                 return try Lookup.network(name, in: tables).id.description
             } catch { if error.code != .notFound { throw error } }
         }
-        // Its node asks the managers; or it is gone, and a container is to forget it.
+        // Either the node resolves the name with the managers, or the network was removed and a container is being
+        // disconnected from it.
         return name
     }
 }
 
 extension Docker {
-    /// Networks that are always there.
+    /// Networks that always exist.
     static let predefinedNetworks: Set = ["bridge", "host", "none"]
 }

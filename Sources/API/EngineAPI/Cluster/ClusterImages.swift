@@ -3,11 +3,11 @@ import ClusterState
 import Orchestration
 import Primitives
 
-/// Images that were pushed to the cluster itself: its state says what their names mean, and nodes take them from each other.
+/// Images pushed to the cluster itself. The state maps their names to digests, and nodes pull them from each other.
 extension EngineAPI {
-    /// Sends an image where its name says: to a registry, or to the cluster.
+    /// Pushes an image to a registry or to the cluster, depending on its name.
     ///
-    /// - Parameter isForCluster: also where Docker Hub would take it.
+    /// - Parameter isForCluster: push to the cluster even if Docker Hub would accept the image.
     public func push(
         _ transfer: ImageTransfer, isForCluster: Bool = false, progress: @escaping @Sendable (ImageProgress) -> Void
     ) async throws {
@@ -18,8 +18,8 @@ extension EngineAPI {
         }
     }
 
-    /// Whether a push has the cluster for its registry: no other one is named, and Docker Hub would not take it. That has `team/web` of whom it
-    /// knows, and `web` of nobody.
+    /// Whether a push goes to the cluster: the name has no registry, and Docker Hub would not accept it. Docker Hub
+    /// accepts `team/web` only with credentials, and `web` never.
     private func staysInCluster(_ transfer: ImageTransfer, _ isForCluster: Bool) async -> Bool {
         guard let name = HostlessImageName(transfer.reference), await cluster.membership().state == .active else {
             return false
@@ -67,9 +67,9 @@ extension EngineAPI {
         return manifest
     }
 
-    /// Gives the cluster the images of a service that only this node has: its tasks may run anywhere.
+    /// Pushes a service's images that exist only on this node to the cluster, because its tasks may run on any node.
     ///
-    /// - Returns: warnings about those that the cluster does not take.
+    /// - Returns: warnings for the images that could not be pushed.
     func shareImages(of spec: ServiceSpec) async -> [String] {
         var warnings: [String] = []
         for image in spec.task.container.imageNames {
@@ -81,7 +81,8 @@ extension EngineAPI {
         return warnings
     }
 
-    /// What a name means that nobody else can know yet: an image that was made or loaded here and pushed nowhere.
+    /// The image with this name if it was built or loaded on this node and never pushed, so that no other node can have
+    /// it.
     private func unpushed(_ name: HostlessImageName) async throws -> ImageRecord? {
         do {
             let record = try await images.inspect(name.text)
@@ -102,8 +103,8 @@ extension EngineAPI {
         return names.sorted { $0.tag < $1.tag }
     }
 
-    /// - Parameter before: what has the name now, nil for nothing; a `conflict` is thrown where it is something else. By itself nil for
-    ///   anything.
+    /// - Parameter before: the entry that the name is expected to have, or `.some(nil)` for none. A mismatch throws
+    ///   `conflict`. nil skips the check.
     func list(_ image: ClusterImage, inPlaceOf before: ClusterImage?? = nil) async throws {
         try await write { tables in
             if let refusal = StoredFeature.refusal(of: [.clusterImage], in: tables) { throw refusal }
@@ -129,15 +130,16 @@ extension EngineAPI {
         }
     }
 
-    /// What a name means now: here, where nobody else has the image yet; in the cluster, where it was pushed to that; else at its registry.
+    /// Resolves an image name: first to an unpushed local image, then to an image pushed to the cluster, then at its
+    /// registry.
     func resolve(_ image: String, credentials: RegistryCredentials?) async throws -> ResolvedImage {
         if let own = try await clustersImage(image) { return own }
         return try await images.resolveDigest(image, credentials: credentials)
     }
 
-    /// The same with the type and size of its manifest.
+    /// Resolves an image name like `resolve`, and adds the manifest's media type and size.
     ///
-    /// - Parameter isOfCluster: no registry is asked.
+    /// - Parameter isOfCluster: do not fall back to a registry.
     func describe(
         _ image: String, credentials: RegistryCredentials?, isOfCluster: Bool = false
     ) async throws -> ResolvedImage {
@@ -177,6 +179,6 @@ extension EngineAPI {
 }
 
 extension HostlessImageName {
-    /// With its tag.
+    /// `repository:tag`.
     fileprivate var text: String { "\(repository):\(tag)" }
 }

@@ -1,6 +1,6 @@
 import Primitives
 
-/// What Docker says when a node cannot answer for the cluster; clients look for these texts.
+/// Docker's error messages for a node that cannot serve cluster requests. Clients match on these texts.
 enum DockerTexts {
     static func refusal(of membership: Membership) -> Failure? {
         switch membership.state {

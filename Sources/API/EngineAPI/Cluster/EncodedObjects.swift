@@ -3,21 +3,21 @@ import ClusterState
 import DockerSchema
 import Synchronization
 
-/// The JSON of the cluster's objects, kept from one answer to the next: a list costs what has changed since.
+/// Caches the JSON of the cluster's objects, so that a list request encodes only those that have changed.
 ///
-/// The objects themselves are not kept. They hold accounts of registries, which are to go with their service.
+/// The objects themselves are not retained: they hold registry credentials, which must not outlive their service.
 final class EncodedObjects: Sendable {
-    /// Which text it is.
+    /// Identifies a cache entry.
     struct Key: Hashable {
         let object: ObjectKey
-        /// Lists of services are asked for with and without it.
+        /// Service lists are requested both with and without the status.
         var hasServiceStatus = false
     }
 
-    /// All that a text follows from: while it is the same, so is the text.
+    /// All inputs of an object's JSON. The cached text is valid while they are unchanged.
     struct Source: Equatable {
         private let version: UInt64
-        /// After a recovery versions are counted on from an earlier state, and mean something else.
+        /// After a recovery, versions continue from an earlier state, so the same number can mean different content.
         private let lineage: UInt64
         private let others: Others
 
@@ -28,7 +28,7 @@ final class EncodedObjects: Sendable {
         }
     }
 
-    /// What shows in an object's JSON and can change without its version: observations, and other objects.
+    /// Parts of an object's JSON that can change without a new version: observations, and other objects.
     indirect enum Others: Equatable {
         case none
         case service(Docker.ServiceStatus?, Docker.UpdateStatus?)
@@ -37,7 +37,7 @@ final class EncodedObjects: Sendable {
             Docker.NodeStatus, ClusterModel.NodeDescription?, Docker.ManagerStatus?, clusterVersion: UInt64?)
     }
 
-    /// Two halves: what is used moves to the newer one, and once that is full, the older one goes.
+    /// A two-generation cache. Hits move to the newer generation; when that is full, the older one is dropped.
     private struct Kept {
         var newer: [Key: (source: Source, text: [UInt8])] = [:]
         var older: [Key: (source: Source, text: [UInt8])] = [:]

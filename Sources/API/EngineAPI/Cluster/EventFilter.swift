@@ -2,11 +2,11 @@ import ClusterState
 import DockerSchema
 import Primitives
 
-/// Docker's filters of events.
+/// Docker's event filters.
 struct EventFilter: Sendable {
     private let filters: Filters
 
-    /// What the cluster tells of, and what a node does.
+    /// The types of cluster events; `nodeSubjects` has those of node events.
     private static let clusterSubjects = Set(ClusterEvent.Kind.allCases.map(\.rawValue))
     private static let nodeSubjects: Set = ["container", "daemon", "image", "network", "plugin", "volume"]
 
@@ -22,10 +22,10 @@ struct EventFilter: Sendable {
         filters.allowsExact("scope", scope) && filters.allows("type", where: kinds.contains)
     }
 
-    /// - Parameter labels: of what it is about.
+    /// - Parameter labels: the labels of the event's object.
     func allows(_ event: Docker.Event, labels: [String: String]) -> Bool {
         filters.allowsExact("type", event.Type) && filters.allowsExact("scope", event.scope)
-            // `exec_create: sh` and `health_status: healthy` are found by what stands before the colon, too.
+            // `exec_create: sh` and `health_status: healthy` also match by the part before the colon.
             && filters.allows("event") { event.Action == $0 || event.Action.hasPrefix($0 + ":") }
             && filters.allowsLabels("label", labels)
             && EventFilter.clusterSubjects.union(EventFilter.nodeSubjects).allSatisfy { subject in
@@ -33,7 +33,7 @@ struct EventFilter: Sendable {
             }
     }
 
-    /// Of its own kind by id or name; a task's events also by its service and node, a container's by its image.
+    /// Matches the event's object by id or name. Task events also match by service and node, container events by image.
     private static func isAbout(_ event: Docker.Event, _ subject: String, _ wanted: String) -> Bool {
         let attributes = event.Actor.Attributes
         if event.Type == subject { return event.Actor.ID.hasPrefix(wanted) || attributes["name"] == wanted }

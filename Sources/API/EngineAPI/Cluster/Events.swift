@@ -6,11 +6,11 @@ import NIOCore
 import Primitives
 
 extension EngineAPI {
-    /// One JSON object a line, until the client goes or the asked-for time is over: the cluster's events on its managers, and this
-    /// node's own everywhere. What is remembered of both comes first, ordered by time.
+    /// Streams one JSON object per line until the client disconnects or `until` is reached: cluster events on managers,
+    /// and local events on every node. Past events from both sources come first, sorted by time.
     func events(_ exchange: Exchange) async throws -> Response {
         let until = try exchange.query.time("until")
-        // As with Docker, who begins at 0, or names an end alone, gets all that is remembered.
+        // As in Docker, `since=0`, or `until` without `since`, returns all retained events.
         let isFromStart = exchange.query["since"] != nil || until != nil
         let since = try exchange.query.time("since") ?? (isFromStart ? Timestamp.zero : nil)
         let filter = try EventFilter(exchange.query)
@@ -38,10 +38,10 @@ extension EngineAPI {
         }
         let body = exchange.request.body
         return Response(
-            // Watching the reader takes the connection: no further request of it would be read.
+            // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
             status: .ok, headers: [.contentType: "application/json", .connection: "close"],
             body: ResponseBody { [sources, past = past.orderedByTime] writer in
-                // A reader that went away must not keep the stream and its buffer.
+                // Release the stream and its buffer when the client disconnects.
                 try await body.consumeWithCancellationOnInboundClose { _ in
                     try await Self.write(past, then: sources, filter, to: &writer)
                 }
@@ -75,20 +75,19 @@ extension EngineAPI {
 }
 
 extension [Docker.Event] {
-    /// What happened at the same moment stays in its order.
+    /// A stable sort: events with the same time keep their order.
     fileprivate var orderedByTime: [Docker.Event] {
         enumerated().sorted { ($0.element.timeNano, $0.offset) < ($1.element.timeNano, $1.offset) }.map(\.element)
     }
 }
 
 extension EventFilter {
-    /// Nil for what nobody asked for.
+    /// nil if the filter excludes the event.
     fileprivate func chosen(_ event: Docker.Event, labels: [String: String]) -> Docker.Event? {
         allows(event, labels: labels) ? event : nil
     }
 }
 
-/// Where events come from.
 private enum EventSource: Sendable {
     case cluster(AsyncThrowingStream<ClusterEvent, any Error>)
     case node(AsyncThrowingStream<NodeEvent, any Error>, until: Duration?)
@@ -113,13 +112,13 @@ private enum EventSource: Sendable {
                 }
             }
         } catch let failure as Failure {
-            // The status is sent already; this is the form that Docker's other streams end with.
+            // The status is already sent, so report the error as Docker's other streams do.
             if let line = try? Reply.line(Docker.StreamError(failure.description)) {
                 await lines.send(ByteBuffer(bytes: line))
             }
             await lines.finish()
         } catch {
-            // The reader has gone.
+            // The client has disconnected.
         }
     }
 

@@ -1,10 +1,10 @@
-/// Passes values from several tasks to one, which takes them at its own pace: nobody gets ahead of it.
+/// An unbuffered channel from several producers to one consumer. Producers wait until their value is taken.
 actor Handover<Value: Sendable> {
     private var offers: [(value: Value, giver: CheckedContinuation<Void, Never>)] = []
     private var taker: CheckedContinuation<Value?, Never>?
     private var isFinished = false
 
-    /// Returns when the value is taken, or nobody takes any more.
+    /// Returns when the value has been taken, or the consumer has stopped.
     func send(_ value: Value) async {
         guard !isFinished else { return }
         if let taker {
@@ -14,7 +14,7 @@ actor Handover<Value: Sendable> {
         await withCheckedContinuation { offers.append((value, $0)) }
     }
 
-    /// Nil at the end.
+    /// nil once the channel is finished and drained.
     func next() async -> Value? {
         if !offers.isEmpty {
             let offer = offers.removeFirst()
@@ -24,14 +24,14 @@ actor Handover<Value: Sendable> {
         return isFinished ? nil : await withCheckedContinuation { taker = $0 }
     }
 
-    /// What is offered still is taken; nothing more is.
+    /// Closes the channel. Pending values are still delivered; new ones are dropped.
     func finish() {
         isFinished = true
         taker?.resume(returning: nil)
         taker = nil
     }
 
-    /// Nobody takes any more.
+    /// Called when the consumer stops. Drops the pending values and resumes their producers.
     func abandon() {
         finish()
         for offer in offers { offer.giver.resume() }

@@ -5,12 +5,12 @@ import LinuxSystem
 import Orchestration
 import Primitives
 
-/// What the API says of jobs, and what it refuses.
+/// Status reporting and validation for jobs.
 enum Jobs {
-    /// What stands in the place of an update's status. Docker's clients wait there for an end, and know of no bad one of a job: a
-    /// paused update makes them fail, and a completed one lets them go.
+    /// A job's outcome, reported as an update status. Docker clients wait on that field and have no notion of a failed
+    /// job: a paused update makes them fail, and a completed one makes them return.
     ///
-    /// - Returns: nil while it runs, where it is complete, and for a service that is no job.
+    /// - Returns: nil for a running job, an unscheduled job that has succeeded, and a service that is not a job.
     static func update(of service: Service, _ tables: ClusterTables) -> Docker.UpdateStatus? {
         guard service.spec.mode.isJob else { return nil }
         let progress = JobProgress(service, in: tables)
@@ -47,7 +47,8 @@ enum Jobs {
                 + "Europe/Berlin, and install tzdata on all managers")
     }
 
-    /// - Throws: ``Failure`` `failedPrecondition` where a run is asked for beside one that is to be alone.
+    /// - Throws: ``Failure`` `failedPrecondition` if a new run is requested while one is active and the schedule
+    ///   forbids concurrency.
     static func checkStart(_ service: Service, _ spec: ServiceSpec, _ tables: ClusterTables) throws(Failure) {
         guard let schedule = spec.schedule, schedule.concurrency == .forbid,
             spec.task.forceUpdate != service.spec.task.forceUpdate, !JobProgress(service, in: tables).areAllOver
@@ -58,7 +59,7 @@ enum Jobs {
                 + "its label \(JobSchedule.Label.concurrency.rawValue) to replace or allow")
     }
 
-    /// What a client asks of a job in vain.
+    /// Warnings about requested settings that have no effect on a job.
     static func warnings(_ asked: Docker.ServiceSpec, _ spec: ServiceSpec) -> [String] {
         guard spec.mode.isJob else { return [] }
         var warnings: [String] = []
@@ -73,7 +74,7 @@ enum Jobs {
         return warnings
     }
 
-    /// Running and complete tasks of the newest run, against those that may run at a time.
+    /// The running and completed tasks of the newest run, and the number that may run concurrently.
     static func status(of service: Service, _ tables: ClusterTables) -> Docker.ServiceStatus {
         let progress = JobProgress(service, in: tables)
         let running = tables.tasks(of: service.id).count { task in

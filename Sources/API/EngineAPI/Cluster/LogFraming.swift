@@ -2,11 +2,11 @@ import ClusterModel
 import NIOCore
 import Primitives
 
-/// Writes a line of a task's log as clients of Docker's API read it.
+/// Formats a task's log line for Docker API clients.
 struct LogFraming {
     var timestamps: Bool
     var details: Bool
-    /// Where the client asks for one terminal's bytes, there are no headers.
+    /// Terminal output is sent without frame headers.
     var isRaw: Bool
     var serviceID: (TaskID) -> ServiceID?
 
@@ -21,7 +21,7 @@ struct LogFraming {
         return StreamFrame.frame(line.stream == .stdout ? .output : .error, payload)
     }
 
-    /// What `docker service logs` names the task and node by; it refuses a line without.
+    /// The attributes from which `docker service logs` gets the task and node. It rejects lines without them.
     private func attributes(of line: LogLine) -> String {
         [
             "com.docker.swarm.node.id=\(line.node?.description ?? "")",

@@ -19,7 +19,7 @@ extension EngineAPI {
         return try logs(of: [task], isTerminal: task.spec.container.terminal, exchange)
     }
 
-    /// - Parameter service: whose later tasks belong to it, too; nil: the given ones alone.
+    /// - Parameter service: also include the tasks that this service starts later; nil for the given tasks only.
     private func logs(
         of tasks: [ClusterTask], in service: ServiceID? = nil, isTerminal: Bool, _ exchange: Exchange
     ) throws -> Response {
@@ -30,10 +30,10 @@ extension EngineAPI {
         let details = query.flag("details")
         let lines = cluster.logs(of: tasks.map(\.id), following: service, options: options)
         let body = exchange.request.body
-        // Since API 1.42 the type says whether there are headers.
+        // Since API 1.42 the content type tells whether there are frame headers.
         let type = isTerminal ? "application/vnd.docker.raw-stream" : "application/vnd.docker.multiplexed-stream"
         var headers: HTTPFields = [.contentType: type]
-        // Watching the reader takes the connection: no further request of it would be read.
+        // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
         if options.follow { headers[.connection] = "close" }
         return Response(
             status: .ok, headers: headers,
@@ -41,7 +41,7 @@ extension EngineAPI {
                 let framing = LogFraming(
                     timestamps: timestamps, details: details, isRaw: isTerminal, serviceID: { services[$0] ?? service })
                 if options.follow {
-                    // A reader that went away must not leave the merge of all nodes running.
+                    // Stop merging the nodes' logs when the client disconnects.
                     try await body.consumeWithCancellationOnInboundClose { _ in
                         try await Self.write(lines, framing, to: &writer)
                     }

@@ -2,13 +2,13 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Finds an object by full id, exact name, or the beginning of its id, in this order.
+/// Finds an object by full id, exact name, or id prefix, in this order.
 enum Lookup {
     /// - Throws: ``Failure`` with code `notFound`; `invalidArgument` when several match.
     static func node(_ text: String, in tables: ClusterTables) throws(Failure) -> Node {
         let named = tables.nodes.sorted.filter { $0.hostname == text }
         if named.count > 1 {
-            // A machine that was set up anew has left its old node behind.
+            // A reinstalled machine leaves its old node behind, with the same host name.
             let ids = named.map { "\($0.id) (\($0.status.state))" }.joined(separator: ", ")
             throw Failure(
                 .invalidArgument, "node \(text) is ambiguous (\(named.count) matches found): use one of the IDs \(ids)")
@@ -30,7 +30,8 @@ enum Lookup {
         }
     }
 
-    /// One of Docker's own by name or id; nil where the cluster has a network of that name, as before services could be in them.
+    /// Finds a predefined network by name or id. Returns nil if the cluster has its own network of that name, which
+    /// older states may.
     static func predefinedNetwork(_ text: String, in tables: ClusterTables) -> PredefinedNetwork? {
         if let id = NetworkID(text), let found = PredefinedNetwork(id) { return found }
         return tables.network(named: text) == nil ? PredefinedNetwork(rawValue: text) : nil

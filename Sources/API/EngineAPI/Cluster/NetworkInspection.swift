@@ -3,9 +3,9 @@ import ClusterState
 import DockerSchema
 import Primitives
 
-/// Who is in a network.
+/// The members of a network.
 extension EngineAPI {
-    /// With this node's tasks, which can be in Docker's own, and in the cluster's where this node is a worker.
+    /// Adds this node's tasks, which can be in predefined networks and, as seen by a worker, in cluster networks.
     func withTasks(_ network: Docker.Network) async throws -> Docker.Network {
         let isCluster = network.Scope == "swarm"
         guard isCluster || Docker.predefinedNetworks.contains(network.Name) else { return network }
@@ -20,11 +20,11 @@ extension EngineAPI {
         return shown
     }
 
-    /// One of the cluster's, with this node's containers in it.
+    /// Inspects a cluster network, with this node's containers in it.
     ///
     /// - Parameters:
-    ///   - isAsked: the swarm is asked for, which managers alone can answer for.
-    ///   - isVerbose: with the services of all nodes.
+    ///   - isAsked: the client asked for the swarm scope explicitly, which fails unless this node is a manager.
+    ///   - isVerbose: include the services of all nodes.
     func overlay(_ name: String, isAsked: Bool, isVerbose: Bool) async throws -> Docker.Network {
         let known = isAsked ? try await managerTables() : try await clusterTables()
         guard let tables = known else { throw Failure(.notFound, "network \(name) not found") }
@@ -48,9 +48,10 @@ extension EngineAPI {
         return shown
     }
 
-    /// A task is in the networks of its service: what is done to it would be gone with the next one.
+    /// Rejects network changes to a task's container. Its networks come from its service, so the next task would lose
+    /// the change.
     func refuseTask(_ name: String, for network: String) async throws {
-        // One that is not found is for the network's port to say.
+        // The network port reports containers that are not found.
         guard let details = try? await containers.container(name), details.isTask else { return }
         let service = details.definition.config.Labels?["com.docker.swarm.service.name"] ?? "SERVICE"
         throw Failure(
@@ -59,12 +60,12 @@ extension EngineAPI {
                 + "--network-rm")
     }
 
-    /// What is in another container's network namespace would get interfaces there.
+    /// Rejects a container that shares another's network namespace, because the interface would be added there.
     func refuseGuest(_ name: String) async throws {
         do {
             guard try await containers.container(name).networkMode.hasPrefix("container:") else { return }
         } catch let failure as Failure where failure.code == .notFound {
-            // Whoever connects it says so.
+            // The connect call reports this.
             return
         }
         throw Failure(
@@ -84,7 +85,7 @@ extension ClusterTables {
         }
     }
 
-    /// The nodes with somebody in it.
+    /// The nodes that have a task or plain container in the network.
     fileprivate func peers(in network: NetworkID, with tasks: [ClusterTask]) -> [Docker.NetworkPeer] {
         let taskNodes = Set(tasks.compactMap(\.nodeID))
         return nodes.sorted.filter { node in

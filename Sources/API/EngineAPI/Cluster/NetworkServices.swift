@@ -4,7 +4,7 @@ import DockerSchema
 import Primitives
 
 extension ClusterTables {
-    /// Who is found in a network by name, on all nodes: what `docker network inspect --verbose` adds.
+    /// The services that resolve by name in a network, across all nodes, for `docker network inspect --verbose`.
     func services(in network: ClusterModel.Network) -> [String: Docker.NetworkService] {
         var found: [String: Docker.NetworkService] = [:]
         for service in services.sorted {

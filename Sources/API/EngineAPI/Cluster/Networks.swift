@@ -6,7 +6,7 @@ import Hummingbird
 import Orchestration
 import Primitives
 
-/// What there is beside ``ObjectKind``.
+/// Network routes besides those of ``ObjectKind``.
 enum NetworkRoute: SubjectRoute {
     case create, prune
     case connect(String), disconnect(String)
@@ -32,7 +32,7 @@ enum NetworkRoute: SubjectRoute {
     }
 }
 
-/// The cluster's networks, which managers know.
+/// Cluster networks, served by managers.
 extension EngineAPI {
     func clusterCreate(_ request: Docker.NetworkCreate, warnings: [String]) async throws -> Response {
         let id = cluster.freshID()
@@ -54,7 +54,7 @@ extension EngineAPI {
                 throw Failure(.alreadyExists, "network with name \(spec.name) already exists")
             }
             for other in tables.networks.sorted {
-                // Nodes know one.
+                // Nodes support only one ingress network.
                 if spec.isIngress, other.spec.isIngress {
                     throw Failure(
                         .alreadyExists,
@@ -86,7 +86,7 @@ extension EngineAPI {
             status: .created)
     }
 
-    /// The config-only network of this node that a request names; nil where it names none.
+    /// The local config-only network that the request names; nil if it names none.
     private func configuration(for request: Docker.NetworkCreate) async throws -> Docker.Network? {
         guard let name = request.ConfigFrom?.Network, !name.isEmpty else { return nil }
         guard let found = try await localNetwork(name), found.ConfigOnly else {
@@ -108,14 +108,15 @@ extension EngineAPI {
         }
     }
 
-    /// This node's own networks, on workers and without a cluster too.
+    /// Checks this node's networks. Also works on workers and outside a cluster.
     func networkCheck() async throws -> Response {
         var check = try await node.networkCheck()
         check.NodeID = await cluster.membership().nodeID?.description ?? ""
         return try Reply.json(check)
     }
 
-    /// A service or a plain container on each used network; an ingress port uses the ingress network.
+    /// Names one service or plain container for each network in use. An ingress port counts as a use of the ingress
+    /// network.
     static func users(of tables: ClusterTables) -> [NetworkID: String] {
         let ingress = tables.ingressNetwork
         var users: [NetworkID: String] = [:]

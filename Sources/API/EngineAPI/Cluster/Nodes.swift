@@ -60,7 +60,7 @@ extension ClusterModel.Node: UpdatableKind {
         return Reply.empty()
     }
 
-    /// A manager that was demoted a moment ago is a worker once Raft goes on without it.
+    /// Waits, with a timeout, until a just demoted manager has left Raft and so become a worker.
     private static func waitUntilOutOfRaft(_ name: String, _ api: EngineAPI) async throws {
         let clock = ContinuousClock()
         let deadline = clock.now + EngineLimits.demotionWait
@@ -71,7 +71,8 @@ extension ClusterModel.Node: UpdatableKind {
         }
     }
 
-    /// Refuses what would leave no manager. Whether those that are left can decide, the leader judges, who hears them.
+    /// Rejects demoting the last manager. The leader checks whether the remaining managers have a quorum, since it
+    /// knows which are reachable.
     static func checkDemotion(of node: ClusterModel.Node, _ tables: ClusterTables) throws(Failure) {
         guard tables.nodes.sorted.contains(where: { $0.spec.role == .manager && $0.id != node.id }) else {
             throw Failure(.failedPrecondition, "attempting to demote the last manager of the swarm")

@@ -5,7 +5,8 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// Secrets and configs: bytes with a name, of which only the labels change. ``BriefRoute`` has the way to make one.
+/// Secrets and configs: named bytes that are immutable except for their labels. ``BriefRoute`` has the routes that
+/// create them.
 protocol StoredPayload: UpdatableKind {
     associatedtype Tag: Sendable
 
@@ -99,7 +100,8 @@ extension StoredPayload {
                     "only updates to Labels are allowed: the rest of \(Self.self) \(payload.name) cannot change")
             }
             payload.labels = body.Labels ?? [:]
-            // Versions before took it for text, and stacks are to get over that.
+            // Allow correcting the flag: older versions stored templates as plain text, and their stacks must still
+            // deploy.
             if body.Templating != nil { payload.isTemplate = try body.isTemplate() }
             return [.update(payload.object, bySpec: true)]
         }

@@ -4,8 +4,8 @@ import DockerSchema
 import Orchestration
 import Primitives
 
-/// Published ports that other services give up in the transaction by which a service gets them. Docker's API has no such thing: there a port
-/// has to be free before.
+/// Moves published ports from other services to a service in a single transaction. An extension of Docker's API, where
+/// a port has to be freed first.
 struct PortRelease {
     /// Names or ids of the services that give up ports.
     let givers: [String]
@@ -13,7 +13,7 @@ struct PortRelease {
     /// Reads `portsFrom` of a request that creates or updates a service.
     init(_ query: Query) { givers = query.all("portsFrom") }
 
-    /// - Returns: the givers that have ports which the spec asks for, before and after.
+    /// - Returns: each giver that holds a port which `spec` requests, before and after releasing it.
     func updates(
         for spec: ServiceSpec, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> [(former: Service, service: Service)] {
@@ -32,7 +32,7 @@ struct PortRelease {
         return updates
     }
 
-    /// The state in which the ports are free.
+    /// The state after the ports have been released.
     func applied(for spec: ServiceSpec, to tables: ClusterTables, now: Timestamp) throws(Failure) -> ClusterTables {
         let changes = try updates(for: spec, in: tables, now: now).map {
             Change.update(.service($0.service), bySpec: true)

@@ -6,11 +6,11 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-// Not Docker's.
+// Extensions of Docker's API.
 extension EngineAPI {
     private static let keyHeader = HTTPField.Name("X-Swarm-Backup-Key")
 
-    /// Says what will become of the cluster before anything is done, and does it when asked to.
+    /// Recovers the cluster and returns the plan. With `dryrun`, only returns the plan.
     func swarmRecover(_ exchange: Exchange) async throws -> Response {
         let docker = try await exchange.body(Docker.RecoveryRequest.self).value
         let request = RecoveryRequest(

@@ -6,7 +6,7 @@ import Hummingbird
 import Orchestration
 import Primitives
 
-/// The cluster's accounts at registries, which Docker does not have.
+/// Routes for the cluster's registry logins, an extension of Docker's API.
 enum RegistryRoute: SubjectRoute {
     case list, login
     case logout(String)
@@ -32,7 +32,7 @@ enum RegistryRoute: SubjectRoute {
 }
 
 extension EngineAPI {
-    /// Keeps an account once its registry has said that it knows it.
+    /// Stores a login after its registry has accepted the credentials.
     fileprivate func registryLogin(_ exchange: Exchange) async throws -> Response {
         let account = try await exchange.body(Docker.AuthConfig.self).value
         let (username, password) = (account.username ?? "", account.password ?? "")
@@ -80,9 +80,9 @@ extension EngineAPI {
         return Reply.empty(.noContent)
     }
 
-    /// By which this node asks for an image: what the request brings, else the cluster's account, which managers know.
+    /// The credentials for an image: those in the request, otherwise the cluster's login, which only managers know.
     ///
-    /// - Parameter service: may have an account of its own, which comes before the cluster's.
+    /// - Parameter service: a service whose own credentials take precedence over the cluster's.
     func credentials(
         for image: String, _ exchange: Exchange, ofService service: String? = nil
     ) async throws -> RegistryCredentials? {
@@ -102,7 +102,7 @@ extension EngineAPI {
 extension RegistryCredentials {
     init(_ account: RegistryAuth) { self.init(username: account.username, password: account.password) }
 
-    /// Docker's clients name the registry also where they have no account there.
+    /// Docker clients send the registry's address even if they have no account there.
     var isAnonymous: Bool {
         username.isEmpty && password.isEmpty && identityToken.isEmpty && registryToken.isEmpty
     }

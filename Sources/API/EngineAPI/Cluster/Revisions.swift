@@ -6,7 +6,7 @@ import Hummingbird
 import Orchestration
 import Primitives
 
-/// What a stack was, and the way back. Docker's API knows of no stacks: there they are labels of services.
+/// Routes for a stack's revisions and rollback. Docker's API has no stacks, only labels on services.
 enum StackRoute: SubjectRoute {
     case revisions(String), remember(String), forget(String), rollback(String)
 
@@ -42,7 +42,7 @@ extension EngineAPI {
         return try Reply.json(history.json)
     }
 
-    /// Makes the stack, as it is, one that people can go back to.
+    /// Records the stack's current state as a revision.
     fileprivate func stackRemember(_ name: String) async throws -> Response {
         let now = cluster.now()
         var number: UInt64 = 0
@@ -64,8 +64,8 @@ extension EngineAPI {
         return Reply.empty(.noContent)
     }
 
-    /// Goes back to the revision `to`, by default to the last that was another one than today's. With `forget` those behind it are no
-    /// revisions any more: what failed is nothing to go back to.
+    /// Rolls back to revision `to`, by default the latest one that differs from the current state. With `forget`, later
+    /// revisions are deleted, so that a failed deployment cannot become a rollback target.
     fileprivate func stackRollback(_ name: String, _ exchange: Exchange) async throws -> Response {
         let asked = try exchange.query["to"].map { text throws(Failure) in
             guard let number = UInt64(text) else {
@@ -96,7 +96,7 @@ extension EngineAPI {
         return try Reply.json(Docker.RevisionNumber(Number: reached))
     }
 
-    /// The cluster's own checks are made on the state that would be: services may swap their ports.
+    /// Runs the cluster-wide checks on the state after all changes, so that services can swap ports.
     ///
     /// - Returns: that state.
     private func checked(_ changes: [Change], _ tables: ClusterTables, _ now: Timestamp) throws -> ClusterTables {
@@ -111,7 +111,7 @@ extension EngineAPI {
 
     func freshRevisionID() -> RevisionID { RevisionID(value: cluster.freshID()) }
 
-    /// - Throws: ``Failure`` while some node would not read revisions: there are none then.
+    /// - Throws: ``Failure`` while some node is too old to read revisions, in which case none exist.
     private func tablesWithRevisions() async throws -> ClusterTables {
         let tables = try await managerTables()
         if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
@@ -120,8 +120,8 @@ extension EngineAPI {
 }
 
 extension RevisionHistory {
-    /// - Parameter number: nil for the last one that is not as today.
-    /// - Throws: ``Failure`` with code `notFound`, naming those that there are.
+    /// - Parameter number: nil for the latest revision that differs from the current one.
+    /// - Throws: ``Failure`` with code `notFound`, listing the existing revisions.
     func target(_ number: UInt64?, of subject: String) throws(Failure) -> Entry {
         let today = entries.last
         guard let number else {
@@ -147,7 +147,7 @@ extension RevisionHistory {
 }
 
 extension ClusterTables {
-    /// What of a stack's revisions goes with a service: all of them where it is the last one.
+    /// Deletes all of a stack's revisions if `service` is its last service; otherwise empty.
     func revisions(goingWith service: Service) -> [Change] {
         guard let stack = service.spec.stack else { return [] }
         let revisions = self.revisions(of: .stack(stack))

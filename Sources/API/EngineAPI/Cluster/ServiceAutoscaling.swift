@@ -1,12 +1,12 @@
 import ClusterModel
 import DockerSchema
 
-/// What requests say of the number of replicas where autoscaling chooses it.
+/// The replica count in requests for autoscaled services.
 extension ServiceChanges {
-    /// Whether an update leaves the number as it is: it names none, or one that is no news. Clients send back what they have read, and
-    /// files of stacks say each time with how many the service begins.
+    /// Whether an update keeps the current replica count, because it gives none, the current one, or the one last
+    /// requested. Clients send back what they have read, and stack files repeat the initial count on every deploy.
     ///
-    /// - Parameter isMeant: somebody wants this very number.
+    /// - Parameter isMeant: the user explicitly asked for this count.
     static func keepsReplicas(
         of service: Service, _ spec: ServiceSpec, asked: Docker.ServiceSpec, isMeant: Bool
     ) -> Bool {
@@ -16,7 +16,7 @@ extension ServiceChanges {
         return asked.Mode?.Replicated?.Replicas == nil || given == current || given == service.autoscale?.asked
     }
 
-    /// A service that names no number has the fewest that it may have.
+    /// An autoscaled service without a replica count starts with its minimum.
     static func beginWithLeastReplicas(_ spec: inout ServiceSpec, asked: Docker.ServiceSpec) {
         guard asked.Mode?.Replicated?.Replicas == nil, let rule = spec.autoscaling else { return }
         spec.mode = .replicated(rule.replicas.lowerBound)

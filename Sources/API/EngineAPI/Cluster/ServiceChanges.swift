@@ -4,10 +4,10 @@ import DockerSchema
 import Orchestration
 import Primitives
 
-/// What a request makes of a service: pure, so that it can run again on a newer state.
+/// Applies requests to services. The functions are pure, so that they can be retried on a newer state.
 enum ServiceChanges {
     /// - Returns: the service after the user's update; nil where nothing changes.
-    /// - Throws: ``Failure`` with code `unimplemented` for what cannot be changed.
+    /// - Throws: ``Failure`` with code `unimplemented` for an unsupported change.
     static func updated(
         _ service: Service, to spec: ServiceSpec, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> Service? {
@@ -20,8 +20,8 @@ enum ServiceChanges {
         return updated == service ? nil : updated
     }
 
-    /// Names a global service's slots after their nodes. One whose texts were filled in otherwise before keeps its names, and the volumes that
-    /// are called so.
+    /// Names a global service's slots after their nodes. A service whose templates already expand the slot differently
+    /// keeps its names, and with them its volumes.
     ///
     /// - Parameter current: nil for a new service.
     static func nameSlots(in spec: inout ServiceSpec, of current: ServiceSpec? = nil, in tables: ClusterTables) {
@@ -33,7 +33,7 @@ enum ServiceChanges {
     }
 
     /// - Parameter revision: `previous`, or a number.
-    /// - Returns: the service with that spec; today's is its previous one then, as in Docker.
+    /// - Returns: the service with that spec. The current spec becomes its previous one, as in Docker.
     static func rolledBack(
         _ service: Service, to revision: String, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> Service {
@@ -59,7 +59,8 @@ enum ServiceChanges {
             .withRuns(of: service, in: tables, now: now)
     }
 
-    /// `docker stack deploy` labels every volume, and goes on working while nodes are upgraded.
+    /// Drops volume labels while some nodes are too old to read them. `docker stack deploy` labels every volume, and
+    /// must keep working during an upgrade.
     ///
     /// - Returns: warnings for the client.
     static func removeUnreadLabels(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
@@ -70,9 +71,10 @@ enum ServiceChanges {
         return ["for now, volumes are created without their labels: \(refusal.message)"]
     }
 
-    /// Clients tell by themselves what an image runs on, and go on working while nodes are upgraded.
+    /// Drops image platforms while some nodes are too old to read them. Clients add them automatically, and must keep
+    /// working during an upgrade.
     ///
-    /// - Returns: a warning where that matters.
+    /// - Returns: a warning if some node cannot run the image.
     static func removeUnreadPlatforms(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
         let platforms = spec.task.placement.platforms
         guard !platforms.isEmpty, let refusal = StoredFeature.refusal(of: [.imagePlatform], in: tables) else {
@@ -84,8 +86,8 @@ enum ServiceChanges {
         return ["for now, tasks may be placed on nodes with another platform than the image: \(refusal.message)"]
     }
 
-    /// Clients that send a spec back with another image leave beside it what the former one runs on. Those that have asked a registry give
-    /// the image a digest.
+    /// Drops the old image's platforms, which clients leave in a spec when they change the image. A client that has
+    /// looked up the new image in a registry adds a digest, and its platforms are kept.
     static func dropPlatforms(ofFormer current: ServiceSpec, from spec: inout ServiceSpec) {
         let image = spec.task.container.image
         guard image != current.task.container.image, !image.contains("@"),
@@ -94,7 +96,7 @@ enum ServiceChanges {
         spec.task.placement.platforms = []
     }
 
-    /// `docker stack deploy` says what an image runs on when it is another one, and leaves it out from then on.
+    /// Keeps the platforms of an unchanged image: `docker stack deploy` sends them only when the image changes.
     static func keepPlatforms(of current: ServiceSpec, in spec: inout ServiceSpec) {
         guard spec.task.placement.platforms.isEmpty, spec.task.container.image == current.task.container.image else {
             return
@@ -102,7 +104,8 @@ enum ServiceChanges {
         spec.task.placement.platforms = current.task.placement.platforms
     }
 
-    /// Docker's clients do not know of a service's own address, and send its spec back without. An empty text gives it up.
+    /// Keeps a service's fixed addresses, which Docker clients do not know and omit when they send the spec back. An
+    /// empty string releases the address.
     static func keepAddresses(of current: ServiceSpec, in spec: inout ServiceSpec, asked: Docker.ServiceSpec) {
         let template = asked.TaskTemplate?.Networks ?? []
         let attachments = template.isEmpty ? asked.Networks ?? [] : template
@@ -113,7 +116,7 @@ enum ServiceChanges {
         }
     }
 
-    /// - Returns: a warning for ports beside the network host, in Docker's words.
+    /// - Returns: Docker's warning for published ports in the host network.
     static func discardedPorts(of spec: ServiceSpec) -> [String] {
         guard spec.task.predefinedNetwork == .host, spec.ports.contains(where: { $0.mode == .host }) else { return [] }
         return ["Published ports are discarded when using host network mode"]
@@ -124,7 +127,7 @@ enum ServiceChanges {
         let isVIP = service.spec.endpointMode == .vip
         guard isVIP || service.spec.hasStableNames, !service.spec.task.networks.isEmpty else { return [] }
         if let refusal = StoredFeature.refusal(of: [isVIP ? .virtualIP : .stableName], in: tables) {
-            // Nobody may have asked for stable names: swarmctl does by itself.
+            // No warning for stable names: swarmctl enables them without the user asking.
             if !isVIP { return [] }
             return [
                 "for now, the service has no virtual IP, and its name resolves to its tasks' addresses: \(refusal.message)"
@@ -136,7 +139,7 @@ enum ServiceChanges {
         }
     }
 
-    /// - Parameter locals: the networks of this node, which services cannot be in, but for Docker's own.
+    /// - Parameter locals: this node's networks. Services can use only the predefined ones among them.
     static func references(in tables: ClusterTables, locals: [Docker.Network]) -> References {
         References(
             network: { text throws(Failure) in

@@ -1,11 +1,11 @@
 import ClusterState
 
-/// Names of services whose client gives none.
+/// Generates names for services that are created without one.
 enum ServiceName {
     /// Leaves room for a number: a name has up to 63 characters.
     private static let characters = 56
 
-    /// - Returns: `web` for `registry:5000/team/web:1`, and `web-2` where a service has that name.
+    /// - Returns: `web` for `registry:5000/team/web:1`, or `web-2` if that name is taken.
     static func free(for image: String, in tables: ClusterTables) -> String {
         let path = image.prefix { $0 != "@" }.split(separator: "/").last ?? ""
         let name = path.prefix { $0 != ":" }.map { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") ? $0 : "-" }

@@ -6,8 +6,8 @@ import Orchestration
 import Primitives
 
 extension EngineAPI {
-    /// Has a service's tasks go where a new deployment would have them. With `node` only if some come to that node, with `dry-run` not
-    /// at all.
+    /// Moves a service's tasks to where a new deployment would place them. With `node`, acts only if some task would
+    /// move to that node. With `dry-run`, only reports the moves.
     func serviceRebalance(_ name: String, _ exchange: Exchange) async throws -> Response {
         let (isTrial, nodeName) = (exchange.query.flag("dry-run"), exchange.query["node"])
         let now = cluster.now()

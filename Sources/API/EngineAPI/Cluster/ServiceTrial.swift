@@ -6,7 +6,7 @@ import Orchestration
 import Primitives
 
 extension EngineAPI {
-    /// What would become of services that somebody thinks of deploying.
+    /// Predicts the outcome of deploying the given services, without changing anything.
     func servicePlacement(_ exchange: Exchange) async throws -> Response {
         let request = try await exchange.body(Docker.PlacementTrial.self).value
         let locals = try await localNetworks()
@@ -18,7 +18,7 @@ extension EngineAPI {
     }
 }
 
-/// Services deployed one after the other on a state that is never stored.
+/// Deploys services one after the other on a copy of the state that is never stored.
 struct ServiceTrial {
     private enum Result {
         case deployed(ServiceID)
@@ -40,8 +40,8 @@ struct ServiceTrial {
         try apply(.delete(.service(try Lookup.service(name, in: tables).id), version: nil))
     }
 
-    /// - Parameter services: all that are deployed: published ports may go from one to another.
-    /// - Throws: ``Failure`` for what is no spec; what the managers would refuse is part of the outcome.
+    /// - Parameter services: all services of the deployment; published ports may move between them.
+    /// - Throws: ``Failure`` for a malformed spec. A spec that the managers would reject is reported in the outcome.
     mutating func deploy(
         _ docker: Docker.ServiceSpec, among services: [Docker.ServiceSpec], locals: [Docker.Network],
         check: ServiceCheck
@@ -88,14 +88,15 @@ struct ServiceTrial {
         }
     }
 
-    /// Makes the networks, secrets and configs that the spec names by ids which nobody knows yet.
+    /// Creates placeholders for the networks, secrets and configs that the spec references by ids that do not exist
+    /// yet.
     private mutating func withObjectsToBeMade(_ docker: Docker.ServiceSpec) throws(Failure) -> Docker.ServiceSpec {
         var docker = docker
         for (index, attachment) in (docker.TaskTemplate?.Networks ?? []).enumerated() {
             guard let id = NetworkID(attachment.Target ?? ""), tables.networks[id] == nil, PredefinedNetwork(id) == nil
             else { continue }
             try apply(.create(.network(ClusterModel.Network(id: id, spec: NetworkSpec(name: id.description)))))
-            // It is not known which addresses it is to have.
+            // The placeholder's subnet is unknown, so drop the fixed address.
             docker.TaskTemplate?.Networks?[index].IPv4Address = nil
         }
         for reference in docker.TaskTemplate?.ContainerSpec?.Secrets ?? [] {

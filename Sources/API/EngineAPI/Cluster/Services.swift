@@ -6,11 +6,11 @@ import Hummingbird
 import Orchestration
 import Primitives
 
-/// What there is beside ``ObjectKind``.
+/// Service routes besides those of ``ObjectKind``.
 enum ServiceRoute: SubjectRoute {
     case create, placement
     case logs(String), revisions(String)
-    /// Not Docker's.
+    /// An extension of Docker's API.
     case rebalance(String)
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
@@ -79,7 +79,7 @@ extension Service: UpdatableKind {
         try ServiceValidation.validateAlone(spec)
         warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
         let current = try Lookup.service(name, in: tables)
-        // docker-py names these only where they are to change; to scale to the default would stop replicas.
+        // docker-py sends these fields only to change them. Falling back to the default scale would stop replicas.
         if body.value.Mode?.chosen.isEmpty ?? true {
             spec.mode = current.spec.mode
             spec.adaptToJob()
@@ -119,7 +119,7 @@ extension Service: UpdatableKind {
         let written = try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
             try EngineAPI.checkVersion(version, service.meta, "service \(service.spec.name)")
-            // It may be another one by now.
+            // The autoscaler may have changed the count in the meantime.
             if keepsReplicas { spec.mode = service.spec.mode }
             guard let updated = try ServiceChanges.updated(service, to: spec, in: tables, now: now) else { return [] }
             return try release.updates(for: spec, in: tables, now: now).flatMap {
@@ -132,7 +132,7 @@ extension Service: UpdatableKind {
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
-        // Who removes all services of a stack to deploy others goes on with its history.
+        // For clients that remove all services of a stack to deploy others, and want to keep its history.
         let keepsHistory = exchange.query["history"] == "keep"
         try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
@@ -144,7 +144,7 @@ extension Service: UpdatableKind {
 }
 
 extension EngineAPI {
-    /// A user's change, and what is remembered of it.
+    /// The changes for a user's update of a service, including those to its revision history.
     func changes(
         from former: Service, to service: Service, in tables: ClusterTables, now: Timestamp
     ) -> [Change] {
@@ -191,7 +191,7 @@ extension EngineAPI {
             status: .created)
     }
 
-    /// The account for pulling: of the request, else the one that `registryAuthFrom` names.
+    /// The credentials for pulling: from the request, otherwise from the spec that `registryAuthFrom` names.
     fileprivate func registryAuth(for service: Service, _ exchange: Exchange) throws(Failure) -> RegistryAuth? {
         if let credentials = try exchange.credentials() { return credentials.stored }
         switch exchange.query["registryAuthFrom"] {
@@ -202,8 +202,8 @@ extension EngineAPI {
         }
     }
 
-    /// Writes the digest behind the image's name, where the client asks for it: `resolveImage=true`, or an API
-    /// version before 1.30, whose clients leave it to the daemon.
+    /// Appends the digest to the image name if the client passes `resolveImage=true`, or uses an API version before
+    /// 1.30, whose clients leave this to the daemon.
     fileprivate func pinImage(
         of spec: inout ServiceSpec, _ exchange: Exchange, warnings: inout [String]
     ) async throws {
@@ -218,7 +218,7 @@ extension EngineAPI {
             let resolved = try await resolve(image, credentials: account)
             spec.task.container.image = "\(image)@\(resolved.digest)"
             if spec.task.placement.platforms.isEmpty {
-                // What belongs to no platform, as signatures, is listed as of an unknown one.
+                // Manifests without a platform, such as signatures, are listed with the OS "unknown".
                 spec.task.placement.platforms = resolved.platforms.filter { $0.os != "unknown" }.map {
                     Platform(architecture: $0.architecture, os: $0.os)
                 }
@@ -231,10 +231,10 @@ extension EngineAPI {
         }
     }
 
-    /// Tasks that run and are ready, against those that are to run.
+    /// Counts the running and ready tasks, and the desired ones.
     ///
-    /// - Parameter expectsFinished: Docker counts each replica as one that is to run, also where it has done its work and does not start
-    ///   again; of global services it does not.
+    /// - Parameter expectsFinished: count a replica as desired even if it has completed and will not restart, as Docker
+    ///   does for replicated services but not for global ones.
     static func status(
         of service: Service, _ tables: ClusterTables, expectsFinished: Bool = true
     ) -> Docker.ServiceStatus {
@@ -245,10 +245,10 @@ extension EngineAPI {
         var wanted: UInt64 = 0
         var finished: UInt64 = 0
         for task in tables.tasks(of: service.id) {
-            // What was said last of a node that is down may be long over.
+            // The last status from a node that is down may be long out of date.
             let isLost = task.nodeID.flatMap { tables.nodes[$0] }?.status.state == .down
             if task.status.state == .running, !task.status.isUnready, !isLost { running += 1 }
-            // A task of an earlier version of the service has completed other work.
+            // Do not count a task that completed for an earlier version of the service.
             if task.status.state == .complete, !runsOnce || task.desiredState <= .running { completed += 1 }
             guard task.desiredState <= .running, !task.awaitsPredecessor else { continue }
             if runsOnce, task.status.state == .complete { finished += 1 } else { wanted += 1 }
@@ -261,9 +261,9 @@ extension EngineAPI {
 }
 
 extension RegistryCredentials {
-    /// What nodes need of it; nil where there is nothing that they could show.
+    /// The part that nodes need; nil if there are no usable credentials.
     fileprivate var stored: RegistryAuth? {
-        // As Docker's credential helpers write it, and as the nodes' image stores read it.
+        // The format that Docker's credential helpers write and the nodes' image stores read.
         if !identityToken.isEmpty { return RegistryAuth(username: "<token>", password: identityToken) }
         return username.isEmpty && password.isEmpty ? nil : RegistryAuth(username: username, password: password)
     }

@@ -7,7 +7,7 @@ import Primitives
 
 enum SwarmRoute: SubjectRoute {
     case inspect, initialize, join, leave, update, unlockKey, unlock
-    /// Not Docker's.
+    /// Extensions of Docker's API.
     case recover, backup, restore, networkCheck
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
@@ -137,12 +137,13 @@ extension EngineAPI {
             let warning = try await cluster.leave(force: exchange.query.flag("force"))
             return try warning.map { try Reply.json(Docker.LeaveAnswer(Warning: $0)) } ?? Reply.empty()
         } catch let failure as Failure where failure.code == .failedPrecondition {
-            // Docker's status where a manager can leave with `force` only.
+            // Docker's status code for a manager that can leave only with `force`.
             throw Failure(.unavailable, failure.message)
         }
     }
 
-    /// Of the key that managers are to be locked with: who has it before they are cannot lose it with them.
+    /// Header with the unlock key to set. A client that has the key before the managers are locked cannot lose it when
+    /// they fail.
     private static let lockHeader = HTTPField.Name("X-Swarm-Unlock-Key")
 
     fileprivate func swarmUnlockKey(_ exchange: Exchange) async throws -> Response {

@@ -45,7 +45,7 @@ extension EngineAPI {
     }
 }
 
-/// Which tasks a list asks for; names of services and nodes are resolved once.
+/// The filters of a task list. Service and node names are resolved once.
 struct TaskSelection {
     private let filters: Filters
     private let services: [ServiceID]
@@ -62,7 +62,7 @@ struct TaskSelection {
         for name in filters["node"] { nodes.append(try Lookup.node(name, in: tables).id) }
         var desired: [TaskState] = []
         for name in filters["desired-state"] {
-            // `accepted` is what `docker node ps` asks for beside `running`.
+            // `docker node ps` asks for `accepted` as well as `running`.
             desired.append(try TaskState(dockerName: name, default: .running, field: "filters.desired-state"))
         }
         wantsUpToDate = try filters.boolean("_up-to-date")
@@ -78,7 +78,7 @@ struct TaskSelection {
         return candidates.filter { task in
             (nodes.isEmpty || task.nodeID.map(nodes.contains) == true)
                 && (desired.isEmpty || desired.contains(task.shownDesiredState)
-                    // A job's task, which is to be complete, runs until then.
+                    // A job's task has the desired state `complete`, and is meant to run until then.
                     || desired.contains(task.desiredState) && !task.status.state.isTerminal)
                 && filters.allowsID(task.id.description)
                 && filters.allowsPrefix("name", of: task.name)
@@ -90,7 +90,7 @@ struct TaskSelection {
         }
     }
 
-    /// A rollback keeps the tasks that it finds as they should be, though they bear an older version.
+    /// A rollback keeps tasks that already match the spec, although they have an older version.
     private func isUpToDate(_ task: ClusterTask, of service: Service, _ tables: ClusterTables) -> Bool {
         if task.serviceVersion == service.taskVersion || task.isOfJob {
             return task.serviceVersion == service.taskVersion

@@ -3,7 +3,7 @@ import HTTPTypes
 import Hummingbird
 import Primitives
 
-/// What changes a container that is there.
+/// Operations on existing containers.
 extension EngineAPI {
     func perform(
         _ command: ContainerRoute.Command, on name: String, _ exchange: Exchange
@@ -31,14 +31,14 @@ extension EngineAPI {
         case .update:
             let body = try await exchange.body(HostConfig.self)
             var changes = body.value
-            // Clients of that time send 0 for what is to stay, which lifts the limit today.
+            // These clients send 0 for "unchanged", which now means "unlimited".
             if exchange.target.isOlder(thanMinor: 40) { changes.PidsLimit = nil }
             let warnings = try body.warnings() + (try await containers.update(name, changes))
             return try Reply.json(Docker.ContainerUpdated(Warnings: warnings))
         case .wait: return try await containerWait(name, exchange)
         case .exec: return try await execCreate(in: name, exchange)
         }
-        // Clients take the one for "it runs already".
+        // Clients read 304 as "already started" or "already stopped".
         return Reply.empty(isDone ? .noContent : .notModified)
     }
 
@@ -56,7 +56,7 @@ extension EngineAPI {
         return try Reply.json(Docker.ContainerTop(Titles: rows.first ?? [], Processes: Array(rows.dropFirst())))
     }
 
-    /// Removes those that do not run. The cluster removes its tasks' own.
+    /// Removes containers that are not running, except those of tasks, which the cluster removes.
     func containerPrune(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["until", "label", "label!"])
         let until = try filters["until"].map { try Query.timeOrAge($0, "filters.until", now: cluster.now()) }.min()
@@ -67,7 +67,7 @@ extension EngineAPI {
                 until.map({ container.created < $0 }) ?? true
             else { continue }
             do {
-                // One that is damaged goes, too.
+                // Ignore errors, so that a damaged container is removed too.
                 let size = try? await files.sizes(of: container.id)
                 try await containers.remove(container.id, force: false, withVolumes: false)
                 report.ContainersDeleted.append(container.id)
@@ -82,7 +82,7 @@ extension EngineAPI {
 }
 
 extension Query {
-    /// - Throws: ``Failure`` with code `invalidArgument` for what is no whole number.
+    /// - Throws: ``Failure`` with code `invalidArgument` if the value is not an integer.
     func number(_ name: String) throws(Failure) -> Int? {
         guard let text = self[name] else { return nil }
         guard let number = Int(text) else {
@@ -91,7 +91,7 @@ extension Query {
         return number
     }
 
-    /// `h` and `w`.
+    /// Reads the parameters `h` and `w`.
     func terminalSize() throws(Failure) -> TerminalSize {
         guard let rows = UInt16(self["h"] ?? ""), let columns = UInt16(self["w"] ?? "") else {
             throw Failure(.invalidArgument, "h and w are required: the terminal's height and width in characters")

@@ -12,7 +12,7 @@ extension EngineAPI {
         try definition.moveHardwareAddress()
         try definition.check()
         let unsupported = try body.unsupported()
-        // Without them something else would be mounted.
+        // Ignoring a mount option would mount something else than requested.
         if let option = unsupported.first(where: { $0.lowercased().hasPrefix("hostconfig.mounts") }) {
             throw Failure(.invalidArgument, "\(option) is not supported: mount it another way")
         }
@@ -25,7 +25,7 @@ extension EngineAPI {
             Docker.ContainerCreated(Id: id, Warnings: try body.warnings() + warnings), status: .created)
     }
 
-    /// Without the slash that clients may put before it.
+    /// Validates a container name, and strips the leading slash that clients may add.
     static func checkedName(_ text: String) throws(Failure) -> String {
         let name = text.hasPrefix("/") ? String(text.dropFirst()) : text
         let bytes = Array(name.utf8)
@@ -41,7 +41,7 @@ extension EngineAPI {
         return name
     }
 
-    /// Clients pull the image for the platform when they are told that it is not there.
+    /// Throws `notFound` on a platform mismatch, which makes clients pull the image for the requested platform.
     private func checkPlatform(_ text: String, of image: String) async throws {
         let wanted = try ImagePlatform(text)
         let record = try await images.inspect(image)
@@ -56,7 +56,7 @@ extension EngineAPI {
 }
 
 extension ImagePlatform {
-    /// `OS`, `ARCHITECTURE` or `OS/ARCHITECTURE[/VARIANT]`; images are not told apart by variants.
+    /// Parses `OS`, `ARCHITECTURE` or `OS/ARCHITECTURE[/VARIANT]`. The variant is ignored.
     init(_ text: String) throws(Failure) {
         let parts = text.lowercased().split(separator: "/", omittingEmptySubsequences: false).map(String.init)
         let names = ["x86_64": "amd64", "x86-64": "amd64", "aarch64": "arm64"]
@@ -71,7 +71,7 @@ extension ImagePlatform {
 }
 
 extension Docker.ContainerCreate {
-    /// Nothing and `default` mean the network `bridge`.
+    /// An empty network mode and `default` both mean `bridge`.
     fileprivate mutating func nameDefaultNetwork() throws(Failure) {
         var host = HostConfig ?? Docker.HostConfig()
         if ["", "default"].contains(host.NetworkMode ?? "") {
@@ -83,16 +83,17 @@ extension Docker.ContainerCreate {
         HostConfig = host
     }
 
-    /// Clients that do not know a field's meaning send it all the same: some send what an inspection has told them.
+    /// Clears fields that are newer than the client's API version. Such clients may still send them, copied from an
+    /// inspect response.
     fileprivate mutating func forget(whatIsNewFor client: RequestTarget) {
-        // They remove the container themselves, and take it for an error when it has gone.
+        // These clients remove the container themselves, and fail if it is already gone.
         if client.isOlder(thanMinor: 25) { HostConfig?.AutoRemove = nil }
         guard client.isOlder(thanMinor: 44), var endpoints = NetworkingConfig?.EndpointsConfig else { return }
         for name in endpoints.keys.sorted() { endpoints[name]??.MacAddress = nil }
         NetworkingConfig?.EndpointsConfig = endpoints
     }
 
-    /// Before API 1.44 a container had one hardware address; now each of its places in networks has.
+    /// Moves the container-wide MAC address, used before API 1.44, to the endpoint of the main network.
     fileprivate mutating func moveHardwareAddress() throws(Failure) {
         guard let address = config.MacAddress, !address.isEmpty, let mode = HostConfig?.NetworkMode else { return }
         guard !["host", "none"].contains(mode), !mode.hasPrefix("container:") else {

@@ -1,15 +1,15 @@
 import DockerSchema
 import Primitives
 
-/// Which containers a list is to have: the query and the filters of `GET /containers/json`.
+/// The query and filters of `GET /containers/json`.
 struct ContainerFilter {
-    /// What has to be looked up before.
+    /// Filter values that the caller has to resolve first.
     struct Limits {
         /// Ids of images; nil: any.
         var ancestors: Set<String>?
         /// Ids of containers; nil: any.
         var ids: Set<String>?
-        /// Places in the list of all, which has the newest first.
+        /// Indexes into the list of all containers, which is sorted newest first.
         var older: Int?
         var newer: Int?
     }
@@ -17,7 +17,7 @@ struct ContainerFilter {
     let ancestors: [String]
     let before: [String]
     let since: [String]
-    /// Nil: as many as there are.
+    /// nil means no limit.
     let limit: Int?
     private let filters: Filters
     private let includesEnded: Bool
@@ -39,7 +39,7 @@ struct ContainerFilter {
         before = query.all("before").filter { !$0.isEmpty } + filters["before"]
         since = query.all("since").filter { !$0.isEmpty } + filters["since"]
         limit = try query.number("limit").flatMap { $0 > 0 ? $0 : nil }
-        // The parameters show ended ones, too; the filters of the same names do not.
+        // The parameters `before` and `since` include exited containers; the filters of the same names do not.
         includesEnded =
             query.flag("all") || limit != nil || query["before"] != nil || query["since"] != nil
             || !filters["status"].isEmpty
@@ -84,7 +84,7 @@ struct ContainerFilter {
         return Set(found)
     }
 
-    /// - Parameter index: its place in the list of all.
+    /// - Parameter index: the container's index in the list of all containers.
     func allows(_ container: ContainerDetails, at index: Int, _ limits: Limits) -> Bool {
         let state = container.state
         return (includesEnded || state.isActive)
@@ -112,7 +112,7 @@ struct ContainerFilter {
             } && (exposed.isEmpty && published.isEmpty || allowsPorts(of: container))
     }
 
-    /// One of both filters is enough. What is published is looked for by the node's port, what is exposed by the container's.
+    /// Matching either filter is enough. `publish` matches the host port, `expose` the container port.
     private func allowsPorts(of container: ContainerDetails) -> Bool {
         container.allPorts.contains { name, bindings in
             guard let port = ContainerPortName(name) else { return false }

@@ -64,7 +64,8 @@ extension Docker.ContainerState {
 }
 
 extension Docker.HostConfig {
-    /// As it was sent, but for blanks in places where they mean a default: ``Docker/Container/defaults`` has its name.
+    /// The configuration as sent, without the empty values that mean "default". ``Docker/Container/defaults`` fills
+    /// those in.
     fileprivate var withoutBlanks: Docker.HostConfig {
         func filled(_ text: String?) -> String? { text.flatMap { $0.isEmpty ? nil : $0 } }
         var config = self

@@ -19,7 +19,7 @@ extension EngineAPI {
         var summaries: [Docker.ContainerSummary] = []
         for container in found {
             var summary = Docker.ContainerSummary(container, now: cluster.now())
-            // A name that has gone to another image would mislead.
+            // Show the id if the name now refers to another image.
             if imageNames[summary.Image] != container.imageID, !container.imageID.isEmpty {
                 summary.Image = container.imageID
             }
@@ -32,34 +32,34 @@ extension EngineAPI {
         return try Reply.json(summaries)
     }
 
-    /// What the containers' images are called, and what these names stand for now.
+    /// Maps the containers' image names to the ids that they currently refer to.
     private func namedImages(_ containers: [ContainerDetails]) async throws -> [String: String] {
         var ids: [String: String] = [:]
         for name in Set(containers.compactMap(\.definition.config.Image)) { ids[name] = try await image(name)?.id }
         return ids
     }
 
-    /// Nil where there is none of this name.
+    /// nil if there is no such image.
     private func image(_ name: String) async throws -> ImageRecord? {
         do {
             return try await images.inspect(name)
         } catch let failure as Failure where [.notFound, .invalidArgument].contains(failure.code) { return nil }
     }
 
-    /// Nil where the container has gone since it was looked at.
+    /// nil if the container was removed in the meantime.
     private func sizes(of container: ContainerDetails) async throws -> ContainerSizes? {
         do {
             return try await files.sizes(of: container.id)
         } catch let failure as Failure where failure.code == .notFound { return nil }
     }
 
-    /// The ids of these images and of those that build upon them; nil where none is asked for.
+    /// The ids of these images and of those built on them; nil if `names` is empty.
     private func imagesFrom(_ names: [String]) async throws -> Set<String>? {
         guard !names.isEmpty else { return nil }
         let all = try await images.list()
         var ids: Set<String> = []
         for name in names {
-            // An image that is not there has no containers.
+            // An unknown image matches no containers.
             guard let ancestor = try await image(name) else { continue }
             ids.insert(ancestor.id)
             ids.formUnion(all.filter { $0.isMade(from: ancestor) }.map(\.id))
@@ -75,8 +75,8 @@ extension EngineAPI {
 }
 
 extension ImageRecord {
-    /// Whether its layers and its history go on where those of the other image end. Layers alone do not tell: two versions of an image
-    /// that differ in a label, and even their base image, may have the same ones.
+    /// Whether this image's layers and history extend those of `ancestor`. Layers alone are not enough: two versions of
+    /// an image that differ only in a label, and even their base image, may have the same layers.
     func isMade(from ancestor: ImageRecord) -> Bool {
         guard layers.starts(with: ancestor.layers) else { return false }
         // Some tools write no history.
@@ -87,12 +87,13 @@ extension ImageRecord {
 }
 
 extension ImageStep {
-    /// - Parameter latest: the time of the image's last step. With `SOURCE_DATE_EPOCH`, no step of the base image keeps a later one.
+    /// - Parameter latest: the time of the image's last step. `SOURCE_DATE_EPOCH` clamps later times of the base
+    ///   image's steps to it.
     fileprivate func isSame(as original: ImageStep, latest: Timestamp?) -> Bool {
         guard createdBy == original.createdBy, comment == original.comment, isEmptyLayer == original.isEmptyLayer else {
             return false
         }
-        // A build dates the steps that have no time.
+        // A build assigns a time to steps that have none.
         guard let time = original.created else { return true }
         return created == time || created == latest && created ?? .zero < time
     }

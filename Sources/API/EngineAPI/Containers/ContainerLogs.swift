@@ -16,14 +16,14 @@ extension EngineAPI {
             isFollowed: options.follow, hasTimes: exchange.query.flag("timestamps"), isRaw: isTerminal,
             details: exchange.query.flag("details") ? container.logDetails : nil)
         var headers: HTTPFields = [.contentType: exchange.target.streamType(isTerminal: isTerminal)]
-        // Watching the reader takes the connection: no further request of it would be read.
+        // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
         if options.follow { headers[.connection] = "close" }
         let body = exchange.request.body
         return Response(
             status: .ok, headers: headers,
             body: ResponseBody { response in
                 if options.follow {
-                    // A reader that went away must not leave the log followed.
+                    // Stop following the log when the client disconnects.
                     try await body.consumeWithCancellationOnInboundClose { _ in
                         try await writer.write(lines, to: &response)
                     }
@@ -47,25 +47,25 @@ extension LogOptions {
         tail = try LogOptions.lineCount("tail", in: query)
     }
 
-    /// The same for the logs of tasks, which are read together.
+    /// Also reads `newest`, for the merged logs of several tasks.
     init(ofTasks query: Query) throws(Failure) {
         try self.init(query)
         newest = try LogOptions.lineCount("newest", in: query)
     }
 
-    /// Nil for all.
+    /// nil means all lines.
     private static func lineCount(_ name: String, in query: Query) throws(Failure) -> Int? {
         guard let text = query[name], text != "all" else { return nil }
         guard let count = Int(text) else {
             throw Failure(.invalidArgument, "\(name): \"\(text)\" is neither a number nor \"all\"")
         }
-        // Clients write -1 for all, too.
+        // Clients also send -1 for "all".
         return count < 0 ? nil : count
     }
 }
 
 extension RequestTarget {
-    /// Since API 1.42 the type says whether there are frames.
+    /// Since API 1.42 the content type tells whether there are frame headers.
     func streamType(isTerminal: Bool) -> String {
         isTerminal || isOlder(thanMinor: 42)
             ? "application/vnd.docker.raw-stream" : "application/vnd.docker.multiplexed-stream"
@@ -77,7 +77,7 @@ extension ContainerDetails {
         LogSettings(stored: LogDriver(definition))
     }
 
-    /// - Throws: ``Failure`` where its lines are nowhere.
+    /// - Throws: ``Failure`` if the container keeps no log.
     func checkLog() throws(Failure) {
         guard logSettings.destination == .nowhere else { return }
         throw Failure(
@@ -85,7 +85,8 @@ extension ContainerDetails {
             "configured logging driver does not support reading: container \(name) was created without a log")
     }
 
-    /// Labels and variables that the log driver's options choose, and its tag, as `docker logs --details` shows them.
+    /// The labels and environment variables selected by the log options, and the tag, as `docker logs --details` shows
+    /// them.
     fileprivate var logDetails: String {
         let attributes = logSettings.attributes
         var chosen = attributes.chosen(
@@ -95,27 +96,27 @@ extension ContainerDetails {
                 containerID: id, containerName: name, imageID: imageID, imageName: definition.config.Image ?? "")
             chosen["tag"] = source.expanded(tag)
         }
-        // Escaped as in a query, since clients take them apart at commas and blanks.
+        // Percent-encoded, because clients split at commas and spaces.
         return chosen.sorted { $0.key < $1.key }
             .map { "\(PercentCoding.encode($0.key))=\(PercentCoding.encode($0.value))" }.joined(separator: ",")
     }
 }
 
-/// Writes a container's log as clients of Docker's API read it.
+/// Formats a container's log for Docker API clients.
 struct ContainerLogWriter {
-    /// Each line is sent when it comes.
+    /// Send each line at once instead of batching.
     var isFollowed = false
     var hasTimes = false
-    /// A terminal's bytes come as they are.
+    /// Terminal output is sent without frame headers.
     var isRaw: Bool
-    /// Nil where nobody asked for them.
+    /// nil unless the client asked for details.
     var details: String? = nil
 
     @concurrent
     func write(
         _ lines: AsyncThrowingStream<ContainerLogLine, any Error>, to response: inout any ResponseBodyWriter
     ) async throws {
-        // Of each stream, whether its last piece had its newline: only a line's first piece has a time before it.
+        // Per stream, whether the last chunk ended mid-line. Only a line's first chunk gets the prefix.
         var isWithinLine = [false: false, true: false]
         var pieces = ByteBuffer()
         do {

@@ -4,7 +4,8 @@ import NIOCore
 import Primitives
 
 extension EngineAPI {
-    /// A sample a second, or one: with the sample before it, unless `one-shot` asks for an answer at once.
+    /// Streams one sample per second, or returns a single one. A single sample includes a previous reading, unless
+    /// `one-shot` asks for an immediate response.
     func containerStats(_ name: String, _ exchange: Exchange) async throws -> Response {
         let container = try await containers.container(name)
         guard exchange.query.flag("stream", default: true) else {
@@ -17,7 +18,7 @@ extension EngineAPI {
         }
         let body = exchange.request.body
         return Response(
-            // Watching the reader takes the connection: no further request of it would be read.
+            // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
             status: .ok, headers: [.contentType: "application/json", .connection: "close"],
             body: ResponseBody { writer in
                 try await body.consumeWithCancellationOnInboundClose { _ in
@@ -32,9 +33,9 @@ extension EngineAPI {
         for await line in lines { try await writer.write(line) }
     }
 
-    /// Of each container that is still there; those that have gone since they were found are left out.
+    /// The stats JSON of each container. Containers that were removed in the meantime are omitted.
     ///
-    /// - Parameter isOneShot: without waiting for something to compare with.
+    /// - Parameter isOneShot: take one reading only, instead of waiting for a second to compare with.
     static func usage(
         of containers: [UsageText], _ port: any ContainerPort, isOneShot: Bool
     ) async throws -> [[UInt8]] {

@@ -2,10 +2,10 @@ import DockerSchema
 import Primitives
 
 extension ContainerState {
-    /// Whether it is in the way of a removal; also between two attempts.
+    /// Whether the state prevents removal. Includes the pause between two restarts.
     var isActive: Bool { [.running, .paused, .restarting].contains(phase) }
 
-    /// What `docker ps` shows of it: `Up 3 minutes (healthy)`.
+    /// The status as `docker ps` shows it: `Up 3 minutes (healthy)`.
     func text(at now: Timestamp) -> String {
         let age = startedAt.map { (now - $0).inWords } ?? ""
         let end = finishedAt.map { (now - $0).inWords } ?? ""
@@ -31,13 +31,14 @@ extension ContainerDetails {
     var labels: [String: String] { definition.config.Labels ?? [:] }
     var networkMode: String { definition.HostConfig?.NetworkMode.flatMap { $0.isEmpty ? nil : $0 } ?? "bridge" }
 
-    /// One line, with the words that have blanks in quotes.
+    /// The command as one line. Arguments that contain spaces are quoted.
     var commandLine: String {
         let arguments = command.dropFirst().map { $0.contains(" ") ? "'\($0)'" : $0 }
         return ([command.first ?? ""] + arguments).joined(separator: " ")
     }
 
-    /// Ports by `80/tcp`: nil for one that its image or the request only names. Nothing while it does not run.
+    /// Bindings by port (`80/tcp`); nil for a port that is exposed but not published. Empty unless the container is
+    /// active.
     var allPorts: [String: [Docker.PortBinding]?] {
         guard state.isActive else { return [:] }
         var all: [String: [Docker.PortBinding]?] = [:]
@@ -47,7 +48,7 @@ extension ContainerDetails {
     }
 }
 
-/// `80/tcp`: a port of a container.
+/// A container port, such as `80/tcp`.
 struct ContainerPortName: Hashable, Comparable {
     var number: UInt16
     var transport: String
@@ -57,7 +58,7 @@ struct ContainerPortName: Hashable, Comparable {
         self.transport = transport
     }
 
-    /// Without a name behind the slash it is tcp.
+    /// The protocol defaults to tcp.
     init?(_ text: some StringProtocol) {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count <= 2, let number = UInt16(parts[0]) else { return nil }

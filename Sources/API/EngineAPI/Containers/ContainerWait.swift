@@ -4,7 +4,8 @@ import NIOCore
 import Primitives
 
 extension EngineAPI {
-    /// `docker run` starts the container when the answer's head is there: from then on no end is missed.
+    /// Sends the response head only once the wait is registered. `docker run` starts the container when it gets the
+    /// head, so no exit is missed.
     func containerWait(_ name: String, _ exchange: Exchange) async throws -> Response {
         let text = exchange.query["condition"] ?? WaitCondition.notRunning.rawValue
         guard let condition = WaitCondition(rawValue: text) else {
@@ -14,7 +15,7 @@ extension EngineAPI {
         guard await wait.hasBegun else { return try Reply.json(Docker.ContainerWait(try await wait.end)) }
         let body = exchange.request.body
         return Response(
-            // Watching the reader takes the connection: no further request of it would be read.
+            // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
             status: .ok, headers: [.contentType: "application/json", .connection: "close"],
             body: ResponseBody { writer in
                 let answer = try await body.consumeWithCancellationOnInboundClose { _ in try await wait.answer }
@@ -24,7 +25,7 @@ extension EngineAPI {
     }
 }
 
-/// Waits for a container until it is let go of.
+/// A wait for a container, cancelled when this object is released.
 private final class ContainerWaiting: Sendable {
     private let work: Task<ContainerEnd, any Error>
     private let begun: AsyncStream<Void>
@@ -40,7 +41,7 @@ private final class ContainerWaiting: Sendable {
 
     deinit { work.cancel() }
 
-    /// False: it is over already, or has failed.
+    /// False if the wait has already finished or failed.
     var hasBegun: Bool {
         get async {
             for await _ in begun { return true }
@@ -48,7 +49,7 @@ private final class ContainerWaiting: Sendable {
         }
     }
 
-    /// Where the status is sent already, a failure is told in the answer.
+    /// The response body. Failures are reported in it, because the status is already sent.
     var answer: Docker.ContainerWait {
         get async throws {
             do {

@@ -2,7 +2,7 @@ import HTTPTypes
 import Hummingbird
 import Primitives
 
-/// What is asked of containers, but for their files (``ContainerFileRoute``) and streams (``StreamRoute``).
+/// Container routes, except for files (``ContainerFileRoute``) and streams (``StreamRoute``).
 enum ContainerRoute: SubjectRoute {
     /// `GET /containers/{id}/…`
     enum Question: String {

@@ -3,7 +3,7 @@ import HTTPTypes
 import Hummingbird
 import Primitives
 
-/// Programs that are run in containers beside their own; ``StreamRoute`` starts them.
+/// Routes for execs. ``StreamRoute`` has the one that starts them.
 enum ExecRoute: SubjectRoute {
     case inspect(String), resize(String)
 
@@ -54,13 +54,13 @@ extension ExecRequest {
         output = body.AttachStdout ?? false
         error = body.AttachStderr ?? false
         detachKeys = body.DetachKeys ?? ""
-        // What it is looked for with is refused now, not when somebody types it.
+        // Validate the detach keys now, not when the user types them.
         if !detachKeys.isEmpty { _ = try DetachKeys(parameter: detachKeys) }
     }
 }
 
 extension TerminalSize {
-    /// Docker's height and width; nil where one is missing or 0.
+    /// Reads Docker's `[height, width]`; nil if either is missing or 0.
     init?(_ size: [UInt16]?) {
         guard let size, size.count == 2, size.allSatisfy({ $0 > 0 }) else { return nil }
         self.init(columns: size[1], rows: size[0])

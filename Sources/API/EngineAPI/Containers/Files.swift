@@ -5,7 +5,7 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// What reads and writes containers' files: to and from archives, as differences to their image, and as images.
+/// Routes for containers' files: archive upload and download, diff against the image, export and commit.
 enum ContainerFileRoute: SubjectRoute {
     case status(String), read(String), write(String)
     case changes(String), export(String), commit
@@ -91,7 +91,7 @@ enum ContainerFileRoute: SubjectRoute {
             reference: query["repo"].map { EngineAPI.reference($0, tag: query["tag"]) } ?? "",
             comment: query["comment"] ?? "", author: query["author"] ?? "",
             pauses: query.flag("pause", default: true),
-            // Each may hold several lines: some clients give them as one text.
+            // A parameter may hold several lines, because some clients send all changes in one string.
             changes: query.all("changes").flatMap { $0.split(separator: "\n").map(String.init) },
             definition: definition)
         do {
@@ -113,7 +113,8 @@ extension Docker.PathStatus {
             linkTarget: status.linkTarget)
     }
 
-    /// Go's io/fs.FileMode: permissions as everywhere, a bit for each kind, and bits of its own for what chmod(1) adds.
+    /// Converts to Go's io/fs.FileMode: the usual permission bits, one bit per file type, and Go's own bits for setuid,
+    /// setgid and sticky.
     static func goMode(_ mode: UInt32) -> UInt32 {
         let kind: UInt32 =
             switch mode & S_IFMT {

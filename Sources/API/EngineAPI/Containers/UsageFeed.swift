@@ -1,13 +1,13 @@
 import NIOCore
 import Primitives
 
-/// What containers use, for all who follow it: they are looked at together, once a second, and whoever follows the same container is sent
-/// the same line.
+/// Streams container stats to all subscribers. Containers are sampled together once per second, and subscribers of the
+/// same container share each encoded line.
 actor UsageFeed {
     private struct Followed {
-        /// As it was when somebody came last.
+        /// The container's name when the last subscriber joined.
         var name = ""
-        /// Nil until it was looked at.
+        /// nil until the first sample.
         var last: UsageReading?
         var firstLook = ContinuousClock.now
         var readers: [Int: AsyncStream<ByteBuffer>.Continuation] = [:]
@@ -15,24 +15,25 @@ actor UsageFeed {
 
     private let makeMeter: @Sendable () -> any UsageMeter
     private let pause: Duration
-    /// By the container's id.
+    /// Keyed by container id.
     private var followed: [String: Followed] = [:]
     private var lastReader = 0
-    /// These two are there as long as anybody follows.
+    /// The meter and the task exist only while there are subscribers.
     private var meter: (any UsageMeter)?
     private var work: Task<Void, Never>?
 
-    /// - Parameter pause: between two looks.
+    /// - Parameter pause: the sampling interval.
     init(pause: Duration = EngineLimits.statsPause, _ makeMeter: @escaping @Sendable () -> any UsageMeter) {
         self.pause = pause
         self.makeMeter = makeMeter
     }
 
-    /// A line a second, until the container is removed. One that runs is compared with the second before: of that nobody knows at first.
+    /// Yields one line per second until the container is removed. For a running container the first line needs two
+    /// samples.
     ///
     /// - Parameter id: 64 hexadecimal digits.
     func lines(of id: String, named name: String) async -> AsyncStream<ByteBuffer> {
-        // Who is slow gets the newest.
+        // A slow subscriber gets only the newest line.
         let (lines, reader) = AsyncStream.makeStream(of: ByteBuffer.self, bufferingPolicy: .bufferingNewest(1))
         lastReader += 1
         let number = lastReader
@@ -58,7 +59,7 @@ actor UsageFeed {
     private func lookAgainAndAgain() async {
         while !followed.isEmpty {
             try? await Task.sleep(for: pause)
-            // Of less than half of that the difference says little.
+            // Skip containers first sampled less than half an interval ago: the difference would say little.
             let latest = ContinuousClock.now - pause / 2
             await look(at: followed.filter { $0.value.firstLook <= latest }.keys.sorted())
         }
@@ -81,7 +82,7 @@ actor UsageFeed {
             return
         }
         followed[id]?.last = reading
-        // The first look alone has nothing to compare with; clients would show nothing for it.
+        // The first sample has nothing to compare with, and clients would show nothing for it.
         if container.last == nil, case .running = reading { return }
         let line = ByteBuffer(bytes: json + [UInt8(ascii: "\n")])
         for reader in container.readers.values { reader.yield(line) }

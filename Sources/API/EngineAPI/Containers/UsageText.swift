@@ -2,14 +2,14 @@ import DockerSchema
 import LinuxSystem
 import Primitives
 
-/// What a container uses, as `GET /containers/{id}/stats` says it: a `Docker.ContainerStats`, written by hand, since for those who follow a
-/// hundred containers there are a hundred a second.
+/// Encodes the `Docker.ContainerStats` JSON of `GET /containers/{id}/stats`. Written by hand for speed: following a
+/// hundred containers takes a hundred per second.
 struct UsageText {
     let id: String
     let name: String
 
-    /// - Parameter former: the reading before, where there was one.
-    /// - Returns: nil for a container that is gone.
+    /// - Parameter former: the previous reading, if any.
+    /// - Returns: nil if the container was removed.
     func json(_ reading: UsageReading, after former: UsageReading?) -> [UInt8]? {
         switch (reading, former) {
         case (.gone, _): nil
@@ -20,8 +20,8 @@ struct UsageText {
     }
 
     /// - Parameters:
-    ///   - usage: nil where it does not run.
-    ///   - former: clients make percentages of the difference; nil where there is nothing to compare with.
+    ///   - usage: nil if the container is not running.
+    ///   - former: the previous usage, from which clients compute percentages; nil if there is none.
     private func json(_ usage: ContainerUsage?, after former: ContainerUsage?) -> [UInt8] {
         var json = HandwrittenJSON(reserving: 4 << 10)
         json.add("{\"blkio_stats\":{\"io_service_bytes_recursive\":[")

@@ -2,16 +2,16 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// A request's body that is read to its end, whatever its receiver takes of it.
+/// A request body that is read to its end, even if its consumer stops early.
 ///
-/// A connection that ends with the answer is not read from any more by the server: who sends all before reading, as managers do for their
-/// clients, would wait for ever.
+/// With `Connection: close`, the server stops reading once it has responded. A client that sends everything before it
+/// reads, as a forwarding manager does, would block forever.
 struct WholeUpload: Sendable {
     private let pieces = Handover<Result<ByteBuffer, any Error>>()
     private let reading: Task<Void, Never>
 
     init(_ body: RequestBody) {
-        // Ends with the request, or its connection.
+        // Finishes at the end of the request, or when the connection closes.
         reading = Task { [pieces] in
             do {
                 for try await piece in body { await pieces.send(.success(piece)) }
@@ -20,18 +20,18 @@ struct WholeUpload: Sendable {
         }
     }
 
-    /// To be read once.
+    /// Can be iterated only once.
     var body: UploadBody {
         AsyncThrowingStream<ByteBuffer, any Error> { [pieces] in try await pieces.next()?.get() }
     }
 
-    /// Drops what nobody has taken.
+    /// Reads and discards the rest of the body.
     func drain() async {
         await pieces.abandon()
         await reading.value
     }
 
-    /// The answer to an upload that failed: the rest is read behind it.
+    /// The response to a failed upload. The rest of the body is drained after it is sent.
     func response(to failure: any Error) -> Response {
         let answer = BriefAnswer(failure: failure)
         var response = answer.response

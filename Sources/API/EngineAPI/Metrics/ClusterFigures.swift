@@ -5,7 +5,7 @@ import Primitives
 import Telemetry
 
 extension Exposition {
-    /// The cluster in numbers. Docker has no figures of single services and nodes.
+    /// Adds the cluster's metrics. Those per service and per node do not exist in Docker.
     mutating func add(_ reading: ClusterReading, _ omitted: inout Omissions) {
         let tables = reading.tables
         add(ClusterMetric.leader, reading.isLeader)
@@ -48,7 +48,7 @@ extension Exposition {
                 "service": service.spec.name, "stack": service.spec.labels["com.docker.stack.namespace"] ?? "",
                 "mode": service.spec.mode.kind.rawValue,
             ]
-            // Nobody is to be told for ever that a task is missing which has done its work.
+            // A task that has completed its work must not be reported as missing forever.
             return (service, labels, EngineAPI.status(of: service, reading.tables, expectsFinished: false))
         }
         add(ClusterMetric.wantedTasks) { samples in
@@ -61,7 +61,7 @@ extension Exposition {
             for (service, labels, _) in labelled {
                 let counts = reading.endedTasks[service.id] ?? [:]
                 for state in TaskState.allCases {
-                    // From the first one on an increase can be seen where there was a 0 before.
+                    // Export 0 for the usual states, so that the first increase is visible.
                     let usual: UInt64? = [.complete, .failed, .rejected].contains(state) ? 0 : nil
                     if let count = counts[state] ?? usual { samples.add(count, labels.with("state", state.name)) }
                 }
@@ -69,7 +69,7 @@ extension Exposition {
         }
         add(ClusterMetric.updates) { samples in
             for (service, labels, _) in labelled {
-                // A job that has failed for good is `paused` here, as it is for Docker's clients.
+                // A job that has failed permanently is `paused` here, as it is for Docker clients.
                 let state = Jobs.update(of: service, reading.tables)?.State ?? service.update?.state.dockerName
                 if let state { samples.add(1, labels.with("state", state)) }
             }

@@ -2,7 +2,7 @@ import LinuxSystem
 import Primitives
 import Telemetry
 
-/// What containers and their machine use, in cAdvisor's words: pure.
+/// Formats the resource usage of containers and the machine as cAdvisor's metrics. No I/O.
 struct ContainerFigures {
     /// A container, or the machine, with its labels.
     struct Observed {
@@ -11,7 +11,7 @@ struct ContainerFigures {
         /// Nil for the machine.
         var entry: ContainerCensus.Entry?
 
-        /// cAdvisor takes the id from the container's cgroup, which is this one where Docker runs it.
+        /// cAdvisor's `id` label is the container's cgroup path. This is the path that it would have under Docker.
         init(_ entry: ContainerCensus.Entry, _ usage: ContainerUsage) {
             labels = ["id": "/docker/" + entry.id, "image": entry.image, "name": entry.name]
             labels.add(containerLabels: entry.labels)
@@ -80,7 +80,7 @@ struct ContainerFigures {
         add(.processorTime, to: &exposition, ("cpu", "total"), nanoseconds: \.cpuNanoseconds)
         add(.userTime, to: &exposition, nanoseconds: \.userNanoseconds)
         add(.systemTime, to: &exposition, nanoseconds: \.systemNanoseconds)
-        // Of those alone that have a quota.
+        // Only for containers with a CPU quota.
         add(UsageMetric.periods, to: &exposition) { $0.hasQuota ? $0.usage.periods : nil }
         add(UsageMetric.throttledPeriods, to: &exposition) { $0.hasQuota ? $0.usage.throttledPeriods : nil }
         exposition.add(UsageMetric.throttledTime) { samples in
@@ -97,7 +97,7 @@ struct ContainerFigures {
         var places = MemoryPlaces(NamedCounts().names)
         let details = all.map { observed in
             let counts = observed.usage.memoryDetails
-            // All containers of a machine have the same.
+            // All containers of a machine share the same names, so the lookup is reused.
             if counts.names !== places.names { places = MemoryPlaces(counts.names) }
             return (observed, MemoryDetails(counts, places))
         }
@@ -209,7 +209,7 @@ extension ContainerFigures.Observed {
     fileprivate var hasQuota: Bool { (entry?.limits.quotaMicroseconds ?? 0) > 0 }
 }
 
-/// Where in a memory.stat the figures stand that count here. Cgroup v1 tells those of a whole group with `total_` before them.
+/// The indexes of the relevant counters in memory.stat. Cgroup v1 prefixes the hierarchical counters with `total_`.
 private struct MemoryPlaces {
     let names: NamedCounts.Names
     let inactiveFiles, anonymous, files, mappedFiles, swap, faults, majorFaults: Int?

@@ -23,10 +23,10 @@ extension EngineAPI {
     }
 }
 
-/// Looks at everything for a scrape. Those who ask at the same time are told the same.
+/// Collects all metrics for a scrape. Concurrent scrapes share one result.
 actor Scrapes {
     private var underWay: [Exposition.Format: Task<ByteBuffer, Never>] = [:]
-    /// Keeps the files open that containers' figures are in, until nobody has asked for a while.
+    /// Keeps the containers' stats files open until there has been no scrape for a while.
     private var meter: (any UsageMeter)?
     private var measured: Set<String> = []
     private var rest: Task<Void, Never>?
@@ -36,7 +36,7 @@ actor Scrapes {
 
     func text(_ format: Exposition.Format, of api: EngineAPI) async -> ByteBuffer {
         if let task = underWay[format] { return await task.value }
-        // Ends by itself: what it asks is on this node, and has time limits.
+        // Needs no cancellation: everything it awaits is local and has a timeout.
         let task = Task { await look(format, api) }
         underWay[format] = task
         defer { underWay[format] = nil }
@@ -44,7 +44,7 @@ actor Scrapes {
     }
 
     private func look(_ format: Exposition.Format, _ api: EngineAPI) async -> ByteBuffer {
-        // To make room again and again would take longer than all else.
+        // Reserve the buffer up front: growing it repeatedly would dominate the scrape.
         var exposition = Exposition(format, reserving: lastBytes + lastBytes / 8)
         if facts == nil { facts = await api.node.facts() }
         if let facts { exposition.add(facts) }
@@ -87,11 +87,11 @@ actor Scrapes {
     }
 }
 
-/// What has no figures of its own, as there is too much of it.
+/// Counts the objects whose metrics are omitted because there are too many.
 struct Omissions {
     private var counts: [(kind: String, count: Int)] = []
 
-    /// Always the same ones, as far as they are there.
+    /// Returns at most `limit` elements, chosen by sort order so that every scrape reports the same ones.
     mutating func first<Element>(
         _ limit: Int, _ kind: String, of all: [Element], by areInOrder: (Element, Element) -> Bool
     ) -> [Element] {

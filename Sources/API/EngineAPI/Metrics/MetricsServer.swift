@@ -6,26 +6,26 @@ public import Logging
 import NIOCore
 public import Primitives
 
-/// Where metrics are told over TCP, in clear and to anybody: there is nothing else at that address.
+/// Serves metrics, and nothing else, over plain TCP without authentication.
 public struct MetricsListener: Sendable {
     let host: String
     let port: Int
-    /// Served at a time. Others wait until one has gone, or has asked for nothing for a while.
+    /// Maximum concurrent connections. Further clients wait until one closes or reaches the idle timeout.
     var connections = EngineLimits.metricsConnections
 
-    /// - Parameter address: `HOST:PORT`, an address of IPv6 in brackets.
+    /// - Parameter address: `HOST:PORT`, with IPv6 addresses in brackets.
     public init(_ address: String) throws(Failure) {
         let place = try ListenAddress(address)
         guard place.port > 0 else { throw ListenAddress.refusal(address) }
         (host, port) = (place.host, place.port)
     }
 
-    /// Until the task is cancelled. Where it cannot listen, it says so once for each reason and tries again: a node does its work without
-    /// being watched.
+    /// Runs until the task is cancelled. If it cannot listen, it logs the reason once and keeps retrying, because a
+    /// node works without monitoring.
     ///
     /// - Parameters:
-    ///   - pause: before it tries again.
-    ///   - owner: names the process that has a port at a host's address, if it is known.
+    ///   - pause: the retry interval.
+    ///   - owner: returns the name of the process that uses a port on an address, if known.
     public func run(
         _ api: EngineAPI, _ logger: Logger, pause: Duration = EngineLimits.metricsRetryPause,
         owner: @Sendable (_ host: String, _ port: UInt16) -> String?

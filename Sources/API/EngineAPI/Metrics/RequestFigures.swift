@@ -2,9 +2,9 @@ import HTTPTypes
 import Synchronization
 import Telemetry
 
-/// What the API has answered, by route: there are as many as there are kinds of requests.
+/// Request counts and latencies by route. The number of series is bounded by the number of routes.
 final class RequestFigures: Sendable {
-    /// Requests of one kind.
+    /// The metrics of one route.
     final class Route: Sendable {
         private let latency = Histogram(.latency)
         private let statuses = Route.known.map { _ in Counter() }
@@ -36,7 +36,7 @@ final class RequestFigures: Sendable {
         var method: String
         var path: String
 
-        /// Whatever nothing answers: clients may make methods and paths up.
+        /// All unmatched requests share one series, because clients can invent methods and paths.
         static let unknown = Kind(method: "", path: "unknown")
 
         init(method: String, path: String) {
@@ -54,7 +54,7 @@ final class RequestFigures: Sendable {
     }
 
     private let routes = Mutex<[Kind: Route]>([:])
-    /// These come thousands of times a second, and need no lock.
+    /// These routes get thousands of requests per second, so they are looked up without a lock.
     private let brief: [BriefRoute: Route]
 
     init() {
@@ -66,7 +66,7 @@ final class RequestFigures: Sendable {
         brief[route]?.note(status: status, after: duration)
     }
 
-    /// - Parameter path: decoded segments of one that something answers; nil for all others together.
+    /// - Parameter path: the decoded segments of a matched route; nil for unmatched requests.
     func route(_ method: HTTPRequest.Method, _ path: [String]?) -> Route {
         let kind = path.map { Kind(method: method.rawValue, path: RequestFigures.name(of: $0)) } ?? .unknown
         return routes.withLock { routes in
@@ -89,7 +89,7 @@ final class RequestFigures: Sendable {
         }
     }
 
-    /// The path with `{name}` where an object's stands: `/services/{name}/update`. Images' names have slashes in them.
+    /// The path with object names replaced by `{name}`: `/services/{name}/update`. Image names can contain slashes.
     private static func name(of path: [String]) -> String {
         guard path.count > 1, let last = path.last else { return "/" + path.joined() }
         if path[0] == "v2" { return registryName(of: path) }
@@ -97,7 +97,7 @@ final class RequestFigures: Sendable {
         return "/\(path[0])/" + (path.count > 2 && end != "{name}" ? "{name}/" : "") + end
     }
 
-    /// The registry's paths have the kind of thing before its name: `/v2/{name}/manifests/{name}`.
+    /// In registry paths the kind of resource precedes its name: `/v2/{name}/manifests/{name}`.
     private static func registryName(of path: [String]) -> String {
         switch try? RegistryCall(path: path) {
         case .tags: "/v2/{name}/tags/list"
@@ -111,7 +111,7 @@ final class RequestFigures: Sendable {
         }
     }
 
-    /// What stands in paths beside names. A name that is one of them is taken for it, and nothing is lost.
+    /// The fixed path segments. An object with such a name is counted under that segment, which is harmless.
     private static let words: Set<String> = [
         "archive", "attach", "backup", "changes", "check", "connect", "create", "df", "disconnect", "exec", "export",
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "pause", "placement",

@@ -1,8 +1,8 @@
 import Synchronization
 
-/// What a build tells its client, between the steps that report it and the connection that sends it.
+/// Queues a build's events between the steps that report them and the client's connection.
 ///
-/// Steps do not wait for the client: if it reads too slowly, lines of output are skipped, but nothing else.
+/// Steps never wait for the client. If it reads too slowly, output lines are dropped, but no other events.
 public final class BuildOutputQueue<Element: Sendable>: Sendable {
     private struct State {
         var waiting: [Element] = []
@@ -15,7 +15,7 @@ public final class BuildOutputQueue<Element: Sendable>: Sendable {
     private let changes: AsyncStream<Void>
     private let change: AsyncStream<Void>.Continuation
 
-    /// - Parameter maximumBytes: of output that has not been read yet.
+    /// - Parameter maximumBytes: the limit for unread output.
     public init(maximumBytes: Int) {
         self.maximumBytes = maximumBytes
         (changes, change) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
@@ -26,9 +26,9 @@ public final class BuildOutputQueue<Element: Sendable>: Sendable {
         change.yield()
     }
 
-    /// Adds a line, unless too many wait already.
+    /// Adds an output line, or drops it if the queue is full.
     ///
-    /// - Parameter bytes: of its text.
+    /// - Parameter bytes: the size of the line's text.
     public func add(line: Element, bytes: Int) {
         let isAdded = state.withLock { state in
             guard state.outputBytes + bytes <= maximumBytes else {
@@ -47,10 +47,10 @@ public final class BuildOutputQueue<Element: Sendable>: Sendable {
 
     public func finish() { change.finish() }
 
-    /// How many lines had no room.
+    /// The number of lines dropped because the queue was full.
     public var skippedLines: Int { state.withLock { $0.skippedLines } }
 
-    /// Everything that waits, or the next thing to come.
+    /// Returns all queued elements, waiting if there are none.
     ///
     /// - Returns: nil once all has been read after ``finish()``, or if the task is cancelled.
     public func next() async -> [Element]? {

@@ -5,7 +5,7 @@ import HummingbirdCore
 import Primitives
 
 extension BuildOrder {
-    /// What the query of `POST /build` says.
+    /// Parses the query of `POST /build`.
     static func read(_ exchange: Exchange, hasSession: Bool = false) throws -> BuildOrder {
         let query = exchange.query
         let outputs = hasSession ? [] : ["outputs"]
@@ -39,16 +39,16 @@ extension BuildOrder {
         return order
     }
 
-    /// Whether the client has a session, and shows BuildKit's messages. With the context as the body a build is as any other, whatever its
-    /// version.
+    /// Whether the client has a BuildKit session and displays BuildKit's messages. A build with the context in the
+    /// request body is an ordinary build, whatever its `version`.
     static func hasSession(_ query: Query) -> Bool {
         guard query["version"] == "2" else { return false }
-        // What is on standard input comes by a request of its own.
+        // A context from standard input arrives in a separate request.
         if query["buildid"]?.hasPrefix("upload-request:") == true { return true }
         return query["remote"] != nil && query["session"] != nil
     }
 
-    /// What becomes of the result of a build with a session.
+    /// An exporter for the result of a session build.
     private struct Output: Codable {
         var type: String?
         var attributes: [String: String]?
@@ -59,7 +59,7 @@ extension BuildOrder {
         }
     }
 
-    /// - Throws: ``Failure`` for what a session has no files for.
+    /// - Throws: ``Failure`` if the context is not available through the session.
     static func readSession(_ exchange: Exchange) throws -> SessionBuild {
         let query = exchange.query
         var order = try read(exchange, hasSession: true)
@@ -79,7 +79,7 @@ extension BuildOrder {
         return build
     }
 
-    /// A list of texts, as the command's options have them.
+    /// Parses a JSON list of strings in the format of the command-line options.
     private static func places(_ query: Query, _ name: String, isTarget: Bool) throws(Failure) -> [CachePlace] {
         guard let text = query[name] else { return [] }
         let texts: [String]
@@ -91,7 +91,7 @@ extension BuildOrder {
         return places
     }
 
-    /// An object of texts; null is as if it were not there.
+    /// Parses a JSON object of strings. Null values are ignored.
     private static func texts(_ query: Query, _ name: String) throws(Failure) -> [String: String] {
         guard let text = query[name] else { return [:] }
         let json: JSONValue
@@ -131,13 +131,13 @@ extension BuildOrder {
         if let text = query["ulimits"] {
             host.Ulimits = try DockerJSON.decode([Docker.Ulimit]?.self, from: text.utf8)
         }
-        // One parameter for each, or all in one.
+        // Either one parameter per host, or a comma-separated list.
         let hosts = query.all("extrahosts").flatMap { $0.split(separator: ",").map(String.init) }
         if !hosts.isEmpty { host.ExtraHosts = hosts }
         return host
     }
 
-    /// All that the client knows: which registries are needed says the Dockerfile.
+    /// Clients send all their credentials, because only the Dockerfile determines which registries are needed.
     private static func accounts(_ exchange: Exchange) throws(Failure) -> [String: RegistryCredentials] {
         let known = try exchange.object([String: Docker.AuthConfig].self, inHeader: "X-Registry-Config")
         return known?.mapValues { RegistryCredentials($0) } ?? [:]

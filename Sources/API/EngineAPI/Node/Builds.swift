@@ -5,12 +5,12 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// Images that are made here, of Dockerfiles.
+/// Routes for building images from Dockerfiles on this node.
 enum BuildRoute: SubjectRoute {
     case build
     /// `docker builder prune`, and the last step of `docker system prune`.
     case prune
-    /// The end of a build that has a session; others end with their connection.
+    /// Cancels a session build. Other builds are cancelled by closing their connection.
     case cancel
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
@@ -36,7 +36,8 @@ enum BuildRoute: SubjectRoute {
 
     // MARK: Building
 
-    /// The context comes first and the Dockerfile is read: what is wrong with them has a status of its own. Then lines follow.
+    /// Receives the context and parses the Dockerfile first, so that errors in them get an HTTP status. Then streams
+    /// the output.
     private static func build(_ exchange: Exchange, _ builds: any BuildPort) async throws -> Response {
         let order = try BuildOrder.read(exchange)
         let ready = try await builds.prepare(order, exchange.request.body)
@@ -49,7 +50,7 @@ enum BuildRoute: SubjectRoute {
             })
     }
 
-    /// The client shows BuildKit's own messages.
+    /// A session build, whose client displays BuildKit's status messages.
     private static func build(_ exchange: Exchange, _ builder: any BuildKitPort) async throws -> Response {
         let build = try BuildOrder.readSession(exchange)
         return Response(
@@ -123,8 +124,8 @@ enum BuildRoute: SubjectRoute {
         }
     }
 
-    /// A silent step shows by nothing else that nobody waits for its image any more: an empty line fails where the client has gone, and
-    /// means nothing to one that is there.
+    /// Sends empty lines to detect a disconnected client during a step without output. The write fails if the client is
+    /// gone, and a connected client ignores it.
     private static func pulse(_ events: BuildOutputQueue<BuildEvent?>) async throws {
         while true {
             try await Task.sleep(for: EngineLimits.buildPulse)
@@ -168,7 +169,7 @@ enum BuildRoute: SubjectRoute {
         let until = try (filters["until"] + filters["unused-for"]).map {
             try Query.timeOrAge($0, "filters.until", now: now)
         }.min()
-        // `keep-storage` until API 1.47.
+        // Called `keep-storage` until API 1.47.
         let room = BuildCacheRoom(
             reserved: try byteCount("reserved-space", exchange.query) ?? byteCount("keep-storage", exchange.query) ?? 0,
             maximum: try byteCount("max-used-space", exchange.query) ?? 0,
@@ -181,13 +182,14 @@ enum BuildRoute: SubjectRoute {
                 && filters.allowsExact("shared", "\(record.isShared)")
                 && filters.allowsExact("private", "\(!record.isShared)")
                 && filters.allowsExact("inuse", "\(record.isInUse)")
-                // `docker system prune` asks for labels everywhere. Steps have none, so that those with one are none of them.
+                // `docker system prune` passes label filters to everything. Cache records have no labels, so such a
+                // filter matches none.
                 && filters.allowsLabels("label", [:])
         }
         return try Reply.json(Docker.BuildCachePruned(CachesDeleted: ids, SpaceReclaimed: bytes))
     }
 
-    /// A number that cannot be read must not count as 0: all of the cache would be removed.
+    /// An invalid number must not be read as 0, which would remove the whole cache.
     private static func byteCount(_ name: String, _ query: Query) throws(Failure) -> Int64? {
         guard let text = query[name], !text.isEmpty else { return nil }
         guard let bytes = Int64(text), bytes >= 0 else {
@@ -197,11 +199,11 @@ enum BuildRoute: SubjectRoute {
     }
 }
 
-/// Tells of a build in the lines that its client reads.
+/// Formats build events as the JSON lines that the client reads.
 private struct BuildLines: Sendable {
-    /// The image's id alone.
+    /// Send only the image id.
     var isQuiet: Bool
-    /// The steps themselves, too, for `swarmctl`. Other clients get the text that they know.
+    /// Also send structured steps, for `swarmctl`. Other clients get the classic builder's text.
     var hasSteps: Bool
     var classic: ClassicBuildOutput?
 
@@ -234,7 +236,7 @@ private struct BuildLines: Sendable {
         return try BuildLines.bytes(Docker.BuildLine(stream: rest))
     }
 
-    /// In Docker's words: programs look for them.
+    /// Writes the result in Docker's wording, which programs match on.
     @concurrent
     func write(_ id: String, _ names: [String], to writer: inout any ResponseBodyWriter) async throws {
         if isQuiet { return try await writer.write(BuildLines.bytes(Docker.BuildLine(stream: id + "\n"))) }

@@ -1,12 +1,14 @@
 import Dockerfile
 
-/// A build's output as Docker's builder before BuildKit writes it: programs look for `Step 2/5 : RUN make` and `Using cache`.
+/// Formats a build's output like Docker's classic builder, because programs look for `Step 2/5 : RUN make` and `Using
+/// cache`.
 ///
-/// That builder takes one step at a time. Here several may run at once, so the output of the others waits until a step is complete.
+/// That builder runs one step at a time. Here several may run at once, so the output of the others is buffered until
+/// the current step is complete.
 struct ClassicBuildOutput {
     private struct Line {
         var text: String
-        /// Its number among the Dockerfile's stages; nil before the first one.
+        /// The index of the instruction's stage; nil before the first `FROM`.
         var stage: Int?
         var hasStep: Bool
         var isShown = false
@@ -18,14 +20,14 @@ struct ClassicBuildOutput {
     private var waiting: [BuildEvent] = []
     private var waitingBytes = 0
     private var skippedLines = 0
-    /// Stages whose last step was in the cache: so is what follows without a step of its own.
+    /// Stages whose last step was cached. Following instructions without a step of their own are shown as cached too.
     private var cachedStages: Set<Int> = []
     private var currentStage: Int?
     private let maximumBytes: Int
 
     /// - Parameters:
     ///   - plan: nil if steps are known by their titles alone.
-    ///   - maximumBytes: of output that waits.
+    ///   - maximumBytes: the limit for buffered output.
     init(_ plan: BuildPlan?, maximumBytes: Int = EngineLimits.buildOutputBytes) {
         self.maximumBytes = maximumBytes
         guard let plan else { return }
@@ -70,7 +72,7 @@ struct ClassicBuildOutput {
         return events.map { text(of: $0) }.joined()
     }
 
-    /// What follows the last step: the output that still waits, and after success the instructions that need no step.
+    /// The output after the last step: whatever is still buffered and, on success, the instructions that need no step.
     mutating func end(isComplete: Bool) -> String {
         var text = ""
         var count = 0
@@ -125,7 +127,7 @@ struct ClassicBuildOutput {
             if let currentStage { cachedStages.remove(currentStage) }
             return ""
         }
-        // `FROM` with an image that is already here is no cached step.
+        // `FROM` with a local image does not count as a cached step.
         guard let currentStage else { return lines.isEmpty ? ClassicBuildOutput.cached : "" }
         let steps = lines.count { $0.stage == currentStage && $0.hasStep && $0.isShown }
         guard steps > 1 else { return "" }

@@ -3,7 +3,7 @@ import Hummingbird
 import Primitives
 
 extension EngineAPI {
-    /// `GET /system/df`: all kinds of things, or those that `type` names.
+    /// `GET /system/df`, for all object types or those that `type` names.
     func diskUsage(_ exchange: Exchange) async throws -> Response {
         let kinds = exchange.query.all("type")
         let known = ["build-cache", "container", "image", "volume"]
@@ -36,7 +36,7 @@ extension EngineAPI {
         var summaries: [Docker.ContainerSummary] = []
         for container in all {
             var summary = Docker.ContainerSummary(container, now: cluster.now())
-            // One that has gone since, or is damaged, must not hide what the others take.
+            // A removed or damaged container must not fail the whole report.
             let sizes = try? await files.sizes(of: container.id)
             (summary.SizeRw, summary.SizeRootFs) = (sizes?.writtenBytes ?? 0, sizes?.totalBytes ?? 0)
             summary.SizeLog = sizes?.logBytes ?? 0
@@ -46,21 +46,21 @@ extension EngineAPI {
     }
 }
 
-/// What images have in their files: a layer that several of them have is there once.
+/// The disk usage of images, counting shared layers once.
 struct LayerUse {
     private(set) var totalBytes: Int64 = 0
-    /// How many images have each.
+    /// The number of images that use each layer.
     private var users: [String: Int] = [:]
 
-    /// - Parameter others: layers that do not count.
+    /// - Parameter others: layers to exclude from the total.
     init(_ images: [ImageRecord], except others: Set<String> = []) {
         for image in images {
-            // Where nobody knows the layers' sizes it counts as a whole.
+            // Without layer sizes, count the whole image.
             guard !image.layerSizes.isEmpty else {
                 totalBytes += image.sizeBytes
                 continue
             }
-            // Its configuration is its own.
+            // The image's configuration is not shared.
             totalBytes += max(0, image.sizeBytes - image.layerSizes.reduce(0, +))
             for (layer, bytes) in LayerUse.layers(of: image) {
                 users[layer, default: 0] += 1

@@ -16,7 +16,7 @@ extension EngineAPI {
     }
 }
 
-/// What `docker images --tree` shows beneath a name.
+/// The manifests that `docker images --tree` shows under an image name.
 struct ManifestSummaries {
     private let unpacked: [String: Int64]
     private let containers: [(id: String, image: String)]
@@ -26,7 +26,7 @@ struct ManifestSummaries {
         containers = try await api.containers.containers().map { ($0.id, $0.imageID) }
     }
 
-    /// An image here is for one platform.
+    /// At most one entry, because a local image is for a single platform.
     func of(_ image: ImageRecord) -> [Docker.ImageManifestSummary] {
         guard let manifest = image.manifest else { return [] }
         let unpacked = unpacked[image.id] ?? 0
@@ -49,10 +49,10 @@ extension Docker.Descriptor {
 }
 
 extension Query {
-    /// What `platform` asks for: `linux/arm64`, or, as newer clients write it, an object of JSON.
+    /// Parses `platform`: either `linux/arm64`, or a JSON object as newer clients send it.
     func platform() throws(Failure) -> ImagePlatform? { try self["platform"].map(Query.parse(platform:)) }
 
-    /// Of removals, each as an object.
+    /// Parses the `platforms` of an image removal, each a JSON object.
     func platforms() throws(Failure) -> [ImagePlatform] { try all("platforms").map(Query.parse(platform:)) }
 
     private static func parse(platform text: String) throws(Failure) -> ImagePlatform {
@@ -67,7 +67,7 @@ extension Query {
 }
 
 extension ImagePlatform {
-    /// As ``init(_:)``, where images are told apart by variants, too.
+    /// Like ``init(_:)``, but keeps the variant.
     fileprivate init(withVariant text: String) throws(Failure) {
         try self.init(text)
         let parts = text.lowercased().split(separator: "/")

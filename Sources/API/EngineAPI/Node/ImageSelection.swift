@@ -4,7 +4,7 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// Which images are listed and removed, and how they came to be.
+/// Listing and pruning of images, and their history.
 extension EngineAPI {
     func imageList(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(
@@ -13,19 +13,20 @@ extension EngineAPI {
         let before = try await time(filters["before"])
         let since = try await time(filters["since"])
         let until = try filters["until"].map { try Query.timeOrAge($0, "filters.until", now: cluster.now()) }.min()
-        // Clients before API 1.41 may give one pattern by itself.
+        // Before API 1.41, clients may pass a single pattern in `filter`.
         let lone = exchange.target.isOlder(thanMinor: 41) ? exchange.query["filter"] : nil
         let patterns = filters["reference"] + [lone].compactMap { $0 }
         let all = try await images.list()
         let records = all.compactMap { image -> ImageRecord? in
             guard filters.allowsLabels("label", image.labels),
-                // As in Docker, what has a name by its digest is on both sides.
+                // As in Docker, an image with only a digest reference matches both `dangling=true` and
+                // `dangling=false`.
                 isDangling.map({ $0 ? image.tags.isEmpty : !image.tags.isEmpty || !image.digests.isEmpty }) ?? true,
                 before.map({ image.created < $0 }) ?? true, since.map({ image.created > $0 }) ?? true,
                 until.map({ image.created < $0 }) ?? true
             else { return nil }
             guard !patterns.isEmpty else { return image }
-            // Of its names only those that are asked for.
+            // Keep only the names that match.
             var image = image
             image.tags = image.tags.filter { tag in patterns.contains { Self.matches(tag, $0) } }
             let repositories = Set(image.tags.map(Self.repository(of:)))
@@ -41,9 +42,9 @@ extension EngineAPI {
                 var summary = Docker.ImageSummary(image, for: exchange.target)
                 if let layers { summary.SharedSize = layers.sharedBytes(of: image) }
                 summary.Manifests = manifests?.of(image)
-                // Docker has manifests where it keeps the compressed layers, too, and counts both.
+                // Docker reports manifests only from a store that also keeps the compressed layers, and counts both.
                 if let both = summary.Manifests?.first?.Size.Total { summary.Size = both }
-                // Without it old clients do not list the image at all.
+                // Old clients do not list an image without these placeholders.
                 if exchange.target.isOlder(thanMinor: 43), image.tags.isEmpty, image.digests.isEmpty {
                     (summary.RepoTags, summary.RepoDigests) = (["<none>:<none>"], ["<none>@<none>"])
                 }
@@ -51,26 +52,26 @@ extension EngineAPI {
             })
     }
 
-    /// When the images with these names were made; nil without names.
+    /// The creation time of the first named image; nil if `names` is empty.
     private func time(_ names: [String]) async throws -> Timestamp? {
         guard let name = names.first else { return nil }
         return try await images.inspect(name).created
     }
 
-    /// A pattern of the shell's, of the name with or without its tag; a star does not stand for a slash.
+    /// Matches a shell pattern against the name with or without its tag. `*` does not match a slash.
     static func matches(_ tag: String, _ pattern: String) -> Bool {
         [tag, repository(of: tag)].contains { (name: String) in fnmatch(pattern, name, FNM_PATHNAME) == 0 }
     }
 
-    /// Of `NAME:TAG` or `NAME@DIGEST`.
+    /// Extracts `NAME` from `NAME:TAG` or `NAME@DIGEST`.
     private static func repository(of reference: String) -> String {
         let end = reference.firstIndex(of: "@") ?? reference.lastIndex(of: ":") ?? reference.endIndex
         return String(reference[..<end])
     }
 
-    /// Whoever names an image by its id may not know of all that it is called.
+    /// Guards removal by id, since the user may not know all of the image's names.
     ///
-    /// - Throws: ``Failure`` with code `conflict` where it has names in several repositories.
+    /// - Throws: ``Failure`` with code `conflict` if the image has names in several repositories.
     func checkRepositories(ofImage name: String) async throws {
         let image = try await images.inspect(name)
         let digits = name.hasPrefix("sha256:") ? name.dropFirst("sha256:".count) : name[...]
@@ -84,15 +85,15 @@ extension EngineAPI {
                 + image.tags.sorted().joined(separator: ", "))
     }
 
-    /// Images without a name, or all that no container uses.
+    /// Removes untagged images or, with `dangling=false`, all images that no container uses.
     func imagePrune(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["dangling", "until", "label", "label!"])
-        // What is neither true nor false must not mean all of them.
+        // An invalid value must not be read as "remove all".
         let withNames = try filters.boolean("dangling") == false
         let until = try filters["until"].map { try Query.timeOrAge($0, "filters.until", now: cluster.now()) }.min()
         var answer = Docker.ImagesPruned(ImagesDeleted: [], SpaceReclaimed: 0)
         let all = try await images.list()
-        // One configuration may be that of several images, and removing goes by it.
+        // Several images may share one configuration, whose digest is the id that removal uses.
         let named = Set(all.filter { !$0.tags.isEmpty }.map(\.id))
         for image in all where withNames || !named.contains(image.id) {
             guard filters.allowsLabels("label", image.labels), filters.lacksLabels("label!", image.labels),
@@ -102,20 +103,21 @@ extension EngineAPI {
                 let removals = try await images.remove(image.id, platform: nil, force: false)
                 answer.ImagesDeleted += removals.map { Docker.ImageDeleted($0) }
             } catch let failure as Failure where failure.code == .conflict || failure.code == .notFound {
-                // A container uses it, or somebody else was first.
+                // A container uses the image, or another request has removed it.
             }
         }
-        // What others have, too, has not gone. What the build cache has is counted when it goes from there.
+        // Layers that other images share were not freed. Layers in the build cache are counted when the cache is
+        // pruned.
         let cached = try await images.layersOfCache()
         let left = LayerUse(try await images.list(), except: cached).totalBytes
         answer.SpaceReclaimed = max(0, LayerUse(all, except: cached).totalBytes - left)
-        // What was pushed here and is no image of this node, nobody can choose from.
+        // Filters cannot select registry content that is not a local image, so prune it only without filters.
         if filters["label"].isEmpty, filters["label!"].isEmpty, until == nil { try await registry.prune() }
         await images.notePrune(reclaimedBytes: answer.SpaceReclaimed)
         return try Reply.json(answer)
     }
 
-    /// The newest step first; a layer's size stands with the step that made it.
+    /// Newest step first. Each layer's size is reported with the step that created it.
     func imageHistory(_ name: String, _ platform: ImagePlatform?) async throws -> Response {
         let image = try await images.inspect(name, platform: platform)
         var sizes = image.layerSizes[...]

@@ -9,9 +9,9 @@ enum ImageRoute: SubjectRoute {
     case list, create, load, prune
     case inspect(String), history(String), push(String), tag(String), remove(String)
     case save([String])
-    /// At registries.
+    /// Requests to registries.
     case distribution(String), authenticate
-    /// Docker's API has neither: what a registry has under a name, and what is in an image.
+    /// Extensions of Docker's API: a name's manifest at its registry, and the files in an image.
     case manifest(String), files(String)
 
     /// An image's name may hold slashes.
@@ -64,7 +64,7 @@ extension EngineAPI {
         case .remove(let name):
             let isForced = exchange.query.flag("force")
             if !isForced { try await checkRepositories(ofImage: name) }
-            // `noprune` is about images that others were built on: there are none without a name of their own.
+            // `noprune` is ignored: it concerns untagged parent images, which do not exist here.
             let platforms = try exchange.query.platforms()
             var removals: [ImageRemoval] = []
             for platform in platforms.isEmpty ? [nil] : platforms.map(Optional.some) {
@@ -101,7 +101,7 @@ extension EngineAPI {
         }
     }
 
-    /// Pulls `fromImage`, or imports from `fromSrc`: the body where that is `-`, else what the node finds at that URL.
+    /// Pulls `fromImage`, or imports from `fromSrc`, which is a URL or `-` for the request body.
     private func imageCreate(_ exchange: Exchange) async throws -> Response {
         let query = exchange.query
         if let name = query["fromImage"] {
@@ -110,7 +110,7 @@ extension EngineAPI {
         guard let source = query["fromSrc"] else {
             throw Failure(.invalidArgument, "fromImage or fromSrc is required")
         }
-        // Without a name it has its id alone.
+        // Without `repo` the image has only its id.
         let request = ImportRequest(
             reference: query["repo"].map { Self.reference($0, tag: query["tag"]) } ?? "",
             changes: query.all("changes"), message: query["message"] ?? "", platform: try query.platform())
@@ -118,7 +118,7 @@ extension EngineAPI {
         return try progressLines([Docker.Progress(status: id)])
     }
 
-    /// Docker's client says `docker.io/` since version 28 also where people name no registry.
+    /// Strips the `docker.io/` that the Docker CLI adds since version 28 even if the user names no registry.
     private static func nameAsTyped(_ name: String, _ exchange: Exchange) -> String {
         let hub = "docker.io/"
         let isDockers = exchange.request.headers[.userAgent]?.hasPrefix("Docker-Client/") == true
@@ -135,9 +135,9 @@ extension EngineAPI {
             credentials: try await credentials(for: reference, exchange))
     }
 
-    /// `NAME:TAG`, or `NAME@DIGEST` where the tag is one. It counts, whatever tag the name has itself.
+    /// Returns `NAME:TAG`, or `NAME@DIGEST` if `tag` is a digest. `tag` overrides a tag in `name`.
     static func reference(_ name: String, tag: String?) -> String {
-        // Docker's clients may leave a colon of a tag that there is not.
+        // Docker clients may leave a trailing colon when there is no tag.
         let name = name.hasSuffix(":") ? String(name.dropLast()) : name
         guard let tag else { return name }
         let digest = name.firstIndex(of: "@").map { name[$0...] } ?? ""
@@ -155,7 +155,7 @@ extension EngineAPI {
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: bytes)))
     }
 
-    /// A line of JSON for each event; a failure is the last line, because the status is sent already.
+    /// Streams one JSON line per event. An error is sent as the last line, because the status is already sent.
     private func streamProgress(
         _ work: @escaping @Sendable (@escaping @Sendable (ImageProgress) -> Void) async throws -> Void
     ) -> Response {
@@ -175,8 +175,8 @@ extension EngineAPI {
             })
     }
 
-    /// What no registry has is an answer of its own, as in Docker: clients know by its status that there is no such image. Once something
-    /// of it has come, a failure is the last line.
+    /// As in Docker, an error before the first progress event gets an HTTP status, from which clients learn that the
+    /// image does not exist. A later error is sent as the last line.
     private func imagePull(_ transfer: ImageTransfer) async throws -> Response {
         let (events, source) = AsyncStream.makeStream(
             of: ImageProgress.self, bufferingPolicy: .bufferingNewest(EngineLimits.progressEvents))
@@ -206,8 +206,8 @@ extension EngineAPI {
             })
     }
 
-    /// Registries do not tell what is not there from what an account may not see. Docker calls both missing; at 401 its client would ask for a
-    /// password.
+    /// Maps authorization errors to `notFound`, as Docker does. Registries do not distinguish missing from forbidden
+    /// images, and on a 401 the Docker CLI would prompt for a password.
     private static func absence(_ error: any Error) -> any Error {
         guard let failure = error as? Failure, [.unauthenticated, .permissionDenied].contains(failure.code) else {
             return error

@@ -2,10 +2,11 @@ import HTTPTypes
 import Hummingbird
 import Primitives
 
-/// Ends all containers of the node in order, because its machine goes down; returns when nothing runs. Throws ``Failure``.
+/// Stops all containers of the node in order, for a machine shutdown, and returns when none is running. Throws
+/// ``Failure``.
 public typealias MachineEnd = @Sendable () async throws -> Void
 
-/// Not Docker's: what stops containers at a machine's shutdown asks for it.
+/// An extension of Docker's API, called to stop the containers when the machine shuts down.
 enum MachineEndRoute: SubjectRoute {
     case stop
 

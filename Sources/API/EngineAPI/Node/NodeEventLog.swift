@@ -2,11 +2,12 @@ import DockerSchema
 import Primitives
 import Synchronization
 
-/// What happened on this node, remembered for who asks late (`docker events --since`), and told on to who listens.
+/// This node's events. Retains the latest for `docker events --since`, and broadcasts new ones to listeners.
 final class NodeEventLog: Sendable {
     private struct State {
         var past: [NodeEvent] = []
-        /// By container: its end, whose clients still read what it wrote, and what came after that.
+        /// By container: a `die` event that is held back while attached clients read the output, and the events after
+        /// it.
         var held: [String: [NodeEvent]] = [:]
         var listeners: [Int: AsyncThrowingStream<NodeEvent, any Error>.Continuation] = [:]
         var lastNumber = 0
@@ -26,7 +27,7 @@ final class NodeEventLog: Sendable {
 
     deinit { source.withLock { $0?.cancel() } }
 
-    /// Tells of it now, or when the clients that are attached to the container have its output.
+    /// Publishes the event now, or once the container's attached clients have read its output.
     private func take(_ event: NodeEvent) {
         let isAwaited = event.isEndOfContainer && clients.areThere(at: event.id)
         let (isHeld, isFirst) = state.withLock { state in
@@ -37,7 +38,7 @@ final class NodeEventLog: Sendable {
         if !isHeld {
             tell(event)
         } else if isFirst {
-            // Ends by itself: how long clients are waited for has limits.
+            // Needs no cancellation: the wait for clients is bounded.
             Task { await tellHeld(event) }
         }
     }
@@ -50,7 +51,7 @@ final class NodeEventLog: Sendable {
         }
     }
 
-    /// - Returns: the container's next held event. Behind the last one, ``take(_:)`` begins anew.
+    /// - Returns: the container's next held event. After the last one, ``take(_:)`` publishes directly again.
     @discardableResult
     private func tell(_ event: NodeEvent, wasHeld: Bool = false) -> NodeEvent? {
         let (slow, next) = state.withLock { state in
@@ -60,7 +61,8 @@ final class NodeEventLog: Sendable {
                 state.held[event.id]?.removeFirst()
                 next = state.held[event.id]?.first
                 if next == nil { state.held[event.id] = nil }
-                // Who reconnects asks for what came after the last event that it has.
+                // Never date it before the previous event: a reconnecting client asks for events since the last one it
+                // has.
                 event.time = max(event.time, state.past.last?.time ?? event.time)
             }
             state.past = state.past.suffix(EngineLimits.rememberedEvents - 1) + [event]
@@ -69,7 +71,7 @@ final class NodeEventLog: Sendable {
             }
             return (slow, next)
         }
-        // Not under the lock: a listener's end takes it off the list at once.
+        // Outside the lock, because finishing a listener synchronously removes it from the list.
         for listener in slow {
             listener.finish(
                 throwing: Failure(
@@ -80,7 +82,7 @@ final class NodeEventLog: Sendable {
         return next
     }
 
-    /// Those since a moment, then those that come, without a gap between them.
+    /// The past events from `since` on, and a stream of future ones, with no gap in between.
     func events(since: Timestamp?) -> (past: [NodeEvent], coming: AsyncThrowingStream<NodeEvent, any Error>) {
         let (coming, listener) = AsyncThrowingStream.makeStream(
             of: NodeEvent.self, bufferingPolicy: .bufferingOldest(EngineLimits.waitingEvents))
@@ -88,7 +90,8 @@ final class NodeEventLog: Sendable {
             state.lastNumber += 1
             state.listeners[state.lastNumber] = listener
             guard let since else { return ([], state.lastNumber) }
-            // A container's start is told of a moment after its time: a client that reconnects may have a later event already.
+            // Drop a prefix instead of filtering by time: a container's start is published slightly after its
+            // timestamp, so a reconnecting client may already have a later event.
             return (Array(state.past.drop { $0.time < since }), state.lastNumber)
         }
         listener.onTermination = { [weak self] _ in
@@ -97,7 +100,7 @@ final class NodeEventLog: Sendable {
         return (past, coming)
     }
 
-    /// With those that followers do not have yet.
+    /// Includes held events that listeners have not received yet.
     func past(since: Timestamp, until: Timestamp) -> [NodeEvent] {
         state.withLock { state in
             (state.past + state.held.values.joined()).filter { $0.time >= since && $0.time <= until }

@@ -8,7 +8,7 @@ import Primitives
 
 enum SystemRoute: SubjectRoute {
     case version, info, events, diskUsage
-    /// Of Docker's own kind, which it installs and runs.
+    /// Docker's managed plugins, which it installs and runs itself.
     case plugins
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
@@ -28,7 +28,7 @@ enum SystemRoute: SubjectRoute {
         case .info: try await api.info()
         case .events: try await api.events(exchange)
         case .diskUsage: try await api.diskUsage(exchange)
-        // None can be installed. Volume plugins that run by themselves are not among them with Docker, either.
+        // None can be installed. Docker does not list standalone volume plugins here either.
         case .plugins: try Reply.json([String]())
         }
     }
@@ -114,7 +114,7 @@ extension EngineAPI {
             return peer
         }
         guard info.ControlAvailable else { return info }
-        // A manager without a leader still answers, saying so.
+        // A manager without a leader still responds, and reports the error.
         do {
             let tables = try await tablesSoon()
             info.Nodes = tables.nodes.count
@@ -128,7 +128,7 @@ extension EngineAPI {
         return info
     }
 
-    /// Whoever looks for what is wrong is not to wait for it.
+    /// Reads the state with a short timeout, so that a user who is diagnosing a problem is not blocked by it.
     func tablesSoon() async throws -> ClusterTables {
         try await withThrowingTaskGroup(of: ClusterTables.self) { group in
             group.addTask { [cluster] in try await cluster.tables() }
@@ -146,7 +146,7 @@ extension EngineAPI {
 }
 
 extension Docker.Info {
-    /// - Parameter missing: by the names of `docker run`'s options.
+    /// - Parameter missing: the unsupported limits, named like the options of `docker run`.
     fileprivate mutating func takeLimits(missing: Set<String>, cgroupVersion: Int) {
         MemoryLimit = !missing.contains("memory")
         SwapLimit = !missing.contains("memory-swap")
@@ -156,7 +156,7 @@ extension Docker.Info {
         CpuCfsQuota = !missing.contains("cpus")
         CPUSet = !missing.contains("cpuset-cpus")
         OomKillDisable = !missing.contains("oom-kill-disable")
-        // Cgroup v2 has none, on purpose.
+        // Cgroup v2 omits this setting by design.
         let expected = cgroupVersion == 2 ? missing.subtracting(["oom-kill-disable"]) : missing
         Warnings = expected.sorted().map { "WARNING: No support for the limit --\($0)" }
     }

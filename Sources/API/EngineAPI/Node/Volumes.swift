@@ -29,7 +29,7 @@ extension VolumeRecord: ObjectKind {
     }
 }
 
-/// What there is beside ``ObjectKind``.
+/// Volume routes besides those of ``ObjectKind``.
 enum VolumeRoute: SubjectRoute {
     case create, prune
 
@@ -56,7 +56,7 @@ extension EngineAPI {
             driver: body.Driver ?? "", options: body.DriverOpts ?? [:], labels: body.Labels ?? [:])
         let name = body.Name ?? ""
         let volume = try await volumes.create(name, definition)
-        // Who names `local` wants that, and not whatever has the name.
+        // A client that explicitly asks for `local` must not get another driver's volume of the same name.
         if body.Driver == VolumeDefinition.localDriver, !volume.definition.driver.isEmpty {
             throw Failure(
                 .conflict,
@@ -66,10 +66,11 @@ extension EngineAPI {
         return try Reply.json(Docker.Volume(volume), status: .created)
     }
 
-    /// Folders that no container uses: those that were made without a name, unless a service's next task is to have them, or all.
+    /// Removes unused directory volumes: by default only anonymous ones that are not kept for a service's next task,
+    /// with `all` every one.
     fileprivate func volumePrune(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["label", "label!", "all"])
-        // Before 1.42 there was no such difference.
+        // Before API 1.42, prune removed named volumes too.
         let takesAll = try filters.boolean("all") ?? exchange.target.isOlder(thanMinor: 42)
         var result = Docker.VolumesPruned(VolumesDeleted: [], SpaceReclaimed: 0)
         for volume in try await volumes.list().volumes where volume.definition.isFolder && volume.users == 0 {
@@ -81,7 +82,8 @@ extension EngineAPI {
             let bytes = (try? await volumes.size(of: volume)) ?? 0
             do {
                 try await volumes.remove(volume.name, force: false)
-                // Somebody may use it since, or have removed it; a damaged one is left to `volume rm --force`.
+                // Skip volumes that were removed or came into use in the meantime. A damaged one needs `volume rm
+                // --force`.
             } catch let failure as Failure
                 where [.conflict, .notFound, .dataLoss, .failedPrecondition].contains(failure.code)
             {
@@ -93,7 +95,7 @@ extension EngineAPI {
         return try Reply.json(result)
     }
 
-    /// The volumes' part of `GET /system/df`: as in Docker, folders alone, since what others mount takes no room here.
+    /// The volumes for `GET /system/df`. As in Docker, only directory volumes, since mounted ones take no space here.
     func volumeUsage() async throws -> [Docker.Volume] {
         var result: [Docker.Volume] = []
         for volume in try await volumes.list().volumes where volume.definition.isFolder {

@@ -3,22 +3,22 @@ public import Dockerfile
 public import LinuxSystem
 public import Primitives
 
-/// Builds images on this node. Every method throws ``Failure``, or what says more of itself.
+/// Builds images on this node. Every method throws ``Failure`` or a more specific error.
 public protocol BuildPort: Sendable {
-    /// Takes what an image is built from, and reads its Dockerfile. Nothing is left where the build is let go of.
+    /// Receives the build context and parses its Dockerfile. Releasing the returned build removes everything it holds.
     func prepare(_ order: BuildOrder, _ body: UploadBody) async throws -> any ReadyBuild
     /// All files of an image, as an archive.
     ///
     /// - Parameter image: its id.
     func files(of image: String) async throws -> ArchiveBody
     func cacheRecords() async throws -> [BuildCacheRecord]
-    /// Forgets what `isWanted` chooses.
+    /// Removes the cache records that `isWanted` selects.
     ///
-    /// - Returns: what is gone, and the bytes that this has given.
+    /// - Returns: the ids of the removed records, and the bytes freed.
     func pruneCache(_ isWanted: @escaping @Sendable (BuildCacheRecord) -> Bool) async throws -> (
         ids: [String], bytes: Int64
     )
-    /// Free space of the disk that has the cache.
+    /// Free space on the cache's disk.
     func diskFreeBytes() async throws -> Int64
 }
 
@@ -26,9 +26,9 @@ extension BuildPort {
     /// Removes cached steps and mounts.
     ///
     /// - Parameters:
-    ///   - includesShared: also forgets steps whose layers images have, which frees no space.
-    ///   - until: only what was not used since then.
-    ///   - room: what may stay.
+    ///   - includesShared: also remove steps whose layers are used by images, which frees no space.
+    ///   - until: remove only records that were last used before this time.
+    ///   - room: how much to keep.
     public func pruneCache(
         includesShared: Bool, until: Timestamp?, room: BuildCacheRoom,
         _ isWanted: @escaping @Sendable (BuildCacheRecord) -> Bool
@@ -45,11 +45,11 @@ extension BuildPort {
     }
 }
 
-/// A build that has all that it needs.
+/// A prepared build that is ready to run.
 public protocol ReadyBuild: Sendable {
-    /// - Returns: the image's id, `sha256:…`, and its names as people write them.
+    /// - Returns: the image's id, `sha256:…`, and its names as users write them.
     func run(_ report: @escaping @Sendable (BuildEvent) -> Void) async throws -> (id: String, names: [String])
-    /// The plan that was made from the Dockerfile; nil if it is unknown.
+    /// The plan derived from the Dockerfile; nil if it is unknown.
     var plan: BuildPlan? { get }
 }
 
@@ -57,52 +57,52 @@ extension ReadyBuild {
     public var plan: BuildPlan? { nil }
 }
 
-/// Credentials of whoever builds, which are asked for when a step needs them. Nil is what there is none of.
+/// The build client's credentials, requested when a step needs them. Methods return nil if the client has none.
 public protocol BuildClient: Sendable {
     func secret(_ id: String) async throws -> [UInt8]?
-    /// The path of a socket of this machine that leads to an `ssh-agent`.
+    /// The path of a local socket that forwards to an `ssh-agent`.
     func agent(_ id: String) async throws -> String?
     func account(at registry: String) async throws -> RegistryCredentials?
 }
 
-/// Connections of clients that speak BuildKit's protocol: HTTP/2 both ways, without encryption.
+/// Connections of BuildKit clients: unencrypted HTTP/2 in both directions.
 public protocol BuildKitPort: Sendable {
-    /// The client calls the builder.
+    /// Opens a connection on which the client calls the builder.
     func connect() async throws -> SharedDescriptor
-    /// The builder calls the client, for what belongs to the builds of this session.
+    /// Opens a connection on which the builder calls the client, for the builds of this session.
     func openSession(_ id: String) async throws -> SharedDescriptor
-    /// Builds for a client without calls to the builder, as it was before buildx.
+    /// Runs a build for a pre-buildx client, which makes no gRPC calls to the builder.
     ///
-    /// - Parameter tell: gets what happens as BuildKit's messages (`moby.buildkit.v1.StatusResponse`).
-    /// - Returns: the image's id; nil where no image was wanted.
+    /// - Parameter tell: receives progress as BuildKit's messages (`moby.buildkit.v1.StatusResponse`).
+    /// - Returns: the image's id; nil if no image was requested.
     func build(_ order: SessionBuild, tell: @escaping @Sendable ([UInt8]) async throws -> Void) async throws -> String?
-    /// Ends such a build.
+    /// Cancels a build that was started by `build`.
     func cancel(_ id: String)
 }
 
-/// A build whose files its client's session has.
+/// A build whose files come from the client's session.
 public struct SessionBuild: Sendable {
-    /// That the client has given it.
+    /// Chosen by the client.
     public var id: String
     public var session: String
     public var order: BuildOrder
-    /// BuildKit's word for what becomes of the result, with its options.
+    /// The BuildKit exporter for the result, and its options.
     public var output = "moby"
     public var outputOptions: [String: String] = [:]
 }
 
-/// What a client asks for.
+/// A client's build request.
 public struct BuildOrder: Sendable {
     public var options: BuildOptions
-    /// Limits and names for the commands' containers.
+    /// Resource limits and extra hosts for the containers of the build's commands.
     public var host = Docker.HostConfig()
-    /// By the names that clients have for registries.
+    /// Keyed by the client's names for registries.
     public var accounts: [String: RegistryCredentials] = [:]
-    /// Where the context is, if it is not the body.
+    /// The location of the context, if it is not in the request body.
     public var remote: String?
-    /// Before the body's archive stands a line with a ``Docker/BuildPreface``.
+    /// The body has a line with a ``Docker/BuildPreface`` before the archive.
     public var hasPreface = false
-    /// Has the credentials instead of the accounts and the preface.
+    /// If set, supplies the credentials instead of `accounts` and the preface.
     public var client: (any BuildClient)?
 
     public init(options: BuildOptions) { self.options = options }
@@ -120,7 +120,7 @@ public struct BuildCommandFailure: Error, Hashable, Sendable, CustomStringConver
 
 public struct BuildCacheRecord: Hashable, Sendable {
     public var id: String
-    /// Docker's: `regular` or `exec.cachemount`.
+    /// Docker's record type: `regular` or `exec.cachemount`.
     public var kind: String
     public var text: String
     public var sizeBytes: Int64
@@ -128,7 +128,7 @@ public struct BuildCacheRecord: Hashable, Sendable {
     public var lastUsed: Timestamp
     public var uses: Int
     public var isInUse: Bool
-    /// An image has the same layer.
+    /// An image uses the same layer.
     public var isShared: Bool
 
     public init(

@@ -4,10 +4,9 @@ public import Primitives
 
 /// The cluster as this node sees and changes it; the daemon implements it.
 ///
-/// Every method throws ``Failure``. A write on a manager that does not lead goes to the leader, which is this port's
-/// work, not the caller's.
+/// Every method throws ``Failure``. On a follower, the port forwards writes to the leader; callers need not.
 public protocol ClusterPort: Sendable {
-    /// What this node is in the cluster, at once and without the network. Asked before every change, so it costs little.
+    /// This node's membership, without a network round trip. Must be cheap: it is called before every change.
     func membership() async -> Membership
 
     /// Managers that this node knows, `HOST:PORT` each.
@@ -18,75 +17,75 @@ public protocol ClusterPort: Sendable {
 
     /// Proposes a transaction and waits until it is applied here.
     ///
-    /// - Returns: its raft index.
-    /// - Throws: ``Failure`` made by ``Failure/init(_:)`` from a refusal; `unavailable` without a leader.
+    /// - Returns: the transaction's Raft index.
+    /// - Throws: ``Failure`` from ``Failure/init(_:)`` if the transaction is rejected; `unavailable` without a leader.
     func propose(_ transaction: Transaction) async throws -> UInt64
 
     /// Makes this node the first manager of a new cluster.
     func initialize(_ request: InitRequest) async throws -> NodeID
-    /// - Returns: what was asked for and is not done; nil where nothing is.
+    /// - Returns: a warning about requested settings that were not applied; nil if there is none.
     func join(_ request: JoinRequest) async throws -> String?
-    /// Without `force` a manager refuses.
+    /// Leaves the cluster. A manager refuses without `force`.
     ///
-    /// - Returns: what is left to do elsewhere; nil where nothing is.
+    /// - Returns: a warning about steps that remain to be done on other nodes; nil if there are none.
     func leave(force: Bool) async throws -> String?
 
     func joinTokens() async throws -> TokenPair
-    /// Makes the role's old token worthless.
+    /// Replaces the role's token and invalidates the old one.
     func rotateToken(of role: NodeRole) async throws
 
     /// The cluster's authority with a new root, `own` (PEM) or a generated one; the earlier ones are trusted until every
     /// node has a certificate of the newest.
     func rotatedAuthority(of cluster: Cluster, own: (certificate: String, key: String)?) async throws -> Authority
-    /// What a certificate of the newest root says of its issuer.
+    /// The issuer information of certificates issued by the newest root.
     func issuer(of cluster: Cluster) throws -> CertificateInfo
     /// The key that unlocks a manager after a restart; nil where none is needed.
     func unlockKey() async throws -> String?
-    /// 256 random bits, for locking the managers.
+    /// Generates 256 random bits for locking the managers.
     func freshUnlockKey() -> UnlockKey
-    /// Lets a locked manager take part again.
+    /// Unlocks a locked manager.
     ///
-    /// - Throws: ``Failure``: `unauthenticated` for a wrong key, `conflict` where nothing is locked.
+    /// - Throws: ``Failure``: `unauthenticated` for a wrong key, `conflict` if the manager is not locked.
     func unlock(key: String) async throws
 
-    /// What this manager keeps, and what is lost, when it goes on alone because most managers are gone for good.
+    /// Reports what would be kept and lost if this manager continued alone, after a permanent loss of most managers.
     ///
     /// - Throws: ``Failure`` `failedPrecondition` while the managers have a leader.
     func planRecovery(_ request: RecoveryRequest) async throws -> RecoveryPlan
-    /// Makes this manager a cluster of one.
+    /// Makes this node the cluster's only manager.
     func recover(_ request: RecoveryRequest) async throws -> RecoveryPlan
 
-    /// The whole state, sealed.
+    /// An encrypted backup of the whole state.
     ///
-    /// - Parameter key: an unlock key's text to seal it with, or `new` for a new one; nil takes the one that managers are
-    ///   locked with, or a new one.
+    /// - Parameter key: the text of an unlock key to encrypt with, or `new` to generate one. nil uses the managers'
+    ///   unlock key if there is one, and a new key otherwise.
     func backUp(key: String?) async throws -> Backup
-    /// Begins the cluster of a backup again, with this node as its only manager.
+    /// Restores a cluster from a backup, with this node as its only manager.
     ///
-    /// - Throws: ``Failure``: `unauthenticated` for a wrong key; this node is as before then.
+    /// - Throws: ``Failure``: `unauthenticated` for a wrong key, which leaves this node unchanged.
     func restore(_ backup: UploadBody, key: String, _ request: RecoveryRequest) async throws -> RecoveryPlan
 
-    /// Every known manager, with what Raft knows of it.
+    /// The Raft status of every known manager.
     func managerHealth() async -> [NodeID: ManagerHealth]
 
-    /// The tasks' lines of all nodes, sorted by time; ends when all is read up to now. With `follow` it goes on with what comes, also of new
-    /// tasks of the service, until nothing more will.
+    /// The tasks' log lines from all nodes, sorted by time, up to now. With `follow`, the stream continues with new
+    /// lines, including those of the service's new tasks, until no more can come.
     ///
-    /// No more is read than somebody takes, and the end of iteration stops the work behind it.
+    /// Lines are read on demand, and ending the iteration stops the readers.
     func logs(
         of tasks: [TaskID], following service: ServiceID?, options: LogOptions
     ) -> AsyncThrowingStream<LogLine, any Error>
 
-    /// What happened since a moment, as far as this node remembers it, then what happens until another one, with nothing
-    /// missing in between; nil is now, and for ever.
+    /// The retained events from `since` on, then new events up to `until`, with no gap in between. A nil `since` means
+    /// now; a nil `until` means forever.
     ///
-    /// A reader that falls too far behind gets ``Failure`` `resourceExhausted`. The end of iteration stops the work behind
-    /// it.
+    /// A reader that falls too far behind gets ``Failure`` `resourceExhausted`. Ending the iteration stops the
+    /// producer.
     func events(
         since: Timestamp?, until: Timestamp?
     ) async throws -> (past: [ClusterEvent], coming: AsyncThrowingStream<ClusterEvent, any Error>)
 
-    /// The wall clock, for what is proposed.
+    /// The wall clock, for the timestamps of proposals.
     func now() -> Timestamp
     /// 128 random bits, for a new object's id.
     func freshID() -> UInt128
@@ -108,9 +107,9 @@ public struct Membership: Sendable {
     public var isManager: Bool
     /// Why the state is `error` or `pending`; empty otherwise.
     public var error: String
-    /// The node's certificate has run out.
+    /// The node's certificate has expired.
     public var isExpired = false
-    /// What will be an error if nobody does anything.
+    /// Problems that become errors unless the operator acts.
     public var warnings: [String] = []
 
     public init(
@@ -124,7 +123,7 @@ public struct Membership: Sendable {
     }
 }
 
-/// The options of a new cluster; an empty text and a nil leave the choice to the daemon.
+/// The options for a new cluster. Empty strings and nil select the daemon's defaults.
 public struct InitRequest: Hashable, Sendable {
     public var listenAddress: String
     public var advertiseAddress: String
@@ -134,7 +133,7 @@ public struct InitRequest: Hashable, Sendable {
     public var subnetPrefixLength: UInt8?
     public var availability: NodeAvailability
     public var spec: ClusterSpec
-    /// A manager that was restarted is of no use until somebody unlocks it.
+    /// Autolock: a restarted manager does not work until a user unlocks it.
     public var locksManagers: Bool
 
     public init(
@@ -154,9 +153,9 @@ public struct InitRequest: Hashable, Sendable {
     }
 }
 
-/// A backup on its way out.
+/// A backup to send to the client.
 public struct Backup: Sendable {
-    /// Where a new key was made: without it the backup is worth nothing.
+    /// Set if a new key was generated. The backup cannot be restored without it.
     public var newKey: String?
     /// The file's bytes.
     public var pieces: any Sequence<[UInt8]> & Sendable
@@ -167,12 +166,12 @@ public struct Backup: Sendable {
     }
 }
 
-/// Where a manager that goes on alone is; an empty text leaves it as it was.
+/// The addresses of a recovering manager. An empty string keeps the current value.
 public struct RecoveryRequest: Hashable, Sendable {
     public var listenAddress: String
     public var advertiseAddress: String
     public var dataPathAddress: String
-    /// A backup is restored although managers of its cluster still answer.
+    /// Restore a backup even if managers of its cluster still respond.
     public var isForced: Bool
 
     public init(
@@ -185,12 +184,12 @@ public struct RecoveryRequest: Hashable, Sendable {
     }
 }
 
-/// What a cluster of one has of the cluster before it.
+/// The result of a recovery: the remaining manager and the state it keeps.
 public struct RecoveryPlan: Sendable {
     public var node: NodeID
-    /// `HOST:PORT` that it is reached at from then on.
+    /// The manager's `HOST:PORT` after the recovery.
     public var address: String
-    /// Managers that are none any more.
+    /// The nodes that are no longer managers.
     public var lost: [Node]
     public var tables: ClusterTables
 
@@ -204,15 +203,15 @@ public struct RecoveryPlan: Sendable {
 
 public struct JoinRequest: Hashable, Sendable {
     public var token: String
-    /// Managers to ask, `HOST:PORT`; empty takes those that the token names.
+    /// Managers to contact, as `HOST:PORT`. If empty, the token's addresses are used.
     public var managers: [String]
     public var listenAddress: String
     public var advertiseAddress: String
     public var dataPathAddress: String
     public var availability: NodeAvailability
-    /// Of the node, as an operator gives them.
+    /// Node labels given by the operator.
     public var labels: [String: String]
-    /// A member comes back as who it is, with a new certificate and new managers' addresses.
+    /// Readmit a member under its existing identity, with a new certificate and new manager addresses.
     public var isRenewal: Bool
 
     public init(
@@ -243,7 +242,7 @@ public struct TokenPair: Hashable, Sendable {
 
 public struct ManagerHealth: Hashable, Sendable {
     public var isLeader: Bool
-    /// nil is: not known here, or a manager that does not vote yet.
+    /// nil if unknown on this node, or for a manager that does not vote yet.
     public var isReachable: Bool?
     /// `HOST:PORT`.
     public var address: String
@@ -261,9 +260,9 @@ public struct LogOptions: Hashable, Sendable {
     public var follow: Bool
     public var since: Timestamp?
     public var until: Timestamp?
-    /// The newest so many lines, of several logs those of each; nil is all.
+    /// Return only this many of the newest lines of each log; nil means all.
     public var tail: Int?
-    /// Of the lines of all tasks together, the newest so many; nil is all.
+    /// Return only this many of the newest lines across all tasks; nil means all.
     public var newest: Int?
 
     public init(
@@ -279,7 +278,7 @@ public struct LogOptions: Hashable, Sendable {
     }
 }
 
-/// A line that a task wrote, or a notice in its place (a node that cannot be asked), which goes to stderr.
+/// A line of a task's output, or a notice in its place (such as an unreachable node), which goes to stderr.
 public struct LogLine: Hashable, Sendable {
     public enum Stream: Hashable, Sendable {
         case stdout
@@ -291,7 +290,7 @@ public struct LogLine: Hashable, Sendable {
     public var node: NodeID?
     public var stream: Stream
     public var time: Timestamp
-    /// With its newline where the task wrote one.
+    /// Includes the newline if the task wrote one.
     public var text: [UInt8]
 
     public init(task: TaskID, node: NodeID?, stream: Stream, time: Timestamp, text: [UInt8]) {

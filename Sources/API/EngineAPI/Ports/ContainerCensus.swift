@@ -1,14 +1,14 @@
 public import DockerSchema
 public import Primitives
 
-/// This node's containers as metrics tell them: made again and again, so it has no more than they need.
+/// This node's containers, for metrics. Rebuilt for every scrape, so it holds only what metrics need.
 public struct ContainerCensus: Sendable {
     public struct Entry: Hashable, Sendable {
         /// 64 hexadecimal digits.
         public var id: String
-        /// Without a slash before it.
+        /// Without a leading slash.
         public var name: String
-        /// As it was asked for.
+        /// The image name as requested.
         public var image: String
         public var labels: [String: String]
         public var startedAt: Timestamp?
@@ -26,11 +26,11 @@ public struct ContainerCensus: Sendable {
         }
     }
 
-    /// What it may use at most; 0 is no limit.
+    /// A container's resource limits; 0 means no limit.
     public struct Limits: Hashable, Sendable {
-        /// In which processor time is counted.
+        /// The CFS period.
         public var periodMicroseconds: Int64
-        /// Processor time in one period.
+        /// CPU time allowed per period.
         public var quotaMicroseconds: Int64
         public var shares: Int64
         public var memoryBytes: Int64
@@ -38,8 +38,8 @@ public struct ContainerCensus: Sendable {
         public var memoryAndSwapBytes: Int64
 
         /// - Parameters:
-        ///   - nanoCPUs: takes the place of a quota.
-        ///   - memoryAndSwapBytes: -1 is no limit.
+        ///   - nanoCPUs: if positive, overrides the quota.
+        ///   - memoryAndSwapBytes: -1 means no limit.
         public init(
             nanoCPUs: Int64 = 0, periodMicroseconds: Int64 = 0, quotaMicroseconds: Int64 = 0, shares: Int64 = 0,
             memoryBytes: Int64 = 0, memoryReservationBytes: Int64 = 0, memoryAndSwapBytes: Int64 = 0
@@ -54,14 +54,14 @@ public struct ContainerCensus: Sendable {
             self.memoryAndSwapBytes = max(0, memoryAndSwapBytes)
         }
 
-        /// The kernel's.
+        /// The kernel's defaults.
         private static let usualPeriod: Int64 = 100_000
         private static let usualShares: Int64 = 1_024
     }
 
-    /// Those that run, paused ones included.
+    /// Includes paused containers.
     public var running: [Entry]
-    /// Of them.
+    /// The number of entries in `running` that are paused.
     public var paused: Int
     public var stopped: Int
 

@@ -2,39 +2,40 @@ public import DockerSchema
 public import NIOCore
 public import Primitives
 
-/// A tar archive that is made while it is read, piece by piece.
+/// A tar archive that is generated in chunks as it is read.
 public typealias ArchiveBody = any AsyncSequence<ByteBuffer, any Error> & Sendable
 
-/// The files of this node's containers, whether these run or not. The daemon implements it; every method throws ``Failure``.
+/// The files of this node's containers, running or not. The daemon implements it; every method throws ``Failure``.
 ///
-/// Containers are named as for ``ContainerPort``. Paths are the container's own: neither `..` nor a link leads out of it.
+/// Containers are named as for ``ContainerPort``. Paths resolve inside the container: neither `..` nor a symlink can
+/// escape it.
 public protocol ContainerFilePort: Sendable {
-    /// What lies at the path; a link at its end is not followed, unless a slash comes behind it.
+    /// The status of the file at `path`. A final symlink is followed only if the path has a trailing slash.
     func status(of path: String, in container: String) async throws -> ContainerFileStatus
-    /// What lies at the path, with all that is in it. The archive's names begin with the path's last one.
+    /// Archives the file or directory tree at `path`. Names in the archive begin with the path's last component.
     func read(_ path: String, in container: String) async throws -> (status: ContainerFileStatus, archive: ArchiveBody)
-    /// Unpacks a tar archive, plain or compressed, into a folder that is there.
+    /// Unpacks a tar archive, plain or compressed, into an existing directory.
     func write(_ archive: UploadBody, to path: String, in container: String, _ options: UnpackOptions) async throws
 
-    /// What the container's files differ in from its image's, by path.
+    /// The paths at which the container's files differ from its image's.
     func changes(in container: String) async throws -> [ContainerFileChange]
-    /// All files as one archive, without what is mounted.
+    /// All files as one archive, excluding mounts.
     func export(_ container: String) async throws -> ArchiveBody
     func sizes(of container: String) async throws -> ContainerSizes
-    /// Makes an image of the container as it is.
+    /// Creates an image from the container's current state.
     ///
     /// - Returns: the image's id, `sha256:…`.
     func commit(_ container: String, _ request: CommitRequest) async throws -> String
 }
 
 public struct ContainerFileStatus: Hashable, Sendable {
-    /// The path's last part; `.` or `/` where it ends so.
+    /// The path's last component; `.` or `/` if the path ends that way.
     public var name: String
     public var sizeBytes: Int64
-    /// Kind and permissions as stat(2) has them in `st_mode`.
+    /// File type and permissions, as in `st_mode` of stat(2).
     public var mode: UInt32
     public var modified: Timestamp
-    /// Of a link: the path that it leads to, without further links as far as there is something.
+    /// For a symlink: its target, with further symlinks resolved as far as the path exists.
     public var linkTarget: String
 
     public init(name: String, sizeBytes: Int64, mode: UInt32, modified: Timestamp, linkTarget: String = "") {
@@ -47,9 +48,9 @@ public struct ContainerFileStatus: Hashable, Sendable {
 }
 
 public struct UnpackOptions: Hashable, Sendable {
-    /// A folder is not replaced by something else, nor something else by a folder.
+    /// Do not replace a directory with a non-directory, or the reverse.
     public var keepsFolders: Bool
-    /// Files belong to the user that the container's program runs as, where it names one; else to whom the archive says.
+    /// Make the container's user the owner of the files, if it has one. Otherwise the archive's owners are kept.
     public var usesContainersUser: Bool
 
     public init(keepsFolders: Bool = false, usesContainersUser: Bool = false) {
@@ -59,7 +60,7 @@ public struct UnpackOptions: Hashable, Sendable {
 }
 
 public struct ContainerFileChange: Hashable, Sendable {
-    /// With Docker's numbers.
+    /// The raw values are Docker's.
     public enum Kind: Int, Hashable, Sendable {
         case modified = 0
         case added = 1
@@ -76,9 +77,9 @@ public struct ContainerFileChange: Hashable, Sendable {
 }
 
 public struct ContainerSizes: Hashable, Sendable {
-    /// Of what the container has written.
+    /// Size of the files that the container has written.
     public var writtenBytes: Int64
-    /// Of that and its image.
+    /// `writtenBytes` plus the size of the image.
     public var totalBytes: Int64
     /// Size of its log, which the other sizes do not include.
     public var logBytes: Int64
@@ -90,17 +91,17 @@ public struct ContainerSizes: Hashable, Sendable {
     }
 }
 
-/// What `POST /commit` asks for.
+/// The parameters of `POST /commit`.
 public struct CommitRequest: Sendable {
     /// The image's name, with its tag; empty for none.
     public var reference: String
     public var comment: String
     public var author: String
-    /// Whether the container's processes stand still meanwhile.
+    /// Whether the container is paused during the commit.
     public var pauses: Bool
-    /// Instructions of a Dockerfile.
+    /// Dockerfile instructions.
     public var changes: [String]
-    /// In place of the container's own configuration; what it leaves out is taken from there.
+    /// Overrides the container's configuration. Omitted fields keep the container's values.
     public var definition: Docker.ContainerConfig?
 
     public init(

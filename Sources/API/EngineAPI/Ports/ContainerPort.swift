@@ -4,72 +4,74 @@ public import Primitives
 
 /// This node's containers: plain ones, and those of tasks. The daemon implements it; every method throws ``Failure``.
 ///
-/// A container is named by its id, the beginning of one, or its name; a task's also by the task's.
+/// A container is named by its id, an id prefix, or its name. A task's container can also be named by the task.
 public protocol ContainerPort: Sendable {
-    /// Ended ones included, the newest first.
+    /// All containers, including exited ones, newest first.
     func containers() async throws -> [ContainerDetails]
     func census() async -> ContainerCensus
     func container(_ name: String) async throws -> ContainerDetails
 
-    /// - Returns: the new container's id, and what will not be as it was asked for, a sentence each.
+    /// - Returns: the new container's id, and a warning for each setting that is not applied as requested.
     func create(_ request: ContainerRequest) async throws -> (id: String, warnings: [String])
-    /// - Returns: whether something was done; false where it runs already.
+    /// - Returns: false if the container is already running.
     func start(_ name: String) async throws -> Bool
-    /// Signals, waits, kills. Nil takes what the container says, or Docker's defaults; a negative time is without end.
+    /// Sends the signal, waits, then kills. nil selects the container's setting or Docker's default; a negative timeout
+    /// waits forever.
     ///
-    /// - Returns: whether something was done; false where it does not run.
+    /// - Returns: false if the container is not running.
     func stop(_ name: String, signal: String?, timeoutSeconds: Int?) async throws -> Bool
     func restart(_ name: String, signal: String?, timeoutSeconds: Int?) async throws
     func kill(_ name: String, signal: String?) async throws
     func pause(_ name: String) async throws
     func unpause(_ name: String) async throws
     func rename(_ name: String, to newName: String) async throws
-    /// Limits and the restart policy, while it runs; a nil field stays as it is.
+    /// Changes resource limits and the restart policy, also while the container runs. nil fields are unchanged.
     func update(_ name: String, _ changes: HostConfig) async throws -> [String]
     func remove(_ name: String, force: Bool, withVolumes: Bool) async throws
-    /// Returns when the condition holds; at once where it does already.
+    /// Returns when the condition holds, immediately if it already does.
     ///
-    /// - Parameter isWatched: called once, as soon as no later end can be missed: a client starts the container then.
+    /// - Parameter isWatched: called once, as soon as no later exit can be missed. The client then starts the
+    ///   container.
     func wait(
         for name: String, _ condition: WaitCondition, isWatched: @escaping @Sendable () -> Void
     ) async throws -> ContainerEnd
 
-    /// The streams of the container's own program, from now on.
+    /// Attaches to the streams of the container's main process, from now on.
     func attach(_ name: String, _ request: AttachRequest) async throws -> ProgramStreams
-    /// A client has left by its keys, and the program goes on; to be told to those who follow the events.
+    /// Emits the event for a client that has detached with the detach keys while the program keeps running.
     ///
-    /// - Parameter exec: nil where it was attached to the container's own program.
+    /// - Parameter exec: nil if the client was attached to the main process.
     func clientDetached(from container: String, exec: String?) async
     func resize(_ name: String, columns: UInt16, rows: UInt16) async throws
-    /// A connection to a TCP port inside, which need not be published.
+    /// Connects to a TCP port in the container, which need not be published.
     func connect(to name: String, port: UInt16) async throws -> SharedDescriptor
 
-    /// Prepares a program to be run in a container; ``startExec(_:isDetached:)`` runs it.
+    /// Creates an exec, which ``startExec(_:isDetached:)`` runs.
     func createExec(in name: String, _ request: ExecRequest) async throws -> String
-    /// - Returns: its streams; nil where `isDetached`.
+    /// - Returns: the exec's streams; nil if `isDetached`.
     func startExec(_ id: String, isDetached: Bool) async throws -> ProgramStreams?
     func resizeExec(_ id: String, columns: UInt16, rows: UInt16) async throws
     func exec(_ id: String) async throws -> ExecDetails
-    /// Returns when a program that was started has ended, and ``exec(_:)`` knows its exit code.
+    /// Returns when a started exec has exited and ``exec(_:)`` has its exit code.
     func awaitExecEnd(_ id: String) async throws
 
     /// Lines of the container's log, oldest first.
     func logs(of name: String, _ options: LogOptions) async throws -> AsyncThrowingStream<ContainerLogLine, any Error>
-    /// To look again and again at what containers use.
+    /// Creates a meter for repeated sampling of containers' resource usage.
     func usageMeter() -> any UsageMeter
     /// The rows of ps(1) for the container's processes, titles first.
     func processes(of name: String, arguments: String) async throws -> [[String]]
 
-    /// Events of this node's containers, from now on. The end of iteration stops the work behind it.
+    /// Events of this node's containers, from now on. Ending the iteration stops the producer.
     func containerEvents() -> AsyncStream<NodeEvent>
 }
 
-/// Docker's own words, in types of this module.
+/// Makes Docker's type available under this module's name.
 public typealias HostConfig = Docker.HostConfig
 
-/// What `POST /containers/create` asks for.
+/// The parameters of `POST /containers/create`.
 public struct ContainerRequest: Sendable {
-    /// Empty: one is made up.
+    /// If empty, a name is generated.
     public var name: String
     public var definition: Docker.ContainerCreate
 
@@ -79,14 +81,14 @@ public struct ContainerRequest: Sendable {
     }
 }
 
-/// A container as it is now.
+/// A container's configuration and current state.
 public struct ContainerDetails: Sendable {
     /// 64 hexadecimal digits.
     public var id: String
-    /// Without a slash before it.
+    /// Without a leading slash.
     public var name: String
     public var created: Timestamp
-    /// What was asked for; what the image says is filled in.
+    /// The requested configuration, completed with the image's defaults.
     public var definition: Docker.ContainerCreate
     /// `sha256:…`.
     public var imageID: String
@@ -95,12 +97,12 @@ public struct ContainerDetails: Sendable {
     public var state: ContainerState
     public var restartCount: Int
     public var mounts: [ContainerMount]
-    /// By the network's name.
+    /// Keyed by network name.
     public var networks: [String: Docker.EndpointSettings]
-    /// Ports that are published now: by `80/tcp`.
+    /// The currently published ports, keyed like `80/tcp`.
     public var ports: [String: [Docker.PortBinding]]
     public var logPath: String
-    /// The ids of programs that were prepared in it and have not ended; not in lists.
+    /// The ids of the container's execs that have not exited. Not filled in for lists.
     public var execs: [String] = []
     /// A task's container belongs to the cluster: it cannot be renamed, removed or started by hand.
     public var isTask: Bool
@@ -129,18 +131,18 @@ public struct ContainerState: Hashable, Sendable {
     }
 
     public var phase: Phase
-    /// 0 where nothing runs.
+    /// 0 if the container is not running.
     public var pid: Int32
     public var exitCode: Int32
-    /// Why it could not be started.
+    /// The reason why the container failed to start.
     public var error: String
     public var wasOutOfMemory: Bool
-    /// Nil: never.
+    /// nil if it has never started.
     public var startedAt: Timestamp?
     public var finishedAt: Timestamp?
-    /// Nil where nothing has asked for its health.
+    /// nil if the container has no health check.
     public var health: Docker.Health?
-    /// Nil where nobody asks whether it takes clients.
+    /// nil if the container has no readiness probe.
     public var isReady: Bool?
 
     public init(
@@ -161,19 +163,19 @@ public struct ContainerState: Hashable, Sendable {
 public struct ContainerMount: Hashable, Sendable {
     /// `bind`, `volume`, `tmpfs` or `image`.
     public var kind: String
-    /// Of a volume.
+    /// The volume's name.
     public var name: String
-    /// Of a volume: a plugin's name, or the node's own `local`.
+    /// The volume's driver: a plugin's name, or the built-in `local`.
     public var driver = "local"
-    /// On this machine; an image's name.
+    /// A path on this machine, or an image name.
     public var source: String
-    /// What of a volume or an image is mounted, as a path in it; empty: all.
+    /// The path inside the volume or image that is mounted; empty for the root.
     public var subpath = ""
-    /// Of an image: its name may lead to another one by now. Empty where that is not known.
+    /// The id of a mounted image, since its name may refer to another one by now. Empty if unknown.
     public var imageID = ""
     public var target: String
     public var isReadOnly: Bool
-    /// Of a bind: `rprivate`.
+    /// The propagation of a bind mount, such as `rprivate`.
     public var propagation: String
 
     public init(
@@ -196,7 +198,7 @@ public enum WaitCondition: String, Hashable, Sendable {
 
 public struct ContainerEnd: Hashable, Sendable {
     public var exitCode: Int32
-    /// Why it could not be started; empty where it ran.
+    /// The reason why the container failed to start; empty if it ran.
     public var error: String
 
     public init(exitCode: Int32, error: String = "") {
@@ -205,7 +207,7 @@ public struct ContainerEnd: Hashable, Sendable {
     }
 }
 
-/// Which streams of a running program somebody wants.
+/// The streams of a running program that a client attaches to.
 public struct AttachRequest: Hashable, Sendable {
     public var input: Bool
     public var output: Bool
@@ -218,16 +220,17 @@ public struct AttachRequest: Hashable, Sendable {
     }
 }
 
-/// A program's streams, as descriptors that are the receiver's; what is read and written there is the program's alone.
+/// A program's streams, as descriptors owned by the receiver. They carry only the program's input and output.
 ///
-/// The end of the output is the end of the program, or of its interest in it; a terminal says it with `EIO`.
+/// EOF on the output means that the program has exited or closed it. A terminal reports this as `EIO`.
 public enum ProgramStreams: Sendable {
-    /// The terminal's other end, for both ways, without frames.
+    /// The terminal's master side, for both directions, without frames.
     case terminal(SharedDescriptor)
-    /// The ends of its pipes; what was not asked for is nil.
+    /// The program's pipes; nil for streams that were not requested.
     case pipes(input: SharedDescriptor?, output: SharedDescriptor?, error: SharedDescriptor?)
-    /// A stream socket: what comes is in Docker's frames already (8 bytes of header each) unless `isTerminal`; what is sent is the
-    /// program's input, and its end is the input's where the container was made so, and the end of all otherwise.
+    /// A stream socket. Output already has Docker's frames (8 bytes of header each) unless `isTerminal`. Bytes written
+    /// to it are the program's input. A half-close closes that input if the container was configured so, and otherwise
+    /// ends the whole attachment.
     case socket(SharedDescriptor, isTerminal: Bool)
 }
 
@@ -235,17 +238,17 @@ public enum ProgramStreams: Sendable {
 public struct ExecRequest: Hashable, Sendable {
     public var arguments: [String]
     public var environment: [String]
-    /// Empty: the container's.
+    /// If empty, the container's user.
     public var user: String
     public var workingDirectory: String
     public var isPrivileged: Bool
     public var hasTerminal: Bool
-    /// The terminal's size at the start; nil where it is not known.
+    /// The initial terminal size; nil if unknown.
     public var size: TerminalSize?
     public var input: Bool
     public var output: Bool
     public var error: Bool
-    /// Of the client; kept for whoever inspects it.
+    /// The client's detach keys, stored for inspection.
     public var detachKeys: String
 
     public init(arguments: [String]) {
@@ -278,7 +281,7 @@ public struct ExecDetails: Sendable {
     public var containerID: String
     public var request: ExecRequest
     public var isRunning: Bool
-    /// Nil until it has ended.
+    /// nil until the exec has exited.
     public var exitCode: Int32?
     public var pid: Int32
 
@@ -293,14 +296,14 @@ public struct ExecDetails: Sendable {
         self.pid = pid
     }
 
-    /// It runs once only.
+    /// An exec can be started only once.
     public var wasStarted: Bool { isRunning || exitCode != nil }
 }
 
 public struct ContainerLogLine: Hashable, Sendable {
     public var isError: Bool
     public var time: Timestamp
-    /// With its newline; a piece of a long line has none.
+    /// Includes the newline, except in non-final chunks of a long line.
     public var bytes: [UInt8]
 
     public init(isError: Bool, time: Timestamp, bytes: [UInt8]) {
@@ -310,25 +313,25 @@ public struct ContainerLogLine: Hashable, Sendable {
     }
 }
 
-/// Tells what containers use. What one look has opened for a container stays open for the next one, until it is forgotten or nobody has the
-/// meter any more.
+/// Samples containers' resource usage. The files opened for a container stay open between samples, until `forget` is
+/// called or the meter is released.
 public protocol UsageMeter: Sendable {
-    /// All at the same moment.
+    /// Samples all containers at the same time.
     ///
     /// - Parameter ids: 64 hexadecimal digits each.
-    /// - Returns: in their order.
+    /// - Returns: the readings in the order of `ids`.
     func read(_ ids: [String]) async -> [UsageReading]
     func forget(_ id: String)
 }
 
 public enum UsageReading: Sendable {
     case running(ContainerUsage)
-    /// It is there, and does not run.
+    /// The container exists but is not running.
     case resting
     case gone
 }
 
-/// What a container uses now and has used since its start.
+/// A container's current resource usage, and its totals since it started.
 public struct ContainerUsage: Hashable, Sendable {
     public struct Interface: Hashable, Sendable {
         public var name: String
@@ -367,16 +370,16 @@ public struct ContainerUsage: Hashable, Sendable {
     public var periods: UInt64 = 0
     public var throttledPeriods: UInt64 = 0
     public var throttledNanoseconds: UInt64 = 0
-    /// Of all processors of the machine, busy or idle.
+    /// Total time of all CPUs of the machine, busy or idle.
     public var machineCPUNanoseconds: UInt64 = 0
     public var onlineCPUs: Int = 0
     public var memoryBytes: UInt64 = 0
-    /// All that the kernel's memory.stat says of them.
+    /// All counters of the kernel's memory.stat.
     public var memoryDetails = NamedCounts()
-    /// The machine's memory where there is none.
+    /// The machine's total memory if the container has no limit.
     public var memoryLimitBytes: UInt64 = 0
     public var processes: UInt64 = 0
-    /// 0: without limit.
+    /// 0 means no limit.
     public var processLimit: UInt64 = 0
     public var interfaces: [Interface] = []
     public var devices: [BlockDevice] = []

@@ -2,59 +2,59 @@ public import ClusterModel
 public import NIOCore
 public import Primitives
 
-/// An upload, in pieces as they arrive.
+/// An upload, in chunks as they arrive.
 public typealias UploadBody = any AsyncSequence<ByteBuffer, any Error> & Sendable
 
-/// This node's image store and its way to registries. Every method throws ``Failure``.
+/// This node's image store and registry client. Every method throws ``Failure``.
 public protocol ImagePort: Sendable {
     func list() async throws -> [ImageRecord]
-    /// By name, digest reference or (the beginning of) an id, which lookups prefer in this order.
+    /// Finds an image by name, digest reference, or id (or id prefix), in this order.
     ///
     /// - Parameter platform: nil for any.
-    /// - Throws: ``Failure`` `notFound` also where the image is not for the platform.
+    /// - Throws: ``Failure`` `notFound`, also if the image is for another platform.
     func inspect(_ name: String, platform: ImagePlatform?) async throws -> ImageRecord
     func pull(_ transfer: ImageTransfer, progress: @escaping @Sendable (ImageProgress) -> Void) async throws
     func push(_ transfer: ImageTransfer, progress: @escaping @Sendable (ImageProgress) -> Void) async throws
-    /// Lets the cluster's nodes have an image that no registry has.
+    /// Makes an image that is in no registry available to the cluster's nodes.
     ///
-    /// - Parameter digest: of its manifest; by it the cluster's state names the image already.
+    /// - Parameter digest: the manifest digest, which the cluster state already lists for the image.
     func share(_ name: String, digest: String) async throws
-    /// Fails for what can be no image's name, and is no image of this node.
+    /// Throws if `name` is neither a valid image reference nor an image on this node.
     func check(_ name: String) async throws
     /// Waits until another manager has a copy of an image that is shared.
     ///
-    /// - Returns: false where none has one in time. Nodes get the image all the same.
+    /// - Returns: false on timeout. Nodes can pull the image regardless.
     /// - Throws: ``Failure`` with code `resourceExhausted` if no other manager has room for it.
     func waitForCopy(of digest: String) async throws -> Bool
-    /// Makes an image of one layer from a tar, plain or compressed.
+    /// Creates a single-layer image from a tar archive, plain or compressed.
     ///
     /// - Returns: the image's id.
     func importRootfs(_ source: ImportSource, _ request: ImportRequest) async throws -> String
     /// Reads a `docker save` or OCI archive.
     ///
-    /// - Returns: the names (or ids, where it has none) of the loaded images.
+    /// - Returns: the names of the loaded images, or the ids of those without a name.
     func load(_ body: UploadBody, platform: ImagePlatform?) async throws -> [String]
-    /// An archive as `docker save` makes one.
+    /// Creates an archive in the format of `docker save`.
     func save(_ names: [String], platform: ImagePlatform?) async throws -> ArchiveBody
-    /// The same of one image, which has these names in the archive alone.
+    /// Saves one image under the given names, which apply only in the archive.
     func save(_ image: String, as names: [String]) async throws -> ArchiveBody
     func remove(_ name: String, platform: ImagePlatform?, force: Bool) async throws -> [ImageRemoval]
-    /// Tells whoever listens that unused images were removed.
+    /// Emits the event for a prune of unused images.
     func notePrune(reclaimedBytes: Int64) async
     func tag(_ name: String, as reference: String) async throws
-    /// What images take unpacked, by id.
+    /// The unpacked size of each image, by id.
     func unpackedBytes() async throws -> [String: Int64]
-    /// Digests of the uncompressed layers that the build cache has: they stay without an image.
+    /// Digests of the uncompressed layers in the build cache. They are kept even if no image uses them.
     func layersOfCache() async throws -> Set<String>
-    /// What each layer has of files, as lines of text (docs/protocols.md, "An image's files").
+    /// The files of each layer, as lines of text (docs/protocols.md, "An image's files").
     func files(of name: String, platform: ImagePlatform?) async throws -> ArchiveBody
-    /// The manifest, or the list of several, as the registry has it.
+    /// The manifest or manifest list, as the registry serves it.
     func manifest(of reference: String, credentials: RegistryCredentials?) async throws -> [UInt8]
-    /// Whether the registry at `serverAddress` knows the account; `unauthenticated` where it does not.
+    /// Checks the credentials with the registry at `serverAddress`. Throws `unauthenticated` if it rejects them.
     func authenticate(_ credentials: RegistryCredentials) async throws
-    /// What the registry has under the name, but for its type and size.
+    /// Resolves the name at its registry, without the manifest's media type and size.
     func resolveDigest(_ reference: String, credentials: RegistryCredentials?) async throws -> ResolvedImage
-    /// All that the registry says of it.
+    /// Like `resolveDigest`, but includes the media type and size.
     func describe(_ reference: String, credentials: RegistryCredentials?) async throws -> ResolvedImage
 }
 
@@ -62,12 +62,12 @@ extension ImagePort {
     public func inspect(_ name: String) async throws -> ImageRecord { try await inspect(name, platform: nil) }
 }
 
-/// An image on its way from or to a registry.
+/// The parameters of a pull or push.
 public struct ImageTransfer: Hashable, Sendable {
     public var reference: String
-    /// All of the reference's repository.
+    /// Transfer all tags of the reference's repository.
     public var hasAllTags: Bool
-    /// Nil for this machine's.
+    /// nil for this machine's platform.
     public var platform: ImagePlatform?
     public var credentials: RegistryCredentials?
 
@@ -84,7 +84,7 @@ public struct ImageTransfer: Hashable, Sendable {
 
 public enum ImportSource: Sendable {
     case body(UploadBody)
-    /// Which the node fetches.
+    /// The node downloads the archive.
     case url(String)
 }
 
@@ -94,7 +94,7 @@ public struct ImportRequest: Hashable, Sendable {
     /// Dockerfile instructions.
     public var changes: [String]
     public var message: String
-    /// Nil for this machine's.
+    /// nil for this machine's platform.
     public var platform: ImagePlatform?
 
     public init(reference: String, changes: [String] = [], message: String = "", platform: ImagePlatform? = nil) {
@@ -105,7 +105,7 @@ public struct ImportRequest: Hashable, Sendable {
     }
 }
 
-/// How an image's manifest is pointed at.
+/// The descriptor of an image's manifest.
 public struct ManifestRecord: Hashable, Sendable {
     public var digest: String
     public var mediaType: String
@@ -125,11 +125,11 @@ public struct ImageRecord: Hashable, Sendable {
     /// `NAME@sha256:…`.
     public var digests: [String]
     public var created: Timestamp
-    /// When this node got it.
+    /// When this node stored the image.
     public var stored = Timestamp.zero
-    /// Of its layers' files.
+    /// Total size of the files in the image's layers.
     public var sizeBytes: Int64
-    /// As registries have it, compressed.
+    /// The compressed size, as stored in registries.
     public var contentBytes: Int64
     /// Go's name: `amd64`.
     public var architecture: String
@@ -147,18 +147,18 @@ public struct ImageRecord: Hashable, Sendable {
     /// `80/tcp`.
     public var exposedPorts: [String]
     public var volumes: [String]
-    /// What lines of a Dockerfile are run by; empty is `/bin/sh -c`.
+    /// The shell for Dockerfile commands in shell form; empty means `/bin/sh -c`.
     public var shell: [String]
-    /// Instructions for images that are built from it.
+    /// The `ONBUILD` instructions.
     public var triggers: [String]
     /// Digests of the uncompressed layers, lowest first.
     public var layers: [String]
-    /// Of their files, in the same order.
+    /// The size of each layer's files, in the same order.
     public var layerSizes: [Int64]
-    /// It was made or loaded here, and pushed to no registry and not to the cluster.
+    /// The image was built or loaded on this node, and pushed neither to a registry nor to the cluster.
     public var isUnpushed: Bool
     public var author: String
-    /// How it came to be, the first step first.
+    /// The build history, oldest step first.
     public var history: [ImageStep]
 
     public init(
@@ -193,12 +193,12 @@ public struct ImageRecord: Hashable, Sendable {
     }
 }
 
-/// What an image says of one instruction that made it.
+/// One entry of an image's build history.
 public struct ImageStep: Hashable, Sendable {
     public var created: Timestamp?
     public var createdBy: String
     public var comment: String
-    /// It changed what the image says, no files.
+    /// The step changed only metadata, no files.
     public var isEmptyLayer: Bool
 
     public init(created: Timestamp?, createdBy: String, comment: String, isEmptyLayer: Bool) {
@@ -251,7 +251,7 @@ public struct ImagePlatform: Hashable, Sendable {
     /// Go's name: `amd64`.
     public var architecture: String
     public var os: String
-    /// As `v7` of `arm`; nil for any.
+    /// Such as `v7` for `arm`; nil for any.
     public var variant: String?
 
     public init(architecture: String, os: String = "linux", variant: String? = nil) {
@@ -261,7 +261,7 @@ public struct ImagePlatform: Hashable, Sendable {
     }
 }
 
-/// What `X-Registry-Auth` carries.
+/// The content of the `X-Registry-Auth` header.
 public struct RegistryCredentials: Hashable, Sendable {
     public var username: String
     public var password: String

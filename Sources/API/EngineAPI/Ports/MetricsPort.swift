@@ -2,20 +2,20 @@ public import ClusterModel
 public import ClusterState
 public import Telemetry
 
-/// What metrics tell beside what the other ports know. The daemon implements it; nothing here waits for other nodes.
+/// Metrics that the other ports do not provide. The daemon implements it; no method waits for other nodes.
 public protocol MetricsPort: Sendable {
     /// The cluster as this manager knows it; nil on other nodes.
     func cluster() -> ClusterReading?
     func machine() async -> MachineReading
-    /// Of the node's identity, Raft, networks, images and the daemon's process.
+    /// Writes the metrics for the node's identity, Raft, networks, images and the daemon's process.
     func write(to exposition: inout Exposition) async
 }
 
-/// What a manager knows at one moment.
+/// A manager's view of the cluster at one point in time.
 public struct ClusterReading: Sendable {
     public var tables: ClusterTables
     public var isLeader: Bool
-    /// How many tasks of a service have ended although they were to run, by how.
+    /// The number of tasks that ended while they were meant to run, by service and final state.
     public var endedTasks: [ServiceID: [TaskState: UInt64]]
 
     public init(tables: ClusterTables, isLeader: Bool, endedTasks: [ServiceID: [TaskState: UInt64]] = [:]) {
@@ -25,14 +25,14 @@ public struct ClusterReading: Sendable {
     }
 }
 
-/// What the machine uses as a whole.
+/// The resource usage of the whole machine.
 public struct MachineReading: Sendable {
     public struct Disk: Hashable, Sendable {
         /// `/dev/sda1`.
         public var device: String
         public var usedBytes: UInt64
         public var bytes: UInt64
-        /// How many files there may be, and may still come; 0 where there is no such limit.
+        /// Total and free inodes; 0 if the file system has no inode limit.
         public var inodes: UInt64
         public var freeInodes: UInt64
 
@@ -47,9 +47,9 @@ public struct MachineReading: Sendable {
 
     public var usage: ContainerUsage
     public var swapBytes: UInt64 = 0
-    /// That has the node's state; nil where it cannot be asked.
+    /// The disk that holds the node's state; nil if it cannot be queried.
     public var disk: Disk?
-    /// By their numbers, `8:1`.
+    /// Keyed by device number, such as `8:1`.
     public var deviceNames: [String: String]
 
     public init(usage: ContainerUsage = ContainerUsage(), disk: Disk? = nil, deviceNames: [String: String] = [:]) {

@@ -1,23 +1,24 @@
 public import DockerSchema
 public import Primitives
 
-/// This node's own networks, which plain containers are in. Every method throws ``Failure``.
+/// This node's local networks, for plain containers. Every method throws ``Failure``.
 ///
-/// The cluster's networks are no part of it, but that containers connect to those that are attachable.
+/// Does not manage cluster networks, but can connect containers to attachable ones.
 public protocol NetworkPort: Sendable {
-    /// With the containers that are in them; Docker's predefined ones first. Also those of the cluster's that containers of this
-    /// node are in, tasks included, with the scope `swarm`.
+    /// The networks with their containers, predefined ones first. Includes, with the scope `swarm`, the cluster
+    /// networks that containers or tasks of this node are in.
     func networks() async throws -> [Docker.Network]
-    /// - Parameter taken: subnets of the cluster's overlays, with whose they are, where this node manages it.
+    /// - Parameter taken: on a manager, the subnets of the cluster's overlay networks, each with a description of its
+    ///   owner.
     func create(
         _ request: Docker.NetworkCreate, besides taken: [(subnet: IPv4Network, owner: String)]
     ) async throws -> (id: String, warnings: [String])
-    /// - Parameter id: a whole one, here and below.
+    /// - Parameter id: a full id, here and in the following methods.
     func remove(_ id: String) async throws
     /// - Parameters:
-    ///   - container: an id, the beginning of one, or a name.
-    ///   - id: also a name, where this node does not know of the network; it may be the cluster's.
+    ///   - container: an id, id prefix or name.
+    ///   - id: may also be a name if this node does not know the network, which may then be a cluster network.
     func connect(_ container: String, to id: String, _ settings: Docker.EndpointSettings) async throws
-    /// - Parameter force: a container that is not in the network, or not there, is no error.
+    /// - Parameter force: succeed even if the container is not in the network or does not exist.
     func disconnect(_ container: String, from id: String, force: Bool) async throws
 }

@@ -5,9 +5,9 @@ public import Primitives
 /// This machine and its containers.
 public protocol NodePort: Sendable {
     func facts() async -> NodeFacts
-    /// The task containers of this node, ended ones included.
+    /// The task containers of this node, including exited ones.
     func containers() async throws -> [ContainerRecord]
-    /// Compares the kernel's network state with what the managers want; without the node's id.
+    /// Compares the kernel's network state with the managers' desired state. Leaves the node id empty.
     func networkCheck() async throws -> Docker.NetworkCheck
 }
 
@@ -29,11 +29,11 @@ public struct NodeFacts: Hashable, Sendable {
     public var labels: [String: String]
     /// Stays the same when the node joins or leaves a cluster.
     public var engineID = ""
-    /// What its own interfaces are in, but for those of its containers.
+    /// The subnets of the node's own interfaces, excluding those for its containers.
     public var subnets: [IPv4Network] = []
-    /// Limits that its kernel does not know, by the names of `docker run`'s options: `memory-swap`.
+    /// Limits that the kernel does not support, named like the options of `docker run`: `memory-swap`.
     public var missingLimits: Set<String> = []
-    /// The log driver of containers that name none.
+    /// The default log driver.
     public var logDriver = "json-file"
 
     public init(
@@ -85,34 +85,34 @@ public struct ContainerRecord: Hashable, Sendable {
 
 /// This node's volumes. Every method throws ``Failure``.
 public protocol VolumePort: Sendable {
-    /// Also what of it is not known, a sentence each: plugins that do not answer.
+    /// Returns the volumes, and a warning for each plugin that does not respond.
     func list() async throws -> (volumes: [VolumeRecord], warnings: [String])
     func inspect(_ name: String) async throws -> VolumeRecord
-    /// One that exists is returned as it is, or refused with `conflict` where something else is asked for; an empty name makes an
-    /// anonymous one.
+    /// Returns an existing volume unchanged, or throws `conflict` if a different definition is requested. An empty name
+    /// creates an anonymous volume.
     func create(_ name: String, _ definition: VolumeDefinition) async throws -> VolumeRecord
-    /// Refuses with `conflict` what somebody uses. `force`: also what is not there.
+    /// Throws `conflict` if the volume is in use. With `force`, a missing volume is not an error.
     func remove(_ name: String, force: Bool) async throws
-    /// Bytes in the files of a volume that is a folder; takes long where there are many.
+    /// The total size of a directory volume's files. Slow if there are many.
     func size(of volume: VolumeRecord) async throws -> Int64
-    /// The names of the volume drivers that are here.
+    /// The names of the available volume drivers.
     func drivers() async -> [String]
 }
 
 public struct VolumeRecord: Hashable, Sendable {
     public var name: String
     public var definition: VolumeDefinition
-    /// Empty where its plugin shows it only while it is mounted.
+    /// Empty if the volume's plugin reports it only while the volume is mounted.
     public var mountpoint: String
-    /// Nil where nobody knows any more.
+    /// nil if unknown.
     public var created: Timestamp?
     /// `local` or `global`.
     public var scope: String
-    /// What its plugin says of it.
+    /// The status reported by the volume's plugin.
     public var status: [String: JSONValue]?
-    /// Containers that have it, also those of ended tasks that the managers remember.
+    /// The number of containers that use the volume, including those of exited tasks that the managers still retain.
     public var users: Int
-    /// No container has it, but a service's next task is to get it.
+    /// No container uses the volume, but it is kept for a service's next task.
     public var isAwaited: Bool
 
     public init(

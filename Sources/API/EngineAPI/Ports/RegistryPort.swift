@@ -1,38 +1,41 @@
 public import NIOCore
 
-/// What this node has for the cluster's registry: blobs and manifests by their digests, `sha256:…`. Every method throws ``Failure``.
+/// This node's storage for the cluster's registry: blobs and manifests by digest, `sha256:…`. Every method throws
+/// ``Failure``.
 public protocol RegistryPort: Sendable {
-    /// `HOST:PORT` of each that this node knows.
+    /// The `HOST:PORT` of each known manager.
     func managers() async -> [String]
-    /// The size of a blob, nil where it is not here. Whoever asks may push something that needs it: it stays for that.
+    /// The size of a blob; nil if this node does not have it. The blob is then retained, because the client may push a
+    /// manifest that needs it.
     func size(ofBlob digest: String) async throws -> Int64?
-    /// From an offset to its end.
+    /// Reads a blob from `offset` to its end.
     func read(_ digest: String, at offset: Int64) async throws -> ArchiveBody
     func beginBlob() async throws -> any BlobReceiver
-    /// - Returns: false where something needs it.
+    /// - Returns: false if the blob is still referenced.
     func removeBlob(_ digest: String) async throws -> Bool
 
-    /// Nil where the repository has none of this digest.
+    /// nil if the repository has no manifest with this digest.
     ///
-    /// - Parameter isListed: the cluster's state has it; then it may come from another manager.
+    /// - Parameter isListed: the cluster state lists the manifest, so it may be fetched from another manager.
     func manifest(_ digest: String, of repository: String, isListed: Bool) async throws -> StoredManifest?
-    /// - Parameter parts: digests of what it names, all of which is here.
+    /// - Parameter parts: the digests that the manifest references, all of which must be on this node.
     func addManifest(_ manifest: StoredManifest, parts: [String], to repository: String) async throws
     func removeManifest(_ digest: String, of repository: String) async throws
 
-    /// Tells of a push, and waits until another manager has a copy.
+    /// Announces a push, and waits until another manager has a copy.
     ///
-    /// - Parameter name: what the cluster's state has it under.
-    /// - Returns: false where none has one in time.
+    /// - Parameter name: the image's name in the cluster state.
+    /// - Returns: false on timeout.
     func share(_ name: String, digest: String, within time: Duration) async throws -> Bool
-    /// Removes what the managers need not keep. It is compressed, and so counts in no size that people see.
+    /// Removes content that the managers need not keep. It is compressed, so it is not included in any size shown to
+    /// users.
     func prune() async throws
 }
 
-/// A blob that comes piece by piece, onto the disk. What is not finished goes with it.
+/// Writes an uploaded blob to disk in chunks. An unfinished blob is deleted when the receiver is released.
 public protocol BlobReceiver: Sendable {
     func append(_ bytes: ByteBuffer) async throws
-    /// - Throws: ``Failure`` `dataLoss` where it has another digest.
+    /// - Throws: ``Failure`` `dataLoss` on a digest mismatch.
     func finish(expecting digest: String) async throws
 }
 

@@ -1,28 +1,28 @@
 public import NIOCore
 public import Primitives
 
-/// The way from a manager to the containers of tasks on other nodes.
+/// Lets a manager reach task containers on other nodes.
 public protocol RemoteContainerPort: Sendable {
-    /// Where the container is that a name means: a task's (`web.2`), the beginning of its id, or its container's.
+    /// Locates a container by its task's name (`web.2`) or id prefix, or by the container's own id.
     ///
-    /// - Returns: nil where it is this node's own, or nobody's.
+    /// - Returns: nil if the container is on this node or unknown.
     func place(of name: String) async -> ContainerPlace?
 
-    /// Nil for this node, and for one that is not known.
+    /// nil for this node and for unknown nodes.
     func place(ofNode id: String) async -> ContainerPlace?
 
-    /// HTTP goes over the channel from its first byte on; nothing is read from it before somebody asks.
+    /// Returns a channel that carries HTTP from its first byte on, with auto-read turned off.
     ///
     /// - Throws: ``Failure`` `unavailable` naming the node.
     func connect(to place: ContainerPlace, on loop: any EventLoop) async throws(Failure) -> any Channel
 }
 
 public struct ContainerPlace: Hashable, Sendable {
-    /// Nil where the node itself is meant.
+    /// nil if the request is for the node itself.
     public var containerID: String?
     /// `HOST:PORT` of the node's listener.
     public var address: String
-    /// As identifiers are written.
+    /// The node's id as text.
     public var node: String
 
     public init(containerID: String?, address: String, node: String) {

@@ -1,9 +1,9 @@
 import HTTPTypes
 
-/// Parts of blobs, as clients ask for them and send them. Values, no I/O.
+/// Parses the byte ranges of blob downloads and uploads.
 enum ByteRange {
-    /// What a `Range` header means for a blob (RFC 9110 §14.2): `bytes=0-99`, `bytes=100-`, `bytes=-100`. Nil for all of it, also where several
-    /// parts are asked for or the header is none.
+    /// Parses a `Range` header (RFC 9110 §14.2): `bytes=0-99`, `bytes=100-`, `bytes=-100`. Returns nil for the whole
+    /// blob, also if the header is missing, malformed or has several ranges.
     static func wanted(_ header: String?, ofBytes size: Int64) throws(RegistryError) -> Range<Int64>? {
         guard let header, let match = header.wholeMatch(of: /bytes=([0-9]*)-([0-9]*)/) else { return nil }
         let (first, last) = (Int64(match.1), Int64(match.2))
@@ -22,10 +22,10 @@ enum ByteRange {
         return range.start..<range.end
     }
 
-    /// What a `Content-Range` header says of a part that is sent: `0-99`, both included.
+    /// Parses the `Content-Range` of an uploaded chunk: `0-99`, both inclusive.
     static func sent(_ header: String?) throws(RegistryError) -> ClosedRange<Int64>? {
         guard let header else { return nil }
-        // Some write it as an answer has it.
+        // Some clients use the syntax of a response's `Content-Range`.
         guard let match = header.wholeMatch(of: /(?:bytes[ =])?([0-9]+)-([0-9]+)(?:\/.*)?/),
             let first = Int64(match.1), let last = Int64(match.2), first <= last
         else { throw RegistryError(.rangeInvalid, "\"\(header)\" is no range of the form 0-99") }

@@ -1,17 +1,17 @@
 import ClusterModel
 
-/// What a path below `/v2/` stands for (OCI distribution spec, "Endpoints"). A value, no I/O.
+/// A parsed path below `/v2/` (OCI distribution spec, "Endpoints").
 enum RegistryCall: Hashable, Sendable {
     case version, catalog
     case tags(RepositoryName)
-    /// What is about a manifest: signatures, lists of contents.
+    /// Artifacts that refer to a manifest, such as signatures and SBOMs.
     case referrers(RepositoryName, BlobDigest)
     case manifest(RepositoryName, ManifestName)
     case blob(RepositoryName, BlobDigest)
     case uploads(RepositoryName)
     case upload(RepositoryName, id: String)
 
-    /// Names of repositories have slashes, and may have all words in them that stand behind: these are read from the end.
+    /// Parses from the end, because repository names can contain slashes and any of the endpoint keywords.
     ///
     /// - Parameter path: decoded segments, `v2` first.
     init(path: [String]) throws(RegistryError) {
@@ -33,7 +33,7 @@ enum RegistryCall: Hashable, Sendable {
         }
     }
 
-    /// The path that it is read from.
+    /// The inverse of ``init(path:)``.
     var path: String {
         switch self {
         case .version: "/v2/"
@@ -48,7 +48,7 @@ enum RegistryCall: Hashable, Sendable {
     }
 }
 
-/// `web`, `team/web`: what images of the cluster are called.
+/// The repository of a cluster image: `web`, `team/web`.
 struct RepositoryName: Hashable, Sendable, CustomStringConvertible {
     let description: String
 
@@ -70,7 +70,7 @@ struct RepositoryName: Hashable, Sendable, CustomStringConvertible {
         description = name.repository
     }
 
-    /// Words of letters and digits with something between them.
+    /// Whether `part` is a valid path component: runs of lower-case letters and digits with separators between them.
     private static func isPart(_ part: Substring) -> Bool {
         func isWord(_ byte: UInt8) -> Bool { (48...57).contains(byte) || (97...122).contains(byte) }
         guard let first = part.utf8.first, let last = part.utf8.last, isWord(first), isWord(last) else { return false }
@@ -92,15 +92,15 @@ struct BlobDigest: Hashable, Comparable, Sendable, CustomStringConvertible {
         description = text
     }
 
-    /// 64 digits, as SHA-256 has them.
+    /// Whether these are the 64 lower-case hexadecimal digits of a SHA-256 digest.
     static func isHex(_ bytes: some Collection<UInt8>) -> Bool {
         bytes.count == 64 && bytes.allSatisfy { (48...57).contains($0) || (97...102).contains($0) }
     }
 
     static func < (a: Self, b: Self) -> Bool { a.description < b.description }
 
-    /// Where the spec has clients keep a list of what is about a manifest, when a registry does not. It is a tag like others, so that all
-    /// managers have it.
+    /// The tag under which the spec has clients store a manifest's referrers if the registry does not. It is an
+    /// ordinary tag here, so that all managers have it.
     var referrersTag: String { description.replacing(":", with: "-") }
 }
 
@@ -112,7 +112,7 @@ enum ManifestName: Hashable, Sendable, CustomStringConvertible {
         self = text.contains(":") ? .digest(try BlobDigest(text)) : .tag(text)
     }
 
-    /// Who looks for another tag does not find it.
+    /// Validates a tag for a push. Lookups need no check: an invalid tag is simply not found.
     static func check(tag: String) throws(RegistryError) {
         guard tag.wholeMatch(of: /[A-Za-z0-9_][A-Za-z0-9._\-]{0,127}/) != nil else {
             throw RegistryError(

@@ -6,12 +6,13 @@ import Primitives
 
 /// The cluster as a registry: the OCI distribution API over the images that were pushed to the cluster.
 ///
-/// Whoever may use this API may use the registry. The cluster's state says what names mean, and managers keep what they stand for.
+/// Any client of the Engine API may use the registry. The cluster state maps names to digests, and managers store the
+/// content.
 struct RegistryCallRoute: SubjectRoute {
     private let method: HTTPRequest.Method
     private let path: [String]
 
-    /// Also for what nothing answers: the registry's clients read its own errors.
+    /// Matches unknown paths too, because registry clients expect errors in the registry's format.
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         self.method = method == .head ? .get : method
         self.path = path
@@ -27,7 +28,7 @@ struct RegistryCallRoute: SubjectRoute {
         } catch let failure as Failure {
             throw RegistryError(failure)
         } catch {
-            // The client has gone, or does not speak HTTP: whoever reads the answer was not the cause.
+            // The client has disconnected or sent malformed HTTP.
             throw RegistryError(.blobUploadInvalid, "the request broke off: \(error)")
         }
     }
@@ -35,7 +36,7 @@ struct RegistryCallRoute: SubjectRoute {
 
 extension HTTPField.Name {
     private static func known(_ name: String) -> HTTPField.Name {
-        // As the names below are.
+        // All names below are valid.
         guard let name = HTTPField.Name(name) else { preconditionFailure("\(name) is no name of a header") }
         return name
     }
@@ -54,7 +55,7 @@ extension EngineAPI {
     fileprivate func answer(
         _ call: RegistryCall, _ method: HTTPRequest.Method, _ exchange: Exchange
     ) async throws -> Response {
-        // Clients ask for it to find out whether there is a registry.
+        // Clients probe this endpoint to detect a registry.
         if call == .version, method == .get {
             return Response(
                 status: .ok, headers: [.contentType: "application/json"],
@@ -89,11 +90,11 @@ extension EngineAPI {
         }
     }
 
-    /// - Throws: where this node cannot say what names mean; it names those that can.
+    /// - Throws: unless this node is an active manager. On a worker, the error lists the managers.
     private func registryPort() async throws -> any RegistryPort {
         let membership = await cluster.membership()
         if membership.state == .active, !membership.isManager {
-            // Their ports for other nodes say nothing about this API's.
+            // Omit the ports: they are for traffic between nodes, not for this API.
             let managers = await registry.managers().sorted().map { address in
                 String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)])
             }

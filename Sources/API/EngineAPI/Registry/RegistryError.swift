@@ -4,7 +4,7 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// What the registry answers when it does not do something (OCI distribution spec, "Error Codes").
+/// An error response of the registry (OCI distribution spec, "Error Codes").
 struct RegistryError: Error, Hashable {
     enum Code: String {
         case blobUnknown = "BLOB_UNKNOWN"
@@ -41,7 +41,7 @@ struct RegistryError: Error, Hashable {
 
     var code: Code
     var message: String
-    /// Each is an error of its own with this code.
+    /// Each digest is reported as a separate error with this code.
     var digests: [String] = []
     var status: HTTPResponse.Status
     var headers: HTTPFields = [:]
@@ -53,13 +53,13 @@ struct RegistryError: Error, Hashable {
         status = code.status
     }
 
-    /// Of what went wrong behind the registry.
+    /// Converts a failure of the underlying ports.
     init(_ failure: Failure) {
         switch failure.code {
         case .unavailable, .deadlineExceeded, .unknown: self.init(.unavailable, failure.description)
         case .resourceExhausted:
             self.init(.denied, failure.description)
-            // Not again at once: it would be the same.
+            // Use a status that clients do not retry at once, since the result would be the same.
             status = HTTPResponse.Status(code: 507, reasonPhrase: "Insufficient Storage")
         case .invalidArgument: self.init(.unsupported, failure.description)
         default:
@@ -85,7 +85,7 @@ struct RegistryError: Error, Hashable {
             : digests.map { Body.Item(code: code.rawValue, message: "\(message): \($0)", detail: ["digest": $0]) }
         var headers = headers
         headers[.contentType] = "application/json"
-        // Without a body where it cannot be written: the status says most.
+        // If the body cannot be encoded it is left empty, since the status code says most.
         let body = (try? Reply.line(Body(errors: items))) ?? []
         return Response(status: status, headers: headers, body: ResponseBody(byteBuffer: ByteBuffer(bytes: body)))
     }

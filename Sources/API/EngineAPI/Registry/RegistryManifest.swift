@@ -1,6 +1,6 @@
 import DockerSchema
 
-/// What a manifest says of itself, as far as a registry has to know it: of an image, of several, or of something else. A value, no I/O.
+/// The fields that the registry needs from the manifest of an image, an index or another artifact.
 struct RegistryManifest: Sendable {
     struct Descriptor: Codable, Hashable, Sendable {
         struct Platform: Codable, Hashable, Sendable {
@@ -17,7 +17,7 @@ struct RegistryManifest: Sendable {
         var annotations: [String: String]?
     }
 
-    /// As it is written; also what a list of referrers is written as.
+    /// The JSON form. Also used to encode a list of referrers.
     struct Document: Codable, Sendable {
         var schemaVersion: Int?
         var mediaType: String?
@@ -36,7 +36,7 @@ struct RegistryManifest: Sendable {
     let mediaType: String
     let subject: BlobDigest?
 
-    /// - Parameter contentType: counts where the manifest does not say it.
+    /// - Parameter contentType: used if the manifest has no `mediaType`.
     init(decoding bytes: [UInt8], contentType: String?) throws(RegistryError) {
         do { document = try DockerJSON.decode(Document.self, from: bytes) } catch {
             throw RegistryError(.manifestInvalid, "the manifest cannot be read: \(error)")
@@ -45,7 +45,7 @@ struct RegistryManifest: Sendable {
             throw RegistryError(
                 .manifestInvalid, "the manifest's schemaVersion is \(document.schemaVersion ?? 0): only 2 is supported")
         }
-        // One document must not be both, or two readers would see two images.
+        // A document must not be both an image and an index, or two clients could resolve it to different images.
         guard (document.manifests == nil) != (document.config == nil) else {
             throw RegistryError(.manifestInvalid, "a manifest has either config or manifests")
         }
@@ -54,7 +54,7 @@ struct RegistryManifest: Sendable {
         subject = try document.subject.map { subject throws(RegistryError) in try BlobDigest(subject.digest) }
     }
 
-    /// Blobs and manifests that it names. Layers that are only for download elsewhere need not be here.
+    /// The blobs and manifests that this one references. Foreign layers, which are downloaded elsewhere, are optional.
     var parts: [(descriptor: Descriptor, isOptional: Bool)] {
         let named = [document.config].compactMap(\.self) + (document.layers ?? []) + (document.manifests ?? [])
         return named.map { part in
@@ -62,7 +62,7 @@ struct RegistryManifest: Sendable {
         }
     }
 
-    /// Of a list of images.
+    /// The platforms of an index.
     var platforms: [ImagePlatform] {
         (document.manifests ?? []).compactMap { manifest in
             guard let platform = manifest.platform, let architecture = platform.architecture, let os = platform.os,
@@ -72,7 +72,7 @@ struct RegistryManifest: Sendable {
         }
     }
 
-    /// How a list of referrers names it.
+    /// This manifest's entry in a list of referrers.
     func referrer(digest: BlobDigest, size: Int) -> Descriptor {
         Descriptor(
             mediaType: mediaType, digest: digest.description, size: Int64(size), platform: nil,

@@ -5,9 +5,9 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// What clients read of the cluster's registry.
+/// Pulls from the cluster's registry.
 extension EngineAPI {
-    /// `HEAD` is answered like this, too; the server leaves the body out.
+    /// Also serves `HEAD`; the server omits the body.
     func registryManifest(
         _ reference: ManifestName, in name: RepositoryName, _ registry: any RegistryPort
     ) async throws -> Response {
@@ -63,7 +63,8 @@ extension EngineAPI {
                 var rest = wanted.count
                 var pace = SendingPace(exchange.eventLoop)
                 if rest > 0 {
-                    // What fails here ends the connection: nobody is to take a part for the whole.
+                    // An error here closes the connection, so that the client cannot mistake a partial blob for a
+                    // complete one.
                     for try await piece in try await registry.read(digest.description, at: wanted.lowerBound) {
                         var piece = piece
                         guard let bytes = piece.readSlice(length: min(rest, piece.readableBytes)) else { break }
@@ -80,7 +81,7 @@ extension EngineAPI {
 
     // MARK: Lists
 
-    /// What was pushed under a name, the last push at the end.
+    /// The images pushed to a repository, oldest first.
     func images(of name: RepositoryName) async throws -> [ClusterImage] {
         try await managerTables().cluster?.images.filter { $0.repository == name.description } ?? []
     }
@@ -108,10 +109,10 @@ extension EngineAPI {
     }
 }
 
-/// The part of a list that a client asks for with `n` and `last`. A value, no I/O.
+/// The page of a list that a client selects with `n` and `last`.
 struct RegistryPage: Hashable, Sendable {
     var items: [String]
-    /// How many there are on the next page, at most; nil on the last one.
+    /// The size limit of the next page; nil on the last page.
     var next: Int?
 
     init(of all: [String], _ query: Query) throws(RegistryError) {
@@ -128,7 +129,7 @@ struct RegistryPage: Hashable, Sendable {
         next = limit > 0 && rest.count > limit ? limit : nil
     }
 
-    /// RFC 8288.
+    /// The `Link` header for the next page (RFC 8288).
     func link(_ path: String) -> String? {
         guard let next, let last = items.last else { return nil }
         return "<\(path)?n=\(next)&last=\(PercentCoding.encode(last))>; rel=\"next\""

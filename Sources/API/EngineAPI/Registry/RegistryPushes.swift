@@ -6,11 +6,11 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// What clients push to the cluster's registry.
+/// Pushes to the cluster's registry.
 extension EngineAPI {
     // MARK: Blobs
 
-    /// Begins an upload; with `digest` the request has all of the blob, with `mount` it may be here already.
+    /// Starts an upload. With `digest`, the request contains the whole blob. With `mount`, an existing blob is reused.
     func beginUpload(
         to name: RepositoryName, _ exchange: Exchange, _ registry: any RegistryPort
     ) async throws -> Response {
@@ -24,13 +24,13 @@ extension EngineAPI {
         let upload = try await uploads.begin(id, to: name, registry)
         guard query["digest"] != nil else { return Response(status: .accepted, headers: upload.fields(id)) }
         do { return try await finishUpload(id, in: name, exchange) } catch {
-            // Nobody knows its id.
+            // The client never got the upload's id, so it cannot resume.
             try? await uploads.cancel(id, in: name)
             throw error
         }
     }
 
-    /// With the last part of it, or all.
+    /// Completes an upload. The request may contain the last chunk or the whole blob.
     func finishUpload(_ id: String, in name: RepositoryName, _ exchange: Exchange) async throws -> Response {
         let digest = try BlobDigest(exchange.query["digest"] ?? "")
         _ = try await uploads.append(exchange.request.body, try UploadPart(exchange.request), to: id, in: name)
@@ -44,7 +44,7 @@ extension EngineAPI {
             headers: [.location: RegistryCall.blob(name, digest).path, .contentDigest: digest.description])
     }
 
-    /// In the form of a UUID, as the distribution spec has it.
+    /// Formatted as a UUID, as the distribution spec requires.
     private static func uploadID(_ number: UInt128) -> String {
         let digits = String(number, radix: 16)
         let all = String(repeating: "0", count: 32 - digits.count) + digits
@@ -58,7 +58,7 @@ extension EngineAPI {
 
     // MARK: Manifests
 
-    /// With a tag it becomes an image of the cluster, as after `swarmctl push`.
+    /// Stores a manifest. With a tag it becomes an image of the cluster, as after `swarmctl push`.
     func putManifest(
         _ reference: ManifestName, in name: RepositoryName, _ exchange: Exchange, _ registry: any RegistryPort
     ) async throws -> Response {
@@ -105,7 +105,7 @@ extension EngineAPI {
         return Response(status: .created, headers: headers)
     }
 
-    /// What the manifest is to be called: the reference, or what stands beside a digest.
+    /// The manifest's tags: the reference if it is a tag, otherwise the `tag` parameters.
     private static func tags(_ reference: ManifestName, _ query: Query) throws(RegistryError) -> [String] {
         let tags = if case .tag(let tag) = reference { [tag] } else { query.all("tag") }
         for tag in tags { try ManifestName.check(tag: tag) }
@@ -115,7 +115,7 @@ extension EngineAPI {
         return tags
     }
 
-    /// - Throws: an error for each part that is not here.
+    /// - Throws: an error that lists the missing parts.
     private func parts(of manifest: RegistryManifest, _ registry: any RegistryPort) async throws -> [BlobDigest] {
         var (found, missing): ([BlobDigest], [String]) = ([], [])
         for (part, isOptional) in manifest.parts {
@@ -123,7 +123,7 @@ extension EngineAPI {
             switch try await registry.size(ofBlob: digest.description) {
             case part.size?: found.append(digest)
             case let size?:
-                // Nodes that copy it would wait for the rest.
+                // Nodes that copy the blob would wait for the missing bytes.
                 throw RegistryError(
                     .manifestInvalid, "the manifest says that \(digest) has \(part.size) bytes, but it has \(size)")
             case nil: if !isOptional { missing.append(digest.description) }
@@ -136,7 +136,7 @@ extension EngineAPI {
         return found
     }
 
-    /// What services with the image need to run on. For several platforms it is none: their list says more.
+    /// The platform that services with this image require. Empty for a multi-platform image, whose index lists them.
     private func platform(of manifest: RegistryManifest, _ registry: any RegistryPort) async throws -> Platform {
         struct Config: Decodable {
             var architecture: String?

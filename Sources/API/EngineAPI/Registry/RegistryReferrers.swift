@@ -5,7 +5,8 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// What is about a manifest: signatures, lists of contents. The list is an index with a tag of its own (``BlobDigest/referrersTag``).
+/// Referrers are artifacts about a manifest, such as signatures and SBOMs. Their list is stored as an index under its
+/// own tag (``BlobDigest/referrersTag``).
 extension EngineAPI {
     func referrers(of digest: BlobDigest, in name: RepositoryName, _ exchange: Exchange) async throws -> Response {
         var list = try await referrers(of: digest, in: name, registry).list
@@ -29,12 +30,12 @@ extension EngineAPI {
             let manifest = try RegistryManifest(decoding: stored.bytes, contentType: stored.mediaType)
             return (manifest.document.manifests ?? [], image)
         } catch let error as RegistryError where error.code == .manifestUnknown {
-            // Lost with the managers that had it: new ones begin a new list.
+            // The list was lost with the managers that stored it. New referrers start a new one.
             return ([], image)
         }
     }
 
-    /// Replaces the list by what `body` makes of it, again where somebody else was faster.
+    /// Applies `body` to the list of referrers, and retries if a concurrent push changed it.
     func change(
         referrersOf digest: BlobDigest, in name: RepositoryName, _ registry: any RegistryPort,
         _ body: (inout [RegistryManifest.Descriptor]) -> Void

@@ -4,9 +4,9 @@ import HTTPTypes
 import Hummingbird
 import Primitives
 
-/// What clients take out of the cluster's registry.
+/// Deletions from the cluster's registry.
 extension EngineAPI {
-    /// A tag alone, or all that has the digest. What services use stays.
+    /// Deletes one tag, or a manifest with all its tags. Images that services use cannot be deleted.
     func deleteManifest(
         _ reference: ManifestName, in name: RepositoryName, _ registry: any RegistryPort
     ) async throws -> Response {
@@ -17,7 +17,7 @@ extension EngineAPI {
             guard let image = images.first(where: { $0.tag == tag }) else {
                 throw RegistryError(.manifestUnknown, "\(name):\(tag) was not pushed to the cluster")
             }
-            // Another tag may still lead to it.
+            // If another tag has the same digest, services keep their image.
             if !images.contains(where: { $0 != image && $0.digest == image.digest }) {
                 try Self.check(image.digest, of: name, isUnusedIn: tables)
             }
@@ -70,7 +70,7 @@ extension EngineAPI {
         return Response(status: .accepted)
     }
 
-    /// Takes names out of the cluster's state.
+    /// Removes the matching image names from the cluster state.
     func unlist(_ isMeant: (ClusterImage) -> Bool) async throws {
         try await write { tables in
             guard var cluster = tables.cluster, cluster.images.contains(where: isMeant) else { return [] }

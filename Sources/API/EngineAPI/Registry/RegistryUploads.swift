@@ -3,7 +3,7 @@ import LinuxSystem
 import NIOCore
 import Primitives
 
-/// Blobs that clients are sending to the cluster's registry through this node.
+/// The blob uploads to the cluster's registry that are in progress on this node.
 actor RegistryUploads {
     private var table = UploadTable()
     private var receivers: [String: any BlobReceiver] = [:]
@@ -24,9 +24,9 @@ actor RegistryUploads {
         try table.find(id, in: repository)
     }
 
-    /// Writes a part to the disk as it comes.
+    /// Writes a chunk to disk as it arrives.
     ///
-    /// What came of one that breaks off stays: the client may go on from there.
+    /// If the request is interrupted, the received bytes are kept so that the client can resume.
     func append(
         _ body: RequestBody, _ part: UploadPart, to id: String, in repository: RepositoryName
     ) async throws -> UploadTable.Upload {
@@ -41,7 +41,7 @@ actor RegistryUploads {
                     count += Int64(piece.readableBytes)
                     await note(id, piece.readableBytes)
                 }
-                // A connection that has gone looks like the end.
+                // A closed connection looks like the end of the body.
                 try Task.checkCancellation()
                 try part.check(received: count)
             }
@@ -52,9 +52,9 @@ actor RegistryUploads {
         return try table.find(id, in: repository)
     }
 
-    /// Makes it a blob.
+    /// Verifies the digest and stores the blob.
     func finish(_ id: String, in repository: RepositoryName, as digest: BlobDigest) async throws {
-        // Whatever comes of it: a wrong digest does not become right.
+        // The upload ends whatever the outcome: a retry cannot fix a digest mismatch.
         try table.claim(id, in: repository, nil, at: Clock.now)
         guard let receiver = receivers[id] else { throw RegistryError(.blobUploadUnknown, "the upload has ended") }
         end(id)
@@ -75,7 +75,7 @@ actor RegistryUploads {
 
     private func note(_ id: String, _ count: Int) { table.note(id, receivedBytes: count, at: Clock.now) }
 
-    /// Ends with an error once nothing has come for too long.
+    /// Throws when the upload reaches its idle timeout.
     private func watch(_ id: String) async throws {
         while let upload = table.uploads[id] {
             let rest = upload.lastUse + EngineLimits.registryUploadRest - Clock.now
@@ -105,7 +105,7 @@ actor RegistryUploads {
     }
 }
 
-/// What a request says of the part of a blob that it brings.
+/// The range and length that a request declares for its chunk of a blob.
 struct UploadPart: Hashable, Sendable {
     var range: ClosedRange<Int64>?
     var length: Int64?

@@ -1,12 +1,12 @@
 import HTTPTypes
 import Primitives
 
-/// Which blobs are on their way, and what may happen to them next. A value, no I/O.
+/// The state machine of blob uploads in progress. No I/O.
 struct UploadTable: Sendable {
     struct Upload: Hashable, Sendable {
         var repository: RepositoryName
         var receivedBytes: Int64 = 0
-        /// A request is sending a part of it.
+        /// A request is currently sending a chunk.
         var isBusy = false
         var lastUse: Instant
     }
@@ -32,9 +32,9 @@ struct UploadTable: Sendable {
         return upload
     }
 
-    /// Lets a request send the next part.
+    /// Reserves the upload for a request that sends the next chunk.
     ///
-    /// - Parameter range: what the client says of the part; nil: whatever comes next.
+    /// - Parameter range: the chunk's declared range; nil appends at the current offset.
     mutating func claim(
         _ id: String, in repository: RepositoryName, _ range: ClosedRange<Int64>?, at now: Instant
     ) throws(RegistryError) {
@@ -66,9 +66,9 @@ struct UploadTable: Sendable {
 
     mutating func end(_ id: String) { uploads[id] = nil }
 
-    /// Forgets those that nobody goes on with.
+    /// Removes uploads that have reached the idle timeout.
     ///
-    /// - Returns: their ids, and when to look again; nil where there are none left.
+    /// - Returns: their ids, and the next expiry time, which is nil if no uploads remain.
     mutating func expire(at now: Instant) -> (gone: [String], next: Instant?) {
         let gone = uploads.filter { $0.value.lastUse + EngineLimits.registryUploadRest <= now }.keys
         for id in gone { uploads[id] = nil }
@@ -77,7 +77,7 @@ struct UploadTable: Sendable {
 }
 
 extension UploadTable.Upload {
-    /// What every answer about an upload says: where its next part goes, and what has come.
+    /// The headers of every upload response: the location for the next chunk, and the range received.
     func fields(_ id: String) -> HTTPFields {
         var fields: HTTPFields = [
             .location: RegistryCall.upload(repository, id: id).path, .range: "0-\(max(0, receivedBytes - 1))",

@@ -3,9 +3,9 @@ import Hummingbird
 import Primitives
 
 extension EngineAPI {
-    /// What the containers of this node's tasks use, in one answer. Each as of `GET /containers/{id}/stats` without a stream: with the
-    /// sample before it, unless `one-shot` asks for an answer at once.
-    /// `machine` asks for the machine as a whole, too: it comes first and has neither id nor name.
+    /// The stats of this node's task containers in one response. Each is like a non-streaming `GET
+    /// /containers/{id}/stats`, with a previous reading unless `one-shot` is set. With `machine`, the first entry is
+    /// for the whole machine and has neither id nor name.
     func nodeStats(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["service"])
         let running = try await node.containers().filter { container in
@@ -20,7 +20,7 @@ extension EngineAPI {
         let former = isOneShot ? nil : await machine?.machine().usage
         var texts = try await Self.usage(of: subjects, containers, isOneShot: isOneShot)
         if let machine {
-            // Without a container nobody has waited for a second look.
+            // Without containers, `usage` has not waited for the sampling interval.
             if subjects.isEmpty, !isOneShot { try await Task.sleep(for: EngineLimits.statsPause) }
             let text = UsageText(id: "", name: "")
                 .json(.running(await machine.machine().usage), after: former.map { .running($0) })

@@ -2,9 +2,9 @@ import HTTPTypes
 import Hummingbird
 import Primitives
 
-/// `GET /nodes/{id}/…`, which Docker does not have: what that node alone knows.
+/// `GET /nodes/{id}/…` for information that only that node has. An extension of Docker's API.
 ///
-/// On a manager ``RemoteRequests`` passes it on to that node; here it is about this one.
+/// On a manager, ``RemoteRequests`` forwards requests for other nodes. This route serves those for the local node.
 struct OwnNodeRoute: SubjectRoute {
     enum Subject: CaseIterable, Sendable {
         case stats, networkCheck
@@ -16,7 +16,7 @@ struct OwnNodeRoute: SubjectRoute {
             }
         }
 
-        /// - Parameter path: what stands behind the node's id.
+        /// - Parameter path: the segments after the node's id.
         init?<Segment: StringProtocol>(path: ArraySlice<Segment>) {
             let found = Subject.allCases.first { subject in subject.path.elementsEqual(path) { $0 == $1 } }
             guard let found else { return nil }

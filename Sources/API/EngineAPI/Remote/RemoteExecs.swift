@@ -1,7 +1,8 @@
 import NIOCore
 import Synchronization
 
-/// Where programs were prepared for other nodes' containers: their ids name no container.
+/// Remembers the node of each exec that was created on another node, because an exec's id does not identify its
+/// container.
 final class RemoteExecs: Sendable {
     private struct State {
         var places: [String: ContainerPlace] = [:]
@@ -12,7 +13,7 @@ final class RemoteExecs: Sendable {
 
     subscript(id: String) -> ContainerPlace? { state.withLock { $0.places[id] } }
 
-    /// Looks for the id in a node's answer, `{"Id":"…"}`.
+    /// Records the id in a node's response, `{"Id":"…"}`.
     func note(_ answer: ByteBuffer, at place: ContainerPlace) {
         let text = String(buffer: answer)
         guard let start = text.firstRange(of: "\"Id\":\"")?.upperBound else { return }

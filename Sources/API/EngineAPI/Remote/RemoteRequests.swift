@@ -4,9 +4,10 @@ import NIOHTTP1
 import Primitives
 import Synchronization
 
-/// Passes requests for containers of other nodes' tasks on to their node, as they are: what works for a container here works there.
+/// Proxies requests for task containers on other nodes to their node, so that every container operation also works
+/// remotely.
 ///
-/// The connection ends with the answer, since the next request may be for another node.
+/// The connection is closed after the response, because the next request may be for another node.
 final class RemoteRequests: ChannelDuplexHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias InboundOut = HTTPServerRequestPart
@@ -15,9 +16,9 @@ final class RemoteRequests: ChannelDuplexHandler {
 
     private enum State {
         case idle
-        /// It is looked for the container; what came meanwhile.
+        /// The container is being located. Holds the request parts received in the meantime.
         case looking([HTTPServerRequestPart])
-        /// The request's body goes to the other node.
+        /// The request body is being forwarded to the other node.
         case sending(RemoteCall)
         case over
     }
@@ -25,7 +26,7 @@ final class RemoteRequests: ChannelDuplexHandler {
     private let api: EngineAPI
     private let port: any RemoteContainerPort
     private let logger: Logger
-    /// Writes bytes past the encoder; as long as this is in its channel.
+    /// Writes raw bytes, bypassing the HTTP encoder. Set while this handler is in the pipeline.
     private var socket: ChannelHandlerContext?
     private var state = State.idle
 
@@ -38,7 +39,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         self.socket = socket
     }
 
-    /// Puts one behind the decoder of a connection's requests, on nodes that can be managers.
+    /// Adds the handler after the connection's request decoder, on nodes that can be managers.
     static func add(to pipeline: ChannelPipeline.SynchronousOperations, _ api: EngineAPI, _ logger: Logger) throws {
         guard let port = api.remote else { return }
         try pipeline.addRequestHandler { RemoteRequests(api, port, logger, $0) }
@@ -64,7 +65,7 @@ final class RemoteRequests: ChannelDuplexHandler {
     private func look(for target: RemoteTarget, _ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
         let here = NIOLoopBound((self, context), eventLoop: context.eventLoop)
         let loop = context.eventLoop
-        // Ends by itself: what it waits for has time limits.
+        // Needs no cancellation: everything it awaits has a timeout.
         Task { [api, port, logger] in
             let result: Result<RemoteCall?, any Error>
             do {
@@ -137,7 +138,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         }
     }
 
-    /// From now on the connection is the other node's.
+    /// Splices the client's connection to the other node's.
     private func join(_ call: RemoteCall, before encoder: ChannelHandlerContext) throws {
         let client = ClientEnd(eventLoop: encoder.eventLoop)
         try encoder.channel.pipeline.syncOperations.addHandler(client, position: .before(encoder.handler))
@@ -157,7 +158,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         session.start()
     }
 
-    /// Flushed as it came; the next piece is read once the node has taken this one.
+    /// Flushes what was read, and reads more only once it has been written to the node.
     func channelReadComplete(context: ChannelHandlerContext) {
         guard case .sending(let call) = state else { return context.fireChannelReadComplete() }
         let here = NIOLoopBound(context, eventLoop: context.eventLoop)
@@ -167,7 +168,7 @@ final class RemoteRequests: ChannelDuplexHandler {
     func read(context: ChannelHandlerContext) { if case .idle = state { context.read() } }
 }
 
-/// A request on its way to another node.
+/// A request that is being forwarded to another node.
 private struct RemoteCall: Sendable {
     let channel: any Channel
     let place: ContainerPlace
@@ -195,7 +196,7 @@ extension Optional where Wrapped: Sendable {
     }
 }
 
-/// Notes where a program was prepared.
+/// Records the node of a newly created exec.
 private final class ExecAnswerReader: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     private let execs: RemoteExecs
@@ -212,7 +213,7 @@ private final class ExecAnswerReader: ChannelInboundHandler {
     }
 }
 
-/// Answers in place of a node that goes away before it has.
+/// Sends an error response if the node disconnects before it has responded.
 private final class MissingAnswer: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer

@@ -1,7 +1,7 @@
 import DockerSchema
 import NIOHTTP1
 
-/// A request that is about one container, or what one node alone knows: it may go to that node.
+/// A request about one container, exec or node, which may have to be forwarded to another node.
 struct RemoteTarget: Sendable {
     enum Subject: Hashable, Sendable {
         case container(String)
@@ -11,12 +11,12 @@ struct RemoteTarget: Sendable {
 
     let subject: Subject
     let createsExec: Bool
-    /// Segments of the path as they were sent.
+    /// The path segments, still percent-encoded.
     private let segments: [Substring]
     private let query: Substring
     private let index: Int
 
-    /// Nil for requests about all containers, and about anything else.
+    /// nil for all other requests, including those about all containers.
     init?(_ head: HTTPRequestHead) {
         let parts = head.uri.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         let segments = (parts.first ?? "").split(separator: "/")
@@ -35,11 +35,11 @@ struct RemoteTarget: Sendable {
         index = first + 1
     }
 
-    /// The request's head for the other node, which knows the container by its id.
+    /// The request head for the other node, with the container's name replaced by its id.
     func head(of head: HTTPRequestHead, at place: ContainerPlace) -> String {
         var segments = segments
         if case .container = subject, let id = place.containerID { segments[index] = Substring(id) }
-        // The other node may be of an earlier release.
+        // The other node may run an older release.
         let version = segments.first.flatMap { $0.hasPrefix("v1.") ? APIVersion(String($0.dropFirst())) : nil }
         if let version, version > Docker.commonAPIVersion { segments[0] = "v\(Docker.commonAPIVersion)" }
         var text = "\(head.method.rawValue) /\(segments.joined(separator: "/"))\(query) HTTP/1.1\r\n"

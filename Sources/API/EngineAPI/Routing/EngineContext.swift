@@ -1,7 +1,7 @@
 import Hummingbird
 import NIOCore
 
-/// What a request's answer needs of its connection.
+/// The request context, which gives handlers the connection's event loop.
 struct EngineContext: RequestContext {
     var coreContext: CoreRequestContextStorage
     let eventLoop: any EventLoop

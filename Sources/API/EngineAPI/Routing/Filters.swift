@@ -1,7 +1,7 @@
 import DockerSchema
 import Primitives
 
-/// The `filters` parameter: a key's values are alternatives, keys must all hold.
+/// The `filters` parameter. All keys must match; the values of one key are alternatives.
 struct Filters: Sendable {
     private var values: [String: [String]]
 
@@ -10,7 +10,7 @@ struct Filters: Sendable {
         values = [:]
         guard let text = query["filters"] else { return }
         let json = try DockerJSON.decode(JSONValue.self, from: text.utf8)
-        // How some clients write that there are none.
+        // Some clients send `null` for no filters.
         if json == .null { return }
         guard case .object(let members) = json else {
             throw Failure(.invalidArgument, "filters: not a JSON object")
@@ -18,14 +18,14 @@ struct Filters: Sendable {
         for (key, value) in members.sorted(by: { $0.key < $1.key }) {
             guard allowed.contains(key) else { throw Failure(.invalidArgument, "invalid filter '\(key)'") }
             values[key] = try Filters.alternatives(value, key)
-            // An empty value would exclude nothing from a removal, which the client cannot mean.
+            // An empty value would exclude nothing from a removal, which the client cannot intend.
             if key.hasSuffix("!"), self[key].contains("") {
                 throw Failure(.invalidArgument, "invalid filter '\(key)='")
             }
         }
     }
 
-    /// An object of true values, or a list, as clients write it for API versions before 1.22.
+    /// Parses an object whose values are all true, or a list, which clients send for API versions before 1.22.
     private static func alternatives(_ value: JSONValue, _ key: String) throws(Failure) -> [String] {
         switch value {
         case .array(let items):
@@ -38,7 +38,7 @@ struct Filters: Sendable {
             }
             return texts
         case .object(let members):
-            // A key without values holds for everything.
+            // A key without values matches everything.
             guard members.values.allSatisfy({ $0 == .bool(true) }) else {
                 throw Failure(.invalidArgument, "filters.\(key): not an object of true values")
             }
@@ -49,27 +49,28 @@ struct Filters: Sendable {
 
     subscript(key: String) -> [String] { values[key] ?? [] }
 
-    /// Whether the key is not asked for, or one of its values satisfies the condition.
+    /// True if the filter is absent or one of its values matches.
     func allows(_ key: String, where matches: (String) -> Bool) -> Bool {
         let wanted = self[key]
         return wanted.isEmpty || wanted.contains(where: matches)
     }
 
-    // What is compared is made only where the key is asked for: lists are long.
+    // Autoclosures compute the compared value only if the filter is present, because lists are long.
 
     func allowsPrefix(_ key: String, of text: @autoclosure () -> String) -> Bool {
         allows(key) { text().hasPrefix($0) }
     }
 
-    /// As ``allowsPrefix(_:of:)``, but nothing has an empty id: `rm $(ls -q --filter id=$UNSET)` must not remove everything.
+    /// Like ``allowsPrefix(_:of:)``, but an empty id matches nothing: `rm $(ls -q --filter id=$UNSET)` must not remove
+    /// everything.
     func allowsID(_ text: @autoclosure () -> String) -> Bool {
         allows("id") { !$0.isEmpty && text().hasPrefix($0) }
     }
 
     func allowsExact(_ key: String, _ text: @autoclosure () -> String) -> Bool { allows(key) { text() == $0 } }
 
-    /// Makes what ``allows(_:where:)`` is for names: their filter is a regular expression. A value that is none matches itself alone,
-    /// as in Docker.
+    /// Returns a predicate for a name filter, whose values are regular expressions. An invalid expression matches only
+    /// literally, as in Docker.
     func pattern(_ key: String) -> (String) -> Bool {
         let wanted = self[key]
         let patterns = wanted.filter { key != "id" || !$0.isEmpty }
@@ -86,7 +87,7 @@ struct Filters: Sendable {
             .invalidArgument, "invalid filter '\(key)=\(other)': \(choices.sorted().joined(separator: " or "))")
     }
 
-    /// Nil where it is not asked for.
+    /// nil if the filter is absent.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument` for anything but one of true, 1, false and 0.
     func boolean(_ key: String) throws(Failure) -> Bool? {
@@ -100,12 +101,12 @@ struct Filters: Sendable {
         }
     }
 
-    /// `NAME` or `NAME=VALUE`; labels must all hold, as in Docker.
+    /// Values are `NAME` or `NAME=VALUE`. As in Docker, all of them must match.
     func allowsLabels(_ key: String, _ labels: @autoclosure () -> [String: String]) -> Bool {
         self[key].allSatisfy { Filters.has(labels(), $0) }
     }
 
-    /// The opposite: with one of these labels it is left out.
+    /// True if none of the filter's labels is present.
     func lacksLabels(_ key: String, _ labels: [String: String]) -> Bool {
         !self[key].contains { Filters.has(labels, $0) }
     }

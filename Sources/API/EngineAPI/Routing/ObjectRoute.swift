@@ -1,14 +1,14 @@
 import HTTPTypes
 import Hummingbird
 
-/// A kind of objects that people list, inspect and remove. The paths are the same for each.
+/// A kind of object that can be listed, inspected and removed. All kinds use the same path layout.
 protocol ObjectKind: Sendable {
     static func list(_ exchange: Exchange, by api: EngineAPI) async throws -> Response
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response
 }
 
-/// One whose objects have a spec that people change.
+/// A kind of object whose spec can be updated.
 protocol UpdatableKind: ObjectKind {
     static func update(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response
 }

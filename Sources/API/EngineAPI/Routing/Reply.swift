@@ -4,18 +4,18 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// Makes responses in Docker's shapes.
+/// Builds responses in Docker's formats.
 enum Reply {
     static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok) throws -> Response {
         json(ByteBuffer(bytes: try line(value)), status: status)
     }
 
-    /// An object that is JSON already.
+    /// A response with already encoded JSON.
     static func json(text: [UInt8]) -> Response {
         json(ByteBuffer(bytes: text + [UInt8(ascii: "\n")]))
     }
 
-    /// A list of objects that are.
+    /// A JSON array of already encoded objects.
     static func list(texts: [[UInt8]]) -> Response {
         var buffer = ByteBuffer()
         buffer.reserveCapacity(texts.reduce(3) { $0 + $1.count + 1 })
@@ -41,7 +41,8 @@ enum Reply {
         Response(status: status)
     }
 
-    /// A tar archive. What fails once the answer has begun ends the connection: nobody is to take a part for the whole.
+    /// Streams a tar archive. An error after the head was sent closes the connection, so that the client cannot mistake
+    /// a partial archive for a complete one.
     static func archive(_ archive: ArchiveBody, to exchange: Exchange, _ headers: HTTPFields = [:]) -> Response {
         var response = Response(
             status: .ok, headers: headers,

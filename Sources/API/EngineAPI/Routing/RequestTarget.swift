@@ -3,12 +3,12 @@ import Primitives
 
 /// A request's path and query, decoded.
 struct RequestTarget: Sendable {
-    /// nil where the path has none.
+    /// nil if the path has no version prefix.
     var version: APIVersion?
     var path: [String]
     var query: Query
 
-    /// - Throws: ``Failure`` with code `invalidArgument` for a broken escape or a version that is not answered.
+    /// - Throws: ``Failure`` with code `invalidArgument` for an invalid percent escape or an unsupported API version.
     init(_ target: String) throws(Failure) {
         let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         var path: [String] = []
@@ -37,14 +37,15 @@ struct RequestTarget: Sendable {
         query = try Query(parts.count > 1 ? parts[1] : "")
     }
 
-    /// Whether the client asks as one that does not know API 1.`minor` yet. Who names no version knows the newest.
+    /// Whether the request's API version is older than 1.`minor`. A request without a version counts as the newest.
     func isOlder(thanMinor minor: Int) -> Bool {
         version.map { $0 < APIVersion(major: 1, minor: minor) } ?? false
     }
 }
 
 extension RequestTarget {
-    /// What managers may ask another node for: about one container that there is, a program in it, or the node itself.
+    /// Whether a manager may send this request to another node: it concerns one existing container, an exec, or the
+    /// node itself.
     var isForManagers: Bool {
         switch path.first {
         case "containers":
@@ -78,7 +79,7 @@ struct Query: Sendable {
 
     func all(_ name: String) -> [String] { values[name] ?? [] }
 
-    /// Docker's truth: anything but empty, 0, no, false and none.
+    /// Docker's rule for booleans: true unless the value is empty, 0, no, false or none.
     func flag(_ name: String, default: Bool = false) -> Bool {
         guard let value = values[name]?.first else { return `default` }
         return !["", "0", "no", "false", "none"].contains(value.lowercased())
@@ -99,7 +100,7 @@ struct Query: Sendable {
         return try Query.time(text, name)
     }
 
-    /// As ``time(_:)``, or an age: `24h`.
+    /// Like ``time(_:)``, but also accepts an age such as `24h`.
     static func timeOrAge(_ text: String, _ name: String, now: Timestamp) throws(Failure) -> Timestamp {
         if let age = Duration(goNotation: text) { return now - age }
         return try time(text, name)
@@ -124,9 +125,9 @@ struct Query: Sendable {
 }
 
 enum PercentCoding {
-    /// nil for an escape that is not one, or bytes that are not UTF-8.
+    /// nil for an invalid escape or invalid UTF-8.
     static func decode(_ text: Substring, plusIsSpace: Bool) -> String? {
-        // As nearly all are.
+        // Fast path: most text has no escapes.
         if !text.utf8.contains(where: { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "+") }) { return String(text) }
         var bytes: [UInt8] = []
         var rest = text.utf8[...]
@@ -144,6 +145,6 @@ enum PercentCoding {
         return String(validating: bytes, as: UTF8.self)
     }
 
-    /// As a part of a query, where a blank is a plus.
+    /// Encodes a query component, with `+` for a space.
     static func encode(_ text: String) -> String { text.percentEncoded.replacing("%20", with: "+") }
 }

@@ -3,14 +3,14 @@ import HTTPTypes
 import Hummingbird
 import Primitives
 
-/// What a request asks for, with what its path names.
+/// A request's operation, with the names from its path.
 enum Route: Sendable {
     case brief(BriefRoute)
-    /// On a connection of its own ``BriefRequests`` sees to it.
+    /// Handled by ``BriefRequests``, provided that the connection has no other request in flight.
     case stream(StreamRoute)
     case subject(any SubjectRoute)
 
-    /// By the first segment of the path.
+    /// Keyed by the first path segment.
     private static let subjects: [String: [any SubjectRoute.Type]] = [
         "auth": [ImageRoute.self],
         "build": [BuildRoute.self],
@@ -39,7 +39,7 @@ enum Route: Sendable {
     ]
 
     /// - Parameter path: decoded segments, without the version.
-    /// - Throws: ``Failure`` with code `notFound` for a path that nothing answers.
+    /// - Throws: ``Failure`` with code `notFound` for an unknown path.
     init(method: HTTPRequest.Method, path: [String]) throws(Failure) {
         if let brief = BriefRoute(method, path) {
             self = .brief(brief)
@@ -49,7 +49,7 @@ enum Route: Sendable {
             self = .stream(stream)
             return
         }
-        // Of no subject of Docker's.
+        // An extension of Docker's API that belongs to none of its subjects.
         if let route = OwnNodeRoute(method, path) {
             self = .subject(route)
             return
@@ -63,7 +63,8 @@ enum Route: Sendable {
         throw Route.refusal(method, path)
     }
 
-    /// `docker run` takes a 404 for a missing image and begins to pull it: what is known and not offered says so.
+    /// Known but unsupported paths get `unimplemented`, because `docker run` takes a 404 for a missing image and starts
+    /// to pull.
     private static func refusal(_ method: HTTPRequest.Method, _ path: [String]) -> Failure {
         switch path.first {
         case "images" where path == ["images", "search"]:
@@ -77,9 +78,10 @@ enum Route: Sendable {
     }
 }
 
-/// The operations on one subject. Their paths and answers stand beside them, so that a new one concerns one file.
+/// The operations on one subject. Each type holds both their paths and their handlers, so that a new operation touches
+/// one file.
 protocol SubjectRoute: Sendable {
-    /// Nil for what is none of them.
+    /// nil if the request matches none of the operations.
     ///
     /// - Parameter path: decoded segments, the subject's name first.
     init?(_ method: HTTPRequest.Method, _ path: [String])

@@ -1,7 +1,7 @@
 import NIOCore
 
-/// Lets a connection that encrypts keep up with what it is given. It takes all at once, and what comes from a disk is faster: a large
-/// answer would be in memory for the most part.
+/// Backpressure for TLS connections. They accept writes without limit and the disk is faster than encryption, so most
+/// of a large response would pile up in memory.
 struct SendingPace {
     let eventLoop: any EventLoop
     private var unsent = 0

@@ -1,14 +1,15 @@
 import Synchronization
 
-/// The clients that see what containers' programs write.
+/// The clients that are attached to containers' output.
 ///
-/// Others hear of a container's end when these have all of its output: Compose stops reading as soon as it hears of the end.
+/// A container's `die` event is held back until they have all its output, because Compose stops reading as soon as it
+/// sees the event.
 final class AttachedClients: Sendable {
-    /// How many bytes a client has not read yet; nil once it has all, or has gone.
+    /// Returns the number of bytes that a client has not read yet; nil once it has read everything or disconnected.
     typealias Unread = @Sendable () async -> Int?
 
     private struct State {
-        /// By the container's id and a number.
+        /// Keyed by container id and registration number.
         var clients: [String: [Int: Unread]] = [:]
         var lastNumber = 0
     }
@@ -32,15 +33,15 @@ final class AttachedClients: Sendable {
 
     func areThere(at container: String) -> Bool { state.withLock { $0.clients[container] != nil } }
 
-    /// Returns when the clients have what the container has written. Who reads nothing is not waited for.
+    /// Returns when the clients have read the container's output. Gives up on clients that make no progress.
     func awaitOutput(of container: String) async {
         let clients = state.withLock { Array(($0.clients[container] ?? [:]).values) }
         if clients.isEmpty { return }
-        // All at once: many that read nothing are waited for no longer than one.
+        // Wait concurrently, so that the timeouts of stalled clients do not add up.
         await withDiscardingTaskGroup { group in
             for unread in clients { group.addTask { await AttachedClients.awaitReader(unread) } }
         }
-        // What they have read last they still have to show.
+        // Give the clients time to display what they read last.
         try? await Task.sleep(for: EngineLimits.lastOutputWait)
     }
 

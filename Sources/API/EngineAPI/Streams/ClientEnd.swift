@@ -2,20 +2,20 @@ import Logging
 import NIOCore
 import Primitives
 
-/// A client's connection once its request has made it a stream: stands between the network and what speaks HTTP, which gets nothing of it
-/// any more.
+/// A client connection that was hijacked for a stream. Sits between the network and the HTTP handlers, which receive no
+/// further data.
 final class ClientEnd: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = Any
     typealias OutboundOut = ByteBuffer
 
     private enum State {
-        /// It is not known yet what is answered. What comes early waits.
+        /// The response is not known yet. Early input is buffered.
         case opening([ByteBuffer])
         case streaming(StreamSession)
-        /// All is written, though the client may not have it yet. What still comes is dropped.
+        /// All output is written, though the client may not have it yet. Further input is dropped.
         case ending
-        /// All is sent, and the client is to end its side.
+        /// All output is sent; waiting for the client to close its side.
         case sent
     }
 
@@ -29,7 +29,7 @@ final class ClientEnd: ChannelDuplexHandler {
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
     func handlerRemoved(context: ChannelHandlerContext) { self.context = nil }
 
-    // MARK: What the session does
+    // MARK: Calls from the session
 
     var isWritable: Bool { context?.channel.isWritable ?? true }
 
@@ -37,13 +37,13 @@ final class ClientEnd: ChannelDuplexHandler {
     func write(_ bytes: ByteBuffer) { context?.write(wrapOutboundOut(bytes), promise: nil) }
     func flush() { context?.flush() }
 
-    /// - Returns: when the network has it.
+    /// - Returns: a future that completes when the bytes are written to the network.
     func send(_ bytes: ByteBuffer) -> EventLoopFuture<Void> {
         guard let context else { return eventLoop.makeFailedFuture(ChannelError.alreadyClosed) }
         return context.writeAndFlush(wrapOutboundOut(bytes))
     }
 
-    /// Answers with this head, and goes on with the session.
+    /// Sends the response head and starts streaming for the session.
     func begin(_ session: StreamSession, head: ByteBuffer) {
         guard let context, case .opening(let early) = state else { return session.clientLeft() }
         state = .streaming(session)
@@ -53,7 +53,7 @@ final class ClientEnd: ChannelDuplexHandler {
         if hasEndedInput { session.clientEndedInput() }
     }
 
-    /// Is one of the container's clients until its connection ends.
+    /// Registers this connection as one of the container's attached clients until it closes.
     func join(_ clients: AttachedClients, of container: String) {
         guard let context else { return }
         let here = NIOLoopBound(self, eventLoop: eventLoop)
@@ -63,7 +63,7 @@ final class ClientEnd: ChannelDuplexHandler {
         context.channel.closeFuture.whenComplete { _ in clients.remove(number, from: container) }
     }
 
-    /// Nil once the client has all.
+    /// nil once the client has read everything.
     private var unreadBytes: Int? {
         guard let context else { return nil }
         let count = context.unreadBytes
@@ -71,7 +71,7 @@ final class ClientEnd: ChannelDuplexHandler {
         return count
     }
 
-    /// Ends the connection when all that was written is sent.
+    /// Closes the connection once all written data is sent.
     func finish() {
         guard let context else { return }
         state = .ending
@@ -79,8 +79,8 @@ final class ClientEnd: ChannelDuplexHandler {
         context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in here.value.close() }
     }
 
-    /// Only the own side, as long as the client has not ended its own: closing a connection from which not all was read takes from the
-    /// client what it has not read yet.
+    /// Closes only the write side while the client's is still open. Closing a socket with unread input would discard
+    /// the output that the client has not read yet.
     private func close() {
         guard let context else { return }
         if hasEndedInput { return context.close(promise: nil) }
@@ -91,7 +91,7 @@ final class ClientEnd: ChannelDuplexHandler {
         eventLoop.scheduleTask(in: .init(EngineLimits.lastInputWait)) { here.value.context?.close(promise: nil) }
     }
 
-    // MARK: What the client does
+    // MARK: Events from the client
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let bytes = unwrapInboundIn(data)
@@ -120,7 +120,7 @@ final class ClientEnd: ChannelDuplexHandler {
             switch state {
             case .opening: break
             case .streaming(let session): session.clientEndedInput()
-            // `docker exec` ends its side as soon as it has the head: what is still to be sent would be lost.
+            // `docker exec` half-closes as soon as it has the head. Closing now would lose the pending output.
             case .ending: break
             case .sent: context.close(promise: nil)
             }
@@ -135,11 +135,11 @@ final class ClientEnd: ChannelDuplexHandler {
         self.context = nil
         if case .streaming(let session) = state { session.clientLeft() }
         state = .ending
-        // Who waits for the connection's end behind this gets it.
+        // The HTTP handlers still wait for the connection to close.
         context.fireChannelInactive()
     }
 
-    // MARK: What speaks HTTP does
+    // MARK: Calls from the HTTP handlers
 
     func read(context: ChannelHandlerContext) {}
 
@@ -147,7 +147,7 @@ final class ClientEnd: ChannelDuplexHandler {
         promise?.fail(ChannelError.alreadyClosed)
     }
 
-    /// The server ends.
+    /// The server is shutting down.
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         leave(context)
         promise?.succeed()

@@ -1,18 +1,18 @@
 import LinuxSystem
 import NIOCore
 
-/// Lets the head of an answer out alone, and the stream behind it once the client has read that.
+/// Sends a response head on its own, and holds back the stream until the client has read the head.
 ///
-/// docker-py, and so Ansible and Compose, reads the head through a buffer and the stream past it: what came together with the head is
-/// lost to them.
+/// docker-py, and therefore Ansible and Compose, reads the head through a buffer and the stream from the raw socket, so
+/// it loses bytes that arrive together with the head.
 final class LoneHead: ChannelOutboundHandler {
     typealias OutboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     private enum State {
-        /// Until its blank line is written.
+        /// Until the blank line that ends the head is written.
         case head
-        /// What is written waits in the channel, which tells who writes when it is much.
+        /// Writes stay unflushed in the channel, whose writability provides backpressure.
         case unread(hasMore: Bool)
         case open
     }
@@ -28,7 +28,7 @@ final class LoneHead: ChannelOutboundHandler {
         else { return context.writeAndFlush(data, promise: promise) }
         state = .unread(hasMore: false)
         if rest.readableBytes > 0 {
-            // What another node sends has come together on its way.
+            // In a response from another node, head and stream may have been coalesced in transit.
             context.writeAndFlush(wrapOutboundOut(head), promise: nil)
             context.write(wrapOutboundOut(rest), promise: promise)
         } else {
@@ -41,7 +41,8 @@ final class LoneHead: ChannelOutboundHandler {
         if case .unread = state { state = .unread(hasMore: true) } else { context.flush() }
     }
 
-    /// Ends with the connection: a client that does not read its answer takes no stream either.
+    /// Polls until the head is read or the connection closes. No timeout: a client that does not read the head would
+    /// not read the stream.
     private func look(_ context: ChannelHandlerContext, after pause: Duration) {
         guard context.channel.isActive else { return }
         guard context.unreadBytes > 0 else { return open(context) }
@@ -60,7 +61,7 @@ final class LoneHead: ChannelOutboundHandler {
 }
 
 extension ChannelHandlerContext {
-    /// What was sent and the other side has not read; 0 where the kernel does not tell.
+    /// The number of sent bytes that the peer has not read; 0 if the kernel does not report it.
     var unreadBytes: Int {
         let count = try? pipeline.syncOperations.withUnsafeTransportIfAvailable {
             (socket: NIOBSDSocket.Handle) in try sentBytesUnderWay(on: socket)

@@ -3,25 +3,25 @@ import NIOCore
 import NIOPosix
 import Primitives
 
-/// One of a program's streams, as a channel of its own.
+/// The channel handler for one of a program's streams.
 final class ProgramEnd: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     enum Kind: Sendable {
-        /// Both ways; what comes has its frames already, or is to have none.
+        /// Bidirectional. Output is already framed, or must stay unframed.
         case socket
-        /// Both ways.
+        /// Bidirectional.
         case terminal
         case output(StreamFrame.Stream)
         case input
     }
 
     private let kind: Kind
-    /// Until the channel is closed.
+    /// Set until the channel closes.
     private var session: StreamSession?
     private var context: ChannelHandlerContext?
-    /// It is not read from until the client has taken what is there.
+    /// Reading is paused until the client has caught up.
     var isHeld = false
     private(set) var hasEnded = false
 
@@ -46,7 +46,7 @@ final class ProgramEnd: ChannelInboundHandler {
     func flush() { context?.flush() }
     func close() { context?.close(promise: nil) }
 
-    /// After all that was written.
+    /// Closes the program's input after all pending writes.
     func endInput() {
         guard let context else { return }
         let here = NIOLoopBound(self, eventLoop: context.eventLoop)
@@ -72,7 +72,7 @@ final class ProgramEnd: ChannelInboundHandler {
         if context.channel.isWritable { session?.programTakesMore() }
     }
 
-    /// A terminal ends with EIO, a program's input with EPIPE; whatever it is, the channel is closed after it.
+    /// A terminal ends with EIO and a program's input with EPIPE. Any error closes the channel.
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
 
     func channelInactive(context: ChannelHandlerContext) { end() }
@@ -86,11 +86,12 @@ final class ProgramEnd: ChannelInboundHandler {
 }
 
 extension ProgramStreams {
-    /// Makes channels of the streams on the session's event loop. They are read from when the session starts.
+    /// Creates channels for the streams on the session's event loop. Reading begins when the session starts.
     ///
-    /// The channels have descriptors of their own: who keeps this value keeps the program's input from ending.
+    /// The channels use duplicates of the descriptors, so the program sees no EOF on its input while this value is
+    /// alive.
     ///
-    /// - Returns: the ends, and when they are connected; if one is not, the others are to be closed.
+    /// - Returns: the ends, and a future for their connection. If it fails, the caller must close all ends.
     func connect(
         to session: StreamSession, on loop: any EventLoop
     ) throws(Errno) -> (ends: [ProgramEnd], areConnected: EventLoopFuture<Void>) {

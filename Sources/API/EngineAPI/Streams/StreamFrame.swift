@@ -1,12 +1,12 @@
 import NIOCore
 
-/// Docker's frames, in which several streams go over one connection: a byte with the stream's number, three zeros, the length in four
-/// bytes, big-endian, and the content.
+/// Docker's frames for multiplexing streams on one connection: one byte with the stream number, three zero bytes, the
+/// length as four bytes big-endian, and the content.
 enum StreamFrame {
     enum Stream: UInt8 {
         case output = 1
         case error = 2
-        /// What the daemon itself has to say.
+        /// Messages from the daemon itself.
         case daemon = 3
     }
 
@@ -27,7 +27,7 @@ enum StreamFrame {
         return frame
     }
 
-    /// Takes the content out of frames again.
+    /// Strips the frame headers from a stream.
     struct Reader {
         private var header: [UInt8] = []
         private var bytesLeft = 0
@@ -49,7 +49,7 @@ enum StreamFrame {
         }
     }
 
-    /// How a stream ends that cannot go on: its status is sent already.
+    /// A frame that reports an error after the HTTP status was sent.
     static func failure(_ error: some Error) -> ByteBuffer {
         frame(.daemon, Array("error from daemon in stream: \(error)\n".utf8))
     }

@@ -6,17 +6,18 @@ import NIOCore
 import NIOHTTP1
 import Primitives
 
-/// A request that makes its connection a program's streams.
+/// A request that hijacks its connection for a program's streams.
 struct StreamRequest: Sendable {
     let route: StreamRoute
     let target: RequestTarget
-    /// Clients that know of it get the answer 101, others the old 200 with a body that ends with the connection.
+    /// Clients that send `Upgrade` get a 101. Others get the older 200, with a body that ends when the connection
+    /// closes.
     let isUpgrade: Bool
-    /// What a client sends that speaks WebSocket; nil for all others.
+    /// The `Sec-WebSocket-Key` header; nil for other clients.
     private let webSocketKey: String?
     var body = ByteBuffer()
 
-    /// Nil for any other request, and one that is wrong in itself.
+    /// nil for other requests and for malformed ones.
     init?(_ head: HTTPRequestHead) {
         let session = head.headers.first(name: "X-Docker-Expose-Session-Uuid") ?? ""
         guard ["/attach", "/start", "/forward", "/grpc", "/session"].contains(where: head.uri.contains),
@@ -31,7 +32,7 @@ struct StreamRequest: Sendable {
         if case .attachWebSocket = route, webSocketKey == nil { return nil }
     }
 
-    /// Takes the connection over: what stands behind the encoder gets nothing more of it.
+    /// Hijacks the connection. The HTTP handlers receive no further data.
     func open(
         _ api: EngineAPI, before encoder: ChannelHandlerContext, _ logger: Logger
     ) throws {
@@ -45,7 +46,7 @@ struct StreamRequest: Sendable {
         try channel.syncOptions?.setOption(.autoRead, value: false)
         let here = NIOLoopBound(client, eventLoop: channel.eventLoop)
         let begun = Clock.now
-        // Ends by itself: what it waits for has time limits.
+        // Needs no cancellation: everything it awaits has a timeout.
         Task {
             let answer: Result<StreamAnswer, any Error>
             do {
@@ -79,7 +80,7 @@ struct StreamRequest: Sendable {
             connect(streams, terms, to: client, head: head(hasFrames: terms.hasFrames, api), api)
         case .success(.streamWithLog(let lines, let streams, let terms)):
             let here = NIOLoopBound(client, eventLoop: client.eventLoop)
-            // Ends with the log, or the client.
+            // Finishes at the end of the log, or when the client disconnects.
             Task {
                 await write(lines, terms, to: here, api)
                 here.eventLoop.execute { connect(streams, terms, to: here.value, head: ByteBuffer(), api) }
@@ -94,7 +95,7 @@ struct StreamRequest: Sendable {
         }
     }
 
-    /// Answers, and sends what there is of a log.
+    /// Sends the response head and the existing log lines.
     private func write(
         _ lines: AsyncThrowingStream<ContainerLogLine, any Error>, _ terms: StreamTerms,
         to client: NIOLoopBound<ClientEnd>, _ api: EngineAPI
@@ -104,7 +105,7 @@ struct StreamRequest: Sendable {
             try await writer.write(head(hasFrames: terms.hasFrames, api))
             try await ContainerLogWriter(isRaw: !terms.hasFrames).write(lines, to: &writer)
         } catch {
-            // The client has gone, which the session notices.
+            // The client has disconnected, which the session will notice.
         }
     }
 
@@ -137,7 +138,8 @@ struct StreamRequest: Sendable {
         if isAnswered { client.finish() } else { end(client, with: BriefAnswer(failure: error), api) }
     }
 
-    /// A normal answer, the last one of its connection: the decoder reads no request behind one that was to be the last.
+    /// Sends an ordinary response and closes the connection, because the decoder reads no further request after an
+    /// upgrade request.
     private func end(_ client: ClientEnd, with answer: BriefAnswer, _ api: EngineAPI) {
         var answer = answer
         answer.fields.append(("Connection", "close"))
@@ -165,7 +167,7 @@ struct StreamRequest: Sendable {
     }
 }
 
-/// Writes to a client's connection from outside of its event loop, no faster than the network takes it.
+/// Writes to a client's connection from outside its event loop, with backpressure.
 private struct ClientWriter: ResponseBodyWriter {
     let client: NIOLoopBound<ClientEnd>
 

@@ -4,19 +4,19 @@ import LinuxSystem
 import NIOCore
 import Primitives
 
-/// Requests whose connection becomes a program's streams, or a builder's.
+/// Requests whose connection is hijacked for a program's streams or for the builder.
 enum StreamRoute: Hashable, Sendable {
     case attach(String)
     case attachWebSocket(String)
     case exec(String)
     /// A connection to one of a container's ports.
     case port(String)
-    /// Calls of a client to the builder, as BuildKit has them.
+    /// A client's BuildKit gRPC calls to the builder.
     case builder
-    /// Calls of the builder to a client, whose session has this id.
+    /// The builder's calls to the client whose session has this id.
     case buildSession(String)
 
-    /// - Parameter session: of `X-Docker-Expose-Session-Uuid`.
+    /// - Parameter session: the value of `X-Docker-Expose-Session-Uuid`.
     init?(_ method: HTTPRequest.Method, _ path: [String], session: String = "") {
         switch (method, path) {
         case (.post, ["grpc"]):
@@ -38,7 +38,7 @@ enum StreamRoute: Hashable, Sendable {
 }
 
 extension StreamRoute {
-    /// HTTP/2 follows, one way or the other.
+    /// Whether the connection switches to HTTP/2, in either direction.
     var isOfBuilder: Bool {
         switch self {
         case .builder, .buildSession: true
@@ -47,19 +47,19 @@ extension StreamRoute {
     }
 }
 
-/// What is answered to such a request.
+/// The response to a ``StreamRoute`` request.
 enum StreamAnswer: Sendable {
-    /// No stream was asked for.
+    /// No stream was requested.
     case brief(BriefAnswer)
     case stream(ProgramStreams, StreamTerms)
-    /// The same; what the program has written before comes first.
+    /// A stream that is preceded by the program's earlier output.
     case streamWithLog(AsyncThrowingStream<ContainerLogLine, any Error>, ProgramStreams, StreamTerms)
-    /// A program that could not be run says so where its output would be; clients ask for its exit code then.
+    /// The program failed to start. The error is sent in place of its output, and clients then query the exit code.
     case failed(Failure, hasFrames: Bool)
 }
 
 extension StreamAnswer {
-    /// Like a terminal a connection has one stream, without frames.
+    /// Streams a connection like a terminal: one stream, without frames.
     static func bytes(of connection: SharedDescriptor) -> StreamAnswer {
         .stream(
             .socket(connection, isTerminal: true),
@@ -67,23 +67,23 @@ extension StreamAnswer {
     }
 }
 
-/// How a program's streams go with a client's connection.
+/// How a program's streams map to a client's connection.
 struct StreamTerms: Sendable {
-    /// Both ways are one terminal's.
+    /// Input and output belong to one terminal.
     var isTerminal: Bool
-    /// The client takes output apart by its frames.
+    /// The client expects framed output.
     var hasFrames: Bool
-    /// What the client sends is the program's input.
+    /// The client's bytes are forwarded to the program's input.
     var takesInput: Bool
-    /// The end of what the client sends is the end of the program's input; otherwise it is the end of the whole connection.
+    /// The client's half-close closes the program's input. If false, it ends the whole connection.
     var endsInput: Bool
-    /// A program of the client's own goes on without it: its output is read and dropped then.
+    /// The program (an exec) keeps running after the client disconnects, and its output is then read and discarded.
     var outlivesClient: Bool
-    /// Nil where there is no terminal.
+    /// nil without a terminal.
     var detachKeys: DetachKeys? = nil
-    /// Whose streams these are, for those who hear that the client has left by its keys.
+    /// The container that the streams belong to, for the detach event.
     var containerID = ""
-    /// Of what was run for this connection.
+    /// The exec that was started for this connection.
     var execID: String? = nil
 }
 
@@ -95,7 +95,7 @@ extension EngineAPI {
         case .attach(let name):
             return try await attach(name, target.query, canHaveFrames: true)
         case .attachWebSocket(let name):
-            // Before API 1.42 nobody chose.
+            // Before API 1.42, clients could not select streams.
             return try await attach(
                 name, target.query, canHaveFrames: false, takesAll: target.isOlder(thanMinor: 42))
         case .exec(let id): return try await startExec(id, body)
@@ -131,10 +131,10 @@ extension EngineAPI {
         let keys = try query["detachKeys"].map { text throws(Failure) in try DetachKeys(parameter: text) }
         let terms = StreamTerms(
             isTerminal: isTerminal, hasFrames: !isTerminal && canHaveFrames, takesInput: request.input,
-            // What it means to the program, its supervisor knows.
+            // The container's supervisor decides what EOF means for the program.
             endsInput: true, outlivesClient: false, detachKeys: isTerminal ? keys ?? .usual : nil,
             containerID: container.id)
-        // Before the log is read: what is written meanwhile waits in the connection.
+        // Attach before reading the log, so that output written in the meantime is buffered in the connection.
         let streams =
             follows ? try await containers.attach(container.id, request) : .pipes(input: nil, output: nil, error: nil)
         guard query.flag("logs") else { return .stream(streams, terms) }
@@ -154,18 +154,20 @@ extension EngineAPI {
             _ = try await containers.startExec(id, isDetached: true)
             return .brief(BriefAnswer(body: []))
         }
-        // What the client says now counts, whatever the program has: it reads the answer by that.
+        // The `Tty` of this request decides, whatever the exec was created with, because the client parses the response
+        // by it.
         let hasFrames = !(options.Tty ?? false)
         let streams: ProgramStreams?
         do {
             streams = try await containers.startExec(id, isDetached: false)
         } catch let failure as Failure where failure.code != .notFound {
-            // Compose's `watch` starts what it is attached to once more, and takes only a refusal in the stream.
+            // Compose's `watch` starts an exec again after attaching to it, and tolerates the error only inside the
+            // stream.
             if failure.code == .conflict, try await !containers.exec(id).wasStarted { throw failure }
             return .failed(failure, hasFrames: hasFrames)
         }
         if request.hasTerminal, let size = TerminalSize(options.ConsoleSize), size != request.size {
-            // A program that has ended already needs none.
+            // The resize fails if the program has already exited, which is harmless.
             try? await containers.resizeExec(id, columns: size.columns, rows: size.rows)
         }
         let keys = try request.detachKeys.isEmpty ? DetachKeys.usual : DetachKeys(parameter: request.detachKeys)
@@ -179,7 +181,7 @@ extension EngineAPI {
 }
 
 extension DetachKeys {
-    /// As clients send them.
+    /// Parses the keys as clients send them.
     init(parameter text: String) throws(Failure) {
         do throws(UnknownKey) {
             try self.init(text)

@@ -2,26 +2,26 @@ import DockerSchema
 import NIOCore
 import Primitives
 
-/// Moves bytes between a client's connection and a program's streams, all on one event loop. Neither way reads more than the other
-/// takes, so that what is on its way stays small, whatever passes.
+/// Copies bytes between a client's connection and a program's streams, on a single event loop. Both directions have
+/// backpressure, so buffers stay small.
 final class StreamSession {
     private let terms: StreamTerms
     private let api: EngineAPI
     private let eventLoop: any EventLoop
     private var keys: DetachKeys?
-    /// Nil where the client takes frames apart itself, or there are none.
+    /// Strips frame headers; nil if the client expects frames or there are none.
     private var frames: StreamFrame.Reader?
-    /// Nil once it has gone, or is about to.
+    /// nil once the client has disconnected or its connection is being closed.
     private var client: ClientEnd?
     private var input: ProgramEnd?
     private var outputs: [ProgramEnd] = []
-    /// Whether there were any.
+    /// Whether the session ever had output streams.
     private var hadOutputs = false
-    /// What came of a program that ended while it was being connected; nil once the client has its answer.
+    /// Output of a program that exited while it was being connected; nil once the response head is sent.
     private var early: [(bytes: ByteBuffer, stream: StreamFrame.Stream?)]? = []
-    /// The client is not read from until the program has taken what is there.
+    /// Reading from the client is paused until the program has caught up.
     private var holdsClient = false
-    /// Bytes of output that have come since the program ended; nil until then, and where nobody tells its end.
+    /// Output bytes received since the program exited; nil before that, and always nil unless the program is an exec.
     private var lateBytes: Int?
 
     init(_ terms: StreamTerms, client: ClientEnd, api: EngineAPI) {
@@ -33,14 +33,14 @@ final class StreamSession {
         if !terms.hasFrames, !terms.isTerminal { frames = StreamFrame.Reader() }
     }
 
-    /// From now on the program gets what the client sends, which may be there already.
+    /// Connects the program's streams, so that it receives the client's input, which may already be buffered.
     func join(_ ends: [ProgramEnd]) {
         input = ends.first { $0.takesInput && !$0.hasEnded }
         outputs = ends.filter { $0.givesOutput && !$0.hasEnded }
         hadOutputs = ends.contains(where: \.givesOutput)
     }
 
-    /// To be called when the answer's head is on its way.
+    /// Call once the response head is written.
     func start() {
         let before = early ?? []
         early = nil
@@ -52,7 +52,7 @@ final class StreamSession {
         if client == nil { leaveProgram() }
         guard let id = terms.execID else { return }
         let here = NIOLoopBound(self, eventLoop: eventLoop)
-        // Ends with the program; one that is forgotten has ended, too.
+        // Finishes when the program exits. An unknown exec counts as exited.
         Task { [api] in
             try? await api.containers.awaitExecEnd(id)
             here.eventLoop.execute { here.value.programHasExited() }
@@ -95,7 +95,7 @@ final class StreamSession {
         leaveProgram()
     }
 
-    /// The client leaves the program, and is told so by the end of the connection. The program gets what was sent before.
+    /// Detaches the client and closes its connection. Input that it sent before still reaches the program.
     private func detach() {
         input?.flush()
         finishClient()
@@ -106,12 +106,12 @@ final class StreamSession {
 
     private func leaveProgram() {
         guard terms.outlivesClient else { return stop() }
-        // A terminal's end would be the end of the program.
+        // Closing a terminal would terminate the program.
         if !terms.isTerminal { input?.endInput() }
         clientTakesMore()
     }
 
-    /// Lets go of the program at once.
+    /// Closes the program's streams at once.
     func stop() {
         for end in outputs { end.close() }
         input?.close()
@@ -142,7 +142,7 @@ final class StreamSession {
     }
 
     func programEnded(_ end: ProgramEnd) {
-        // Those that end before are not joined.
+        // `join` skips streams that ended before the start.
         guard early == nil else { return }
         outputs.removeAll { $0 === end }
         if input === end {
@@ -152,13 +152,13 @@ final class StreamSession {
         if outputs.isEmpty, hadOutputs || input == nil { conclude() }
     }
 
-    // MARK: The end
+    // MARK: Closing
 
-    /// All output is on its way to the client.
+    /// Called once all output has been written to the client.
     private func conclude() {
         input?.close()
         guard client != nil else { return }
-        // Clients ask for the exit code as soon as the connection ends: it is to be known by then.
+        // Clients query the exit code as soon as the connection closes, so it must be known by then.
         if terms.execID == nil || lateBytes != nil { return finishClient() }
         after(EngineLimits.exitCodeWait) { $0.finishClient() }
     }
@@ -168,7 +168,8 @@ final class StreamSession {
         if outputs.isEmpty { finishClient() } else { lookForRest(lateBytes) }
     }
 
-    /// Who holds the output open now is another program, which the one that has ended left behind: the client does not wait for that.
+    /// Closes the client's connection once an exited program's output is drained. If the output is still open, a
+    /// leftover child process holds it, and the client does not wait for that.
     private func lookForRest(_ lastBytes: Int?) {
         after(EngineLimits.execEndWait) { session in
             guard session.client != nil, let bytes = session.lateBytes else { return }

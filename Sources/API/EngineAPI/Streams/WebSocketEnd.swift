@@ -2,8 +2,8 @@ import Crypto
 import DockerSchema
 import NIOCore
 
-/// Speaks WebSocket (RFC 6455) with a client whose connection is a program's streams: stands between the network and its ``ClientEnd``,
-/// which gets and gives the content of messages alone.
+/// WebSocket framing (RFC 6455) for a hijacked connection. Sits between the network and the ``ClientEnd``, which sees
+/// only message payloads.
 final class WebSocketEnd: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -11,7 +11,7 @@ final class WebSocketEnd: ChannelDuplexHandler {
     typealias OutboundOut = ByteBuffer
 
     private enum State {
-        /// The answer to the request is still to come.
+        /// The handshake response has not been sent yet.
         case opening
         case open
         /// No message may follow.
@@ -21,7 +21,7 @@ final class WebSocketEnd: ChannelDuplexHandler {
     private var state = State.opening
     private var reader = WebSocketReader()
 
-    /// What the server proves with that it has understood the request.
+    /// The value of `Sec-WebSocket-Accept` for a client's key.
     static func proof(for key: String) -> String {
         var hash = Insecure.SHA1()
         hash.update(data: Array((key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11").utf8))
@@ -42,7 +42,7 @@ final class WebSocketEnd: ChannelDuplexHandler {
         let bytes = unwrapOutboundIn(data)
         switch state {
         case .opening where bytes.readableBytes > 0:
-            // Any other answer ends the connection without having been a WebSocket.
+            // After any response other than 101, the connection closes without becoming a WebSocket.
             state = bytes.readableBytesView.starts(with: "HTTP/1.1 101".utf8) ? .open : .closed
             context.write(data, promise: promise)
         case .open where bytes.readableBytes > 0: send(.binary, bytes, context, promise: promise)
@@ -81,7 +81,7 @@ final class WebSocketEnd: ChannelDuplexHandler {
     }
 }
 
-/// Takes what a client sends apart. Content is passed on as it comes, however long its message is.
+/// Parses a client's frames. Payload is passed on as it arrives, however long the message is.
 struct WebSocketReader {
     enum Kind: UInt8 {
         case continuation = 0
@@ -95,7 +95,7 @@ struct WebSocketReader {
     enum Message: Equatable {
         case content(ByteBuffer)
         case ping(ByteBuffer)
-        /// Also what is against the protocol.
+        /// Also used for protocol violations.
         case close
     }
 
@@ -106,7 +106,7 @@ struct WebSocketReader {
         var position = 0
     }
 
-    /// Of control frames, which are short.
+    /// Maximum payload of a control frame.
     private static let controlBytes = 125
     private var waiting = ByteBuffer()
     private var frame: Frame?
@@ -123,7 +123,7 @@ struct WebSocketReader {
         return messages
     }
 
-    /// Nil where more has to come.
+    /// nil if more input is needed.
     private mutating func next() -> Message? {
         if frame == nil {
             guard let (length, found) = readHeader() else { return nil }
@@ -149,7 +149,7 @@ struct WebSocketReader {
         }
     }
 
-    /// - Returns: nil where it is not whole; no frame for one that a client must not send.
+    /// - Returns: nil if the header is incomplete; a nil frame if it is invalid for a client.
     private func readHeader() -> (length: Int, Frame?)? {
         var rest = waiting
         guard let first: UInt8 = rest.readInteger(), let second: UInt8 = rest.readInteger() else { return nil }
