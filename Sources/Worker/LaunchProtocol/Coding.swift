@@ -1,20 +1,21 @@
 public import Primitives
 
-/// A value with one encoding a version, in which order is everything: integers are big-endian, texts and lists are counted.
+/// A value with one positional encoding per protocol version: integers are big-endian, strings and lists are
+/// length-prefixed.
 public protocol LaunchCodable {
-    /// The oldest version that can say this value, and so the one that it is written in: programs of before refuse only what
-    /// they do not know.
+    /// The oldest version that can express this value. The value is written in that version, so older programs reject
+    /// only features that they lack.
     var version: UInt16 { get }
-    /// What a later version brought is written where the writer's version is that one or above.
+    /// Writes a field only if the writer's version is at least the one that introduced it.
     func write(to writer: inout ByteWriter)
-    /// As ``write(to:)``; without it the value is what it was before that version.
+    /// The inverse of ``write(to:)``. Fields that the reader's version lacks get their defaults.
     init(from reader: inout ByteReader) throws(DecodeError)
 }
 
 extension LaunchCodable {
     public var version: UInt16 { Limits.protocolVersions.lowerBound }
 
-    /// The encoding behind its version.
+    /// The version number followed by the encoding.
     public var versionedBytes: [UInt8] {
         var writer = ByteWriter()
         writer.version = version
@@ -23,7 +24,7 @@ extension LaunchCodable {
         return writer.bytes
     }
 
-    /// Reads a whole encoding; refuses a version that is not among those known, naming it, and bytes behind the end.
+    /// Decodes a complete value. Rejects an unsupported version, naming it, and trailing bytes.
     public init(
         versionedBytes bytes: [UInt8], of versions: ClosedRange<UInt16> = Limits.protocolVersions
     ) throws(DecodeError) {
@@ -87,7 +88,7 @@ extension ByteReader {
     private mutating func readCount() throws(DecodeError) -> Int {
         let start = offset
         let count = Int(try readUInt32())
-        // Each entry takes a byte at least: a count beyond the input is refused before room is made for it.
+        // Each entry takes at least one byte, so a count beyond the input is rejected before allocating.
         guard count <= Limits.listCountMax, count <= remaining else {
             throw DecodeError("a list of \(count) entries in \(remaining) bytes", offset: start)
         }
@@ -106,7 +107,7 @@ extension ByteReader {
         return values
     }
 
-    /// The case that the next byte names.
+    /// Reads an enum case from one byte.
     mutating func readCase<Value: RawRepresentable<UInt8>>(_: Value.Type = Value.self) throws(DecodeError) -> Value {
         let start = offset
         let number = try readUInt8()

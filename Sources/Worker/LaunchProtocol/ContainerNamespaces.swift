@@ -1,20 +1,20 @@
 public import Primitives
 
-/// Whose namespaces a container is in.
+/// The source of each of a container's namespaces.
 public struct ContainerNamespaces: Hashable, Sendable, LaunchCodable {
     public enum Source: Hashable, Sendable {
         /// A new one, which ends with the container.
         case own
-        /// The node's.
+        /// The host's namespace.
         case host
-        /// The one that a process is in, by its pid on the node: another container's.
+        /// Another container's namespace, identified by the host pid of a process in it.
         case ofProcess(Int32)
     }
 
     public var network = Source.own
-    /// Where it is not its own, the container's processes are ended when its first one has.
+    /// If it is shared, the supervisor kills the container's other processes when the first one exits.
     public var process = Source.own
-    /// With it come /dev/shm and /dev/mqueue.
+    /// Also determines /dev/shm and /dev/mqueue.
     public var interProcess = Source.own
     public var hostname = Source.own
 

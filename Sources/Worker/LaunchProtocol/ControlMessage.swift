@@ -25,21 +25,21 @@ public struct ControlMessage<Body: LaunchCodable & Sendable>: Sendable, LaunchCo
 
 extension ControlMessage: Equatable where Body: Equatable {}
 
-/// What a daemon asks of a supervisor.
+/// A request from a daemon to a supervisor.
 public enum ControlRequest: Hashable, Sendable, LaunchCodable {
     case status
     case start
     case signal(Int32)
     case execute(ExecRequest)
-    /// Keeps the descriptors that come with the message under a name, in place of those kept before.
+    /// Stores the message's descriptors under a name, replacing any stored before.
     case storeDescriptors(name: String)
-    /// Asks for a copy of them.
+    /// Requests copies of stored descriptors.
     case fetchDescriptors(name: String)
-    /// Runs a program whose streams are the caller's. Answered with `running`, and with `ended` when it has.
+    /// Runs a program and passes its streams to the caller. Answered with `running`, and with `ended` when it exits.
     case run(ProgramLaunch)
     /// Asks for a stream socket to the program of the container.
     case attach(StreamSelection)
-    /// Of the container's terminal.
+    /// Resizes the container's terminal.
     case resize(TerminalSize)
 
     private enum Tag: UInt8 {
@@ -104,7 +104,7 @@ public enum ControlRequest: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// What a supervisor answers, or says of itself (`created`, `exited`).
+/// A supervisor's reply, or an unsolicited event (`created`, `exited`).
 public enum ControlReply: Hashable, Sendable, LaunchCodable {
     case done
     case failed(LaunchFailure)
@@ -113,9 +113,9 @@ public enum ControlReply: Hashable, Sendable, LaunchCodable {
     /// The namespaces and mounts are there, the program waits for `start`.
     case created(StateRecord)
     case exited(ExitRecord)
-    /// The program that was to be run does. With it come its streams: the ends of its pipes, or its terminal's other end.
+    /// The requested program runs. The message carries its streams: pipe ends, or the terminal's master side.
     case running(pid: Int32)
-    /// It has ended; 128 and the signal's number when it was killed.
+    /// The program has exited; the code is 128 plus the signal number if it was killed.
     case ended(exitCode: Int32)
 
     private enum Tag: UInt8 {
@@ -177,7 +177,7 @@ public enum ControlReply: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// A program to run in a running container, as its user and as confined as its own.
+/// A program to run in a running container, with the container's restrictions and by default its user.
 public struct ExecRequest: Hashable, Sendable, LaunchCodable {
     public var arguments: [String]
     /// Added to the container's.
@@ -185,9 +185,9 @@ public struct ExecRequest: Hashable, Sendable, LaunchCodable {
     /// nil: the container's.
     public var user: String?
     public var workingDirectory: String?
-    /// It is killed then; 0: never.
+    /// The program is killed after this time; 0 means never.
     public var timeoutMilliseconds: UInt32
-    /// Of both streams together; what comes later is thrown away. At most ``Limits/execOutputBytesMax``.
+    /// The limit for both streams together; further output is discarded. At most ``Limits/execOutputBytesMax``.
     public var outputBytesMax: UInt32
 
     public init(
@@ -221,12 +221,12 @@ public struct ExecRequest: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// How such a program ended.
+/// The result of an ``ExecRequest``.
 public struct ExecResult: Hashable, Sendable, LaunchCodable {
-    /// 128 and the signal's number when it was killed.
+    /// 128 plus the signal number if the program was killed.
     public var exitCode: Int32
     public var timedOut: Bool
-    /// What it wrote to both streams, from the start.
+    /// The beginning of the combined stdout and stderr.
     public var output: [UInt8]
     public var outputWasCut: Bool
 
@@ -252,10 +252,10 @@ public struct ExecResult: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// What a supervisor is busy with.
+/// A supervisor's current state.
 public struct SupervisorStatus: Hashable, Sendable, LaunchCodable {
     public enum Phase: UInt8, Hashable, Sendable {
-        /// Namespaces and mounts are being made.
+        /// Namespaces and mounts are being set up.
         case launching = 0
         /// Waiting for `start`.
         case created = 1

@@ -5,16 +5,16 @@ public enum KernelParameter {
         "kernel.shmmni", "kernel.shm_rmid_forced",
     ]
 
-    /// Whether a namespace of the container has its own copy of a parameter; any other would change the node, or a container that
-    /// shares the namespace.
+    /// Whether the parameter belongs to a namespace private to the container. Setting any other would affect the host,
+    /// or a container that shares the namespace.
     public static func isOwn(_ name: String, _ namespaces: ContainerNamespaces = ContainerNamespaces()) -> Bool {
         if ofInterProcess.contains(name) || name.hasPrefix("fs.mqueue.") { return namespaces.interProcess == .own }
         return name.hasPrefix("net.") && namespaces.network == .own
     }
 
-    /// Where a parameter is below /proc/sys; nil for a name that leads elsewhere.
+    /// The parameter's path below /proc/sys; nil for a name that would lead elsewhere.
     ///
-    /// A name's dots are slashes, and its slashes dots: net.ipv4.conf.eth0/1.forwarding.
+    /// Dots and slashes are swapped, as in net.ipv4.conf.eth0/1.forwarding.
     public static func path(of name: String) -> String? {
         let path = String(name.map { $0 == "." ? "/" : $0 == "/" ? "." : $0 })
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)

@@ -1,16 +1,17 @@
 import Primitives
 
-/// All that the supervisor of one container needs, decided: nothing in it is looked up again except users in the rootfs.
+/// The fully resolved configuration of one container's supervisor. Only users and groups are still looked up, in the
+/// rootfs.
 public struct LaunchConfiguration: Hashable, Sendable {
     public var id: String
-    /// Holds the state and exit records, the overlay's upper and work folders and the log.
+    /// Holds the state and exit records, the overlay's upper and work directories, and the log.
     public var stateFolder: String
     /// Holds the control socket.
     public var runFolder: String
     public var cgroups: CgroupPlacement
     public var rootfs: RootFilesystem
     public var rootIsReadOnly: Bool
-    /// What is written to the overlay's upper folder is removed with the container's end.
+    /// The overlay's upper directory is discarded when the container exits.
     public var rootIsTransient = false
     public var mounts: [LaunchMount]
     public var files: [MemoryFile]
@@ -20,7 +21,7 @@ public struct LaunchConfiguration: Hashable, Sendable {
     public var sysctls: [KeyValue]
     public var maskedPaths: [String]
     public var readOnlyPaths: [String]
-    /// 0: there is no /dev/shm, unless it comes with another's ipc namespace.
+    /// 0 means no /dev/shm, unless a shared ipc namespace provides one.
     public var sharedMemoryBytes: UInt64
     public var process: ProcessConfiguration
     /// Runs a small init as pid 1 that reaps orphans and forwards signals.
@@ -55,10 +56,10 @@ public struct LaunchConfiguration: Hashable, Sendable {
     }
 }
 
-/// What the standard streams of the container's program are.
+/// The standard streams of the container's program.
 public enum StandardStreams: Hashable, Sendable {
     case pipes(StandardInput)
-    /// One terminal for all of them. Clients can type only where `takesInput`.
+    /// One terminal for all streams. Clients can type only if `takesInput` is set.
     case terminal(TerminalSize?, takesInput: Bool)
 }
 
@@ -66,19 +67,19 @@ public enum StandardStreams: Hashable, Sendable {
 public enum StandardInput: UInt8, Hashable, Sendable {
     /// /dev/null.
     case closed = 0
-    /// A pipe that stays open whoever comes and goes.
+    /// A pipe that stays open as clients attach and detach.
     case open = 1
-    /// A pipe that ends with the first client that could write to it.
+    /// A pipe that closes when the first client attached to it ends its input.
     case ofFirstClient = 2
 }
 
-/// The cgroup folders, made and limited beforehand.
+/// The cgroup directories, already created and configured.
 public struct CgroupPlacement: Hashable, Sendable {
-    /// The container's folder in the v2 tree: its first process is born there.
+    /// The container's cgroup v2 directory, in which its first process is created.
     public var unified: String?
-    /// The container's folders in the v1 trees, each under the name that its tree has below /sys/fs/cgroup.
+    /// The container's cgroup v1 directories, keyed by the hierarchy's name below /sys/fs/cgroup.
     public var legacy: [KeyValue]
-    /// Where the supervisor itself goes, in every tree.
+    /// The supervisor's own cgroup in each hierarchy.
     public var supervisor: [String]
     /// The file whose `oom_kill` line counts the container's out-of-memory kills.
     public var memoryEvents: String?
@@ -92,30 +93,29 @@ public struct CgroupPlacement: Hashable, Sendable {
 }
 
 public enum RootFilesystem: Hashable, Sendable {
-    /// Read-only layers, the uppermost first, with a writable folder above them.
+    /// Read-only layers, the uppermost first, with a writable directory above them.
     case overlay(lower: [String], upper: String, work: String)
-    /// A folder as it is.
+    /// A directory used directly.
     case folder(String)
 }
 
-/// Something mounted in the container.
+/// A mount in the container.
 public struct LaunchMount: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
         case bind(source: String, propagation: Propagation, isRecursive: Bool)
         case tmpfs(sizeBytes: UInt64, mode: UInt32, TmpfsSettings = TmpfsSettings())
-        /// What a path means in a folder of the node that others write to: no link in it leads out.
+        /// A subpath of a host directory that others can write to. Symlinks cannot escape the directory.
         case part(of: String, path: String)
-        /// An image's files, or those at a path in it; its layers as those of a container, the uppermost first. What is written there is
-        /// gone afterwards.
+        /// An image's files, or a subpath of them; the uppermost layer comes first. Writes are discarded afterwards.
         case image(layers: [String], path: String)
     }
 
-    /// What else may be said of a tmpfs.
+    /// Additional tmpfs options.
     public struct TmpfsSettings: Hashable, Sendable {
         public var allowsExecution = false
         public var allowsSetUserID = false
         public var allowsDevices = false
-        /// Who owns its uppermost folder.
+        /// The owner of the root directory.
         public var user: UInt32 = 0
         public var group: UInt32 = 0
         public var accessTimes = AccessTimes.relative
@@ -125,7 +125,7 @@ public struct LaunchMount: Hashable, Sendable {
         public init() {}
     }
 
-    /// When reading a file changes its time of access (mount(8)).
+    /// When reading a file updates its access time (mount(8)).
     public enum AccessTimes: UInt8, Hashable, Sendable {
         /// `relatime`
         case relative = 0
@@ -145,9 +145,9 @@ public struct LaunchMount: Hashable, Sendable {
     /// An absolute path in the container.
     public var target: String
     public var isReadOnly: Bool
-    /// It is left out if there is a mount at the target already, also where links of the image lead to it.
+    /// Skip this mount if the target is already a mount point, including through symlinks in the image.
     public var yields = false
-    /// With ``isReadOnly``: what is mounted below a bind's folder can be written to all the same.
+    /// With ``isReadOnly``: submounts of a bind stay writable.
     public var hasWritableMounts = false
 
     public init(_ kind: Kind, target: String, isReadOnly: Bool = false) {
@@ -174,7 +174,7 @@ public struct MemoryFile: Hashable, Sendable {
     }
 }
 
-/// A device node beside the usual ones.
+/// A device node in addition to the default ones.
 public struct LaunchDevice: Hashable, Sendable {
     public var path: String
     public var isBlock: Bool
@@ -207,7 +207,7 @@ public struct KeyValue: Hashable, Sendable {
     }
 }
 
-/// The container's program and what it may do.
+/// The container's program and its privileges.
 public struct ProcessConfiguration: Hashable, Sendable {
     public var arguments: [String]
     /// `KEY=VALUE`.
@@ -253,17 +253,17 @@ public struct ResourceLimit: Hashable, Sendable {
         self.hard = hard
     }
 
-    /// The kernel's; nil where there is no such limit.
+    /// The `RLIMIT_` number; nil for an unknown name.
     public var number: Int32? { KernelNames.resourceLimits.firstIndex(of: name).map { Int32($0) } }
 }
 
 /// Where the container's output goes.
 public struct LogConfiguration: Hashable, Sendable {
-    /// The path where there is to be no log.
+    /// The path that disables the log.
     public static let nowhere = "/dev/null"
 
     public var path: String
-    /// A file that would grow beyond is rotated; 0: never.
+    /// A file that would exceed this size is rotated; 0 means never.
     public var maximumBytes: UInt64
     /// Files kept, the current one included.
     public var maximumFiles: UInt32

@@ -1,15 +1,15 @@
 public import Primitives
 
-/// Why a container, or a program in it, could not be started: what was being done, on what, and the kernel's answer.
+/// Why a container or an exec failed to start: the step, its subject, and the kernel's error.
 public struct LaunchFailure: Error, Hashable, Sendable, CustomStringConvertible, LaunchCodable {
     /// `mount`, `exec`, `chdir` …
     public var stage: String
-    /// The path, user or device it was about; may be empty.
+    /// The path, user or device concerned; may be empty.
     public var subject: String
-    /// 0: `reason` says it.
+    /// 0 if only `reason` describes the error.
     public var errno: Int32
     public var reason: String
-    /// What Docker would report: 125 for the runtime's own failure, 126 not executable, 127 not found.
+    /// Docker's exit code: 125 for a failure of the runtime, 126 not executable, 127 not found.
     public var exitCode: Int32
 
     public static let runtimeFailed: Int32 = 125
@@ -24,7 +24,7 @@ public struct LaunchFailure: Error, Hashable, Sendable, CustomStringConvertible,
         self.exitCode = exitCode
     }
 
-    /// A supervisor that is older than a request says this of it.
+    /// The `stage` with which a supervisor rejects a request that it is too old to know.
     public static let request = "request"
 
     public var isOfUnknownRequest: Bool { stage == LaunchFailure.request && errno == 22 }

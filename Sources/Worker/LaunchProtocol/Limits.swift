@@ -1,7 +1,7 @@
-/// The limits of what daemon and supervisor say to each other.
+/// The limits of the protocol between daemon and supervisor.
 public enum Limits {
-    /// The versions that this code reads and writes. The oldest stays: supervisors of any program since run on, and their records
-    /// are read for as long.
+    /// The versions that this code reads and writes. The oldest is never dropped: supervisors of any earlier release
+    /// may still be running, and their records must stay readable.
     public static let protocolVersions: ClosedRange<UInt16> = 1...5
     /// Below the default buffer of a unix socket, 212,992 bytes.
     public static let messageBytesMax = 160 << 10
@@ -11,7 +11,7 @@ public enum Limits {
     public static let listCountMax = 65_536
     /// A path, argument or variable; the kernel's own limit for an argument is 128 KiB.
     public static let textBytesMax = 128 << 10
-    /// What an exec answers at most.
+    /// The output returned in an exec's reply.
     public static let execOutputBytesMax = 64 << 10
     /// A state or exit record.
     public static let recordBytesMax = 256 << 10

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// Which standard streams of a program somebody is connected to.
+/// The standard streams of a program that a client is connected to.
 public struct StreamSelection: Hashable, Sendable, LaunchCodable {
     public var input: Bool
     public var output: Bool
@@ -25,12 +25,12 @@ public struct StreamSelection: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// A program to run in a running container whose streams go past the supervisor.
+/// A program to run in a running container, with streams that bypass the supervisor.
 public struct ProgramLaunch: Hashable, Sendable, LaunchCodable {
     public enum Streams: Hashable, Sendable {
-        /// Pipes, in the order input, output, error; what is not selected is /dev/null.
+        /// Pipes, in the order input, output, error; unselected streams are /dev/null.
         case pipes(StreamSelection)
-        /// A terminal of its own. Where nobody is connected to it, what it shows is thrown away.
+        /// Its own terminal. Output is discarded if no client is connected.
         case terminal(TerminalSize?, isConnected: Bool)
     }
 

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// A process that cannot be mistaken for a later one with the same number.
+/// A pid with its start time, which guards against pid reuse.
 public struct RecordedProcess: Hashable, Sendable, LaunchCodable {
     public var pid: Int32
     /// Clock ticks since boot.
@@ -22,7 +22,7 @@ public struct RecordedProcess: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// What the supervisor leaves in the container's folder so that a later daemon finds both again.
+/// Written to the container's directory by the supervisor, so that a later daemon can find supervisor and container.
 public struct StateRecord: Hashable, Sendable, LaunchCodable {
     public static let fileName = "state"
 
@@ -59,15 +59,15 @@ public struct StateRecord: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// How a container ended, durable in its folder before anybody is told.
+/// A container's exit status, written to its directory before any client is notified.
 public struct ExitRecord: Hashable, Sendable, LaunchCodable {
     public static let fileName = "exit"
 
-    /// 128 and the signal's number for a killed process; 125, 126 or 127 when it never ran.
+    /// 128 plus the signal number for a killed process; 125, 126 or 127 if it never ran.
     public var exitCode: Int32
     /// The signal that killed it.
     public var signal: Int32?
-    /// The out-of-memory killer ended a process of it.
+    /// The OOM killer killed one of its processes.
     public var wasOutOfMemory: Bool
     /// nil: it never ran.
     public var startedAt: Timestamp?
@@ -114,7 +114,7 @@ public struct ExitRecord: Hashable, Sendable, LaunchCodable {
     }
 }
 
-/// The socket on which a supervisor listens, in the container's run folder.
+/// The socket on which a supervisor listens, in the container's run directory.
 public enum ControlSocket {
     public static let fileName = "control.sock"
 }

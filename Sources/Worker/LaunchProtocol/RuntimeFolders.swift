@@ -2,7 +2,7 @@ import Primitives
 
 /// Which mounts may replace what the runtime itself mounts in /dev and /proc.
 extension LaunchMount {
-    /// Files of /proc that say nothing about processes: lxcfs replaces them by the container's own figures.
+    /// Files in /proc that contain no process information. lxcfs replaces them with per-container values.
     public static let replaceableProcessFiles = [
         "cpuinfo", "diskstats", "loadavg", "meminfo", "slabinfo", "stat", "swaps", "uptime",
         "sys/crypto/fips_enabled", "sys/kernel/ns_last_pid",
@@ -13,13 +13,14 @@ extension LaunchMount {
         "null", "fd", "stdin", "stdout", "stderr", "ptmx", "core",
     ]
 
-    /// A folder of the node, such as its own /dev, that takes the place of the container's /dev with all devices in it.
+    /// Whether this bind replaces the container's whole /dev with a host directory, such as the host's /dev.
     fileprivate var isDeviceFolder: Bool {
         guard case .bind = kind else { return false }
         return target.pathNames == ["dev"]
     }
 
-    /// Whether the target is the runtime's own. The supervisor also finds out where links of the image lead.
+    /// Whether the target is reserved for the runtime. The supervisor checks again after resolving the image's
+    /// symlinks.
     public var isRefused: Bool {
         let names = target.pathNames
         switch names.first {
@@ -35,6 +36,6 @@ extension LaunchMount {
 }
 
 extension LaunchConfiguration {
-    /// The position of the mount that is the container's /dev; nil where the runtime makes one.
+    /// The index of the mount that provides the container's /dev; nil if the runtime creates it.
     public var deviceMount: Int? { mounts.firstIndex { $0.isDeviceFolder } }
 }

@@ -1,25 +1,26 @@
 public import Primitives
 
-/// What passes between the supervisor and the process that becomes the container's (or an exec's) program.
+/// The messages between the supervisor and the process that becomes the container's (or an exec's) program.
 ///
 ///     supervisor                stage
 ///         |  clone3               |
 ///         |---------------------->|  namespaces, mounts, root
-///         |<------ entered -------|  where the program is in a pid namespace that was there: the stage goes on as this process
-///         |<------- ready --------|  with the terminal's both ends, if it has one
+///         |<------ entered -------|  after joining an existing pid namespace: the stage continues as this pid
+///         |<------- ready --------|  with both ends of the terminal, if it has one
 ///         |  (the daemon wires the network)
 ///         |-------- start ------->|  user, capabilities, seccomp, exec
 ///         |<------- failed -------|  at any point, instead
 ///         |<---- end of stream ---|  exec has closed the socket: the program runs
 ///
-/// An exec's stage says `terminal` where it opened one, and waits for no `start`.
+/// An exec's stage sends `terminal` if it opened one, and does not wait for `start`.
 public enum StageMessage: Hashable, Sendable, LaunchCodable {
     case ready
     case start
     case failed(LaunchFailure)
-    /// Only children are in a pid namespace that a process enters: this one, in the supervisor's namespace, is the supervisor's own.
+    /// The stage forked, because entering a pid namespace affects only children. The new process is the supervisor's
+    /// child, and `pid` is valid in the supervisor's namespace.
     case entered(pid: Int32)
-    /// With the end that is not the program's.
+    /// Carries the terminal's master side.
     case terminal
 
     private enum Tag: UInt8 {

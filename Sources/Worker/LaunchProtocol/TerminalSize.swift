@@ -1,6 +1,6 @@
 public import Primitives
 
-/// How many characters a terminal shows.
+/// A terminal's size in characters.
 public struct TerminalSize: Hashable, Sendable, LaunchCodable {
     public var columns: UInt16
     public var rows: UInt16

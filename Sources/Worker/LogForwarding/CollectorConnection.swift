@@ -8,9 +8,9 @@ import NIOPosix
 import NIOSSL
 import Primitives
 
-/// An open way to a collector.
+/// An open connection to a log collector.
 protocol CollectorConnection: Sendable {
-    /// Returns when the kernel has taken it all.
+    /// Returns once the kernel has accepted all messages.
     func send(_ messages: [[UInt8]]) async throws
     func close() async
 }
@@ -32,7 +32,7 @@ enum Collectors {
                 let context = try NIOSSLContext(configuration: configuration(settings))
                 let bootstrap = stream.channelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture {
-                        // An address is no server name (RFC 6066 §3).
+                        // An IP address is not a valid server name (RFC 6066 §3).
                         let name = (try? SocketAddress(ipAddress: host, port: 0)) == nil ? host : nil
                         try channel.pipeline.syncOperations.addHandler(
                             NIOSSLClientHandler(context: context, serverHostname: name))
@@ -77,7 +77,7 @@ enum Collectors {
 }
 
 extension CollectorAddress {
-    /// For people.
+    /// The address as shown in messages.
     var text: String {
         switch self {
         case .udp(let host, let port): "udp://\(host):\(port)"
@@ -88,7 +88,7 @@ extension CollectorAddress {
     }
 }
 
-/// TCP, TLS or a local stream. One that the other side has closed fails at the next line.
+/// TCP, TLS or a Unix stream socket. If the peer has closed it, the next send fails.
 private struct StreamConnection: CollectorConnection {
     let channel: any Channel
 
@@ -98,7 +98,7 @@ private struct StreamConnection: CollectorConnection {
         var buffer = channel.allocator.buffer(capacity: messages.reduce(0) { $0 + $1.count })
         for message in messages { buffer.writeBytes(message) }
         let channel = channel
-        // A collector that stands still, or is gone without a word, would be waited for for ever.
+        // Time out, or a hung or silently vanished collector would block forever.
         let watch = Task {
             try await Task.sleep(for: ForwardingLimits.sendTimeout)
             try await channel.close()
@@ -124,7 +124,7 @@ private struct DatagramConnection: CollectorConnection {
     func close() async { try? await channel.close() }
 }
 
-/// /dev/log and the journal, which NIO cannot call without a socket file of one's own.
+/// For /dev/log and the journal: NIO cannot send to them without binding a socket file of its own.
 private final class LocalDatagrams: CollectorConnection {
     private let socket: OwnedDescriptor
 

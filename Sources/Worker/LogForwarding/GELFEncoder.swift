@@ -2,14 +2,14 @@ import CArchive
 import ClusterModel
 import Primitives
 
-/// The Graylog Extended Log Format 1.1: an object of JSON, compressed and cut into chunks where it goes by datagrams.
+/// The Graylog Extended Log Format 1.1: a JSON object, compressed and chunked when sent over UDP.
 struct GELFEncoder: LineEncoder {
     let isDatagram: Bool
     let compressionLevel: Int?
-    /// Of all messages: a part of an object, from its second member on.
+    /// The JSON members common to all messages, each with a leading comma.
     private let common: [UInt8]
 
-    /// What fits into a datagram on all ways, and how many of them make a message at most.
+    /// The datagram size that fits any network path, and the maximum number of chunks per message.
     private static let chunkBytes = 1420
     private static let chunksMax = 128
     private static let chunkHeadBytes = 12
@@ -57,11 +57,11 @@ struct GELFEncoder: LineEncoder {
             ? [message] : GELFEncoder.chunks(message, id: line.time.nanoseconds)
     }
 
-    /// - Parameter id: tells the chunks of one message from others': the log's times are unique for a container.
+    /// - Parameter id: identifies the message that the chunks belong to. Log timestamps are unique per container.
     private static func chunks(_ message: [UInt8], id: Int64) -> [[UInt8]] {
         let room = chunkBytes - chunkHeadBytes
         let count = (message.count + room - 1) / room
-        // What is longer is refused by all that read it.
+        // All receivers reject longer messages.
         guard count <= chunksMax else { return [] }
         let mark = withUnsafeBytes(of: id.bigEndian) { Array($0) }
         return (0..<count).map { index in
@@ -70,7 +70,7 @@ struct GELFEncoder: LineEncoder {
         }
     }
 
-    /// A string with its quotes; bytes that are no UTF-8 are replaced.
+    /// Appends a quoted JSON string; invalid UTF-8 is replaced.
     private static func append(_ bytes: [UInt8], to output: inout [UInt8]) {
         output.append(UInt8(ascii: "\""))
         for byte in String(decoding: bytes, as: UTF8.self).utf8 {
@@ -85,7 +85,7 @@ struct GELFEncoder: LineEncoder {
         output.append(UInt8(ascii: "\""))
     }
 
-    /// Nil where libarchive has no memory for it: the message goes as it is then.
+    /// Nil if libarchive runs out of memory; the message is then sent uncompressed.
     private static func compressed(_ message: [UInt8], _ level: Int) -> [UInt8]? {
         guard let archive = archive_write_new() else { return nil }
         defer { archive_write_free(archive) }

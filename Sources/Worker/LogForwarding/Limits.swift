@@ -2,17 +2,17 @@ import NIOCore
 
 enum ForwardingLimits {
     static let connectTimeout = TimeAmount.seconds(10)
-    /// A collector that takes nothing for so long is left and called again.
+    /// Reconnect if a collector accepts nothing for this long.
     static let sendTimeout = Duration.seconds(30)
-    /// Between two attempts; doubled each time.
+    /// Initial retry backoff; doubles with each failure.
     static let firstPause = Duration.milliseconds(500)
     static let greatestPause = Duration.seconds(30)
-    /// How often it is noted how far a log is sent: what came after it is sent again when the daemon was killed.
+    /// How often the sent position is saved. If the daemon is killed, lines after it are sent again.
     static let markPeriod = Duration.seconds(1)
-    /// When a container is removed, its last lines are given up once the collector has taken none for so long.
+    /// When a container is removed, its remaining lines are dropped once the collector has accepted none for this long.
     static let farewell = Duration.seconds(10)
-    /// A piece of a line that is as long as this goes on in the next one (the log's own limit, less an unfinished character).
+    /// A piece of this length continues in the next entry (the log's line limit, less an incomplete UTF-8 character).
     static let pieceBytes = (16 << 10) - 3
-    /// A datagram socket's queue is full: looked at again after so long.
+    /// Retry interval while a datagram socket's queue is full.
     static let queueLook = Duration.milliseconds(20)
 }

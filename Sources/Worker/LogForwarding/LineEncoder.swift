@@ -8,17 +8,17 @@ struct ForwardedLine: Hashable, Sendable {
     var time: Timestamp
     /// Without its newline.
     var text: [UInt8]
-    /// Nil where this is a whole line.
+    /// Nil for a whole line.
     var piece: LinePiece?
 }
 
-/// Turns lines into what a collector reads.
+/// Encodes lines in a collector's format.
 protocol LineEncoder: Sendable {
-    /// One message, or the datagrams of one; empty where the line is not sent.
+    /// Returns one message, or its datagrams; empty if the line is not sent.
     func encode(_ line: ForwardedLine) -> [[UInt8]]
 }
 
-/// What messages say of this machine.
+/// The sender's identity in messages.
 struct SendingMachine: Hashable, Sendable {
     var hostname: String
     var pid: Int32
@@ -26,7 +26,7 @@ struct SendingMachine: Hashable, Sendable {
 
 // MARK: - Syslog
 
-/// RFC 3164, RFC 5424 and what the C library writes.
+/// RFC 3164, RFC 5424 and the C library's local format.
 struct SyslogEncoder: LineEncoder {
     enum Framing: Hashable, Sendable {
         /// A datagram is one message.
@@ -120,7 +120,7 @@ struct FluentdEncoder: LineEncoder {
     }
 }
 
-/// As much of MessagePack as that needs.
+/// The subset of MessagePack that the Fluentd encoder needs.
 struct MessagePack {
     private(set) var bytes: [UInt8] = []
 
@@ -184,7 +184,7 @@ struct JournalEncoder: LineEncoder {
         JournalEncoder.add("PRIORITY", Array((line.isError ? "3" : "6").utf8), to: &message)
         JournalEncoder.add("SYSLOG_TIMESTAMP", Array(line.time.rfc3339.utf8), to: &message)
         if let piece = line.piece {
-            // As Docker has it: the last one is none.
+            // As in Docker, the last piece is not marked as partial.
             if !piece.isLast { JournalEncoder.add("CONTAINER_PARTIAL_MESSAGE", Array("true".utf8), to: &message) }
             for (name, value) in piece.fields.sorted(by: { $0.key < $1.key }) {
                 JournalEncoder.add("CONTAINER_" + name.uppercased(), Array(value.utf8), to: &message)
@@ -205,7 +205,7 @@ struct JournalEncoder: LineEncoder {
         message += value + [UInt8(ascii: "\n")]
     }
 
-    /// Capital letters, digits and underscores, not beginning with one.
+    /// A valid journal field name: capital letters, digits and underscores, with no leading underscore.
     static func fieldName(_ name: String) -> String {
         let mapped = name.uppercased().map { character in
             character.isASCII && (character.isLetter || character.isNumber) ? character : "_"

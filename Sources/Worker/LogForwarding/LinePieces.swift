@@ -1,15 +1,15 @@
 import ContainerRuntime
 import Primitives
 
-/// The place of a piece in a line that is longer than 16 KiB, so that a collector can join them.
+/// The position of a piece in a line longer than 16 KiB, so that a collector can reassemble the line.
 struct LinePiece: Hashable, Sendable {
     /// The same for all pieces of a line: 64 hexadecimal digits.
     var id: String
-    /// From 1 on.
+    /// Starts at 1.
     var ordinal: Int
     var isLast: Bool
 
-    /// By Docker's names.
+    /// Uses Docker's field names.
     var fields: [String: String] {
         ["partial_id": id, "partial_ordinal": "\(ordinal)", "partial_last": "\(isLast)"]
     }
@@ -18,7 +18,7 @@ struct LinePiece: Hashable, Sendable {
 /// Finds out which entries of a container's log are pieces of one line. The log only says which ones end without a newline.
 struct LinePieces {
     let containerID: String
-    /// Lines that go on, by their stream.
+    /// The last piece of each stream's unfinished line.
     private var open: [LogEntry.Stream: LinePiece] = [:]
 
     init(containerID: String) { self.containerID = containerID }
@@ -36,7 +36,7 @@ struct LinePieces {
             text: endsLine ? Array(entry.text.dropLast()) : entry.text, piece: piece)
     }
 
-    /// The same when it is sent again: times in a log are unique.
+    /// Stable across resends, and unique because log timestamps are.
     private func id(of entry: LogEntry) -> String {
         let time = String(entry.time.nanoseconds, radix: 16)
         return containerID.prefix(48) + String(repeating: "0", count: max(0, 16 - time.count)) + time

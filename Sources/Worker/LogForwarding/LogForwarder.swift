@@ -6,9 +6,10 @@ import Logging
 import Primitives
 import Synchronization
 
-/// Sends one container's lines from its log to a collector, in order and from where it was left.
+/// Sends one container's log to a collector, in order, resuming at the saved position.
 ///
-/// The container waits for nobody: while the collector is away its lines are in the log. What was rotated away by then is lost, and said.
+/// The container is never blocked: while the collector is unreachable, lines wait in the log. Lines that are rotated
+/// away meanwhile are lost, with a warning.
 struct LogForwarder: Sendable {
     let settings: LogSettings
     let source: LogSource
@@ -17,20 +18,20 @@ struct LogForwarder: Sendable {
     let log: Logger
     let progress: Progress
 
-    /// When the collector last took lines.
+    /// Tracks when the collector last accepted lines.
     final class Progress: Sendable {
         private let state = Mutex((last: Clock.now, isSending: false))
 
-        /// Nil while an open connection takes lines, which has a timeout of its own.
+        /// Nil during a send, which has its own timeout.
         var idleSince: Instant? { state.withLock { $0.isSending ? nil : $0.last } }
         fileprivate func begin() { state.withLock { $0.isSending = true } }
         fileprivate func end(isTaken: Bool) { state.withLock { $0 = (isTaken ? Clock.now : $0.last, false) } }
     }
 
-    /// Until the container has ended and all of its lines are sent, or until cancelled.
+    /// Runs until the container has exited and all its lines are sent, or until cancelled.
     func run() async {
         var mark = SentMark(path: lines.markPath)
-        // The log of a container that ended long ago may be large.
+        // Avoid scanning the possibly large log of an exited container that was already sent.
         if let next = mark.next, (try? await lines.isOver(since: next)) == true { return }
         var connection: (any CollectorConnection)?
         let encoder = encoder()
@@ -43,7 +44,7 @@ struct LogForwarder: Sendable {
                         "lines of container \(source.containerName) from before \(entries[0].time.rfc3339) were rotated away before they could be sent to \(name)"
                     )
                 }
-                // A datagram that fails is sent again alone.
+                // Send datagrams one line at a time, so that a retry repeats only the failed one.
                 let count = isDatagram ? 1 : entries.count
                 for start in stride(from: 0, to: entries.count, by: count) {
                     let part = entries[start..<(start + count)]
@@ -53,13 +54,13 @@ struct LogForwarder: Sendable {
                 }
             }
         } catch is CancellationError {
-            // The next run goes on from the mark.
+            // The next run resumes from the mark.
         } catch { log.error("lines of container \(source.containerName) go no further to \(name): \(error)") }
         mark.write()
         await connection?.close()
     }
 
-    /// Tries until it works; false when cancelled.
+    /// Retries until the messages are sent; returns false if cancelled.
     private func deliver(_ messages: [[UInt8]], _ connection: inout (any CollectorConnection)?) async -> Bool {
         var pause = ForwardingLimits.firstPause
         var isSaid = false
@@ -99,7 +100,7 @@ struct LogForwarder: Sendable {
         }
     }
 
-    /// Whether each message goes by itself.
+    /// Whether each message is sent as its own datagram.
     private var isDatagram: Bool {
         let address: CollectorAddress? =
             switch settings.destination {
@@ -151,7 +152,7 @@ struct LogForwarder: Sendable {
     }
 }
 
-/// How far a log was sent, in a file beside it.
+/// The position up to which a log was sent, stored in a file next to it.
 private struct SentMark {
     let path: String
     private var last: Timestamp?
@@ -170,7 +171,7 @@ private struct SentMark {
         if Clock.now >= writtenAt + ForwardingLimits.markPeriod { write() }
     }
 
-    /// Without it lines are sent twice after a start of the daemon, at worst.
+    /// Best effort: without the file, lines are at worst sent twice after a daemon restart.
     mutating func write() {
         writtenAt = Clock.now
         guard let last else { return }
@@ -178,8 +179,8 @@ private struct SentMark {
     }
 }
 
-/// The labels and variables that go with a container's lines, in a file beside its log: a daemon that is started again does not know
-/// its environment any more.
+/// The labels and environment variables sent with a container's lines. They are stored next to its log, because a
+/// restarted daemon no longer knows the container's environment.
 private struct StoredAttributes {
     let path: String
 
@@ -191,7 +192,7 @@ private struct StoredAttributes {
         }
         let chosen = choose()
         let text = chosen.sorted { $0.key < $1.key }.map { "\($0.key)\0\($0.value)\0" }.joined()
-        // Without it they are chosen again from what is known then.
+        // Best effort: without the file, they are selected again from the data available then.
         try? File.replace(path, with: Array(text.utf8), isDurable: false)
         return chosen
     }

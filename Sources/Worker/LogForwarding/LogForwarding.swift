@@ -5,7 +5,7 @@ public import Logging
 import Primitives
 import Synchronization
 
-/// The containers of this node whose lines go to a collector.
+/// Runs the log forwarders of this node's containers.
 public final class LogForwarding: Sendable {
     private let hostname: String
     private let log: Logger
@@ -27,7 +27,7 @@ public final class LogForwarding: Sendable {
         self.farewell = farewell
     }
 
-    /// Goes on where an earlier run has left it; nothing where the container's lines stay here.
+    /// Starts forwarding from the saved position. Does nothing if the log driver has no collector.
     public func begin(_ settings: LogSettings, from source: LogSource, _ lines: ContainerLog) {
         switch settings.destination {
         case .file, .nowhere: return
@@ -39,7 +39,7 @@ public final class LogForwarding: Sendable {
             let forwarder = LogForwarder(
                 settings: settings, source: source, lines: lines, hostname: hostname, log: log, progress: progress)
             let task = Task {
-                // A container that is started again waits for the last lines of its run before.
+                // After a restart, send the previous run's last lines first.
                 await withTaskCancellationHandler {
                     await before?.task.value
                 } onCancel: {
@@ -51,7 +51,8 @@ public final class LogForwarding: Sendable {
         }
     }
 
-    /// Waits until an ended container's last lines are sent, before its log is removed: as long as the collector takes them.
+    /// Waits until an exited container's last lines are sent, as long as the collector keeps accepting them. Call
+    /// before removing its log.
     public func finish(_ containerID: String) async {
         guard let running = running.withLock({ $0.removeValue(forKey: containerID) }) else { return }
         let limit = Task { await end(running, of: containerID) }
@@ -75,7 +76,7 @@ public final class LogForwarding: Sendable {
         running.task.cancel()
     }
 
-    /// Lets go of all; the next run goes on from there.
+    /// Stops all forwarders; the next run resumes from their positions.
     public func stop() async {
         let tasks = running.withLock { running in
             defer { running = [:] }

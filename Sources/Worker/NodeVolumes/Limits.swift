@@ -1,42 +1,44 @@
 /// Every bound of this module.
 enum VolumeLimits {
     static let nameBytes = 255
-    /// What is kept of one volume, or of one container's volumes.
+    /// The size of a volume's record, or of a container's claims.
     static let recordBytes = 4 << 20
 
-    /// Between two notes of a volume's use by one task after the other.
+    /// Minimum interval between updates of a volume's last use by successive tasks.
     static let useInterval = Duration.seconds(10)
 
-    /// How long a volume without a name stays after its slot has gone, or has got another one: people remove services by mistake.
+    /// How long an anonymous volume is kept after its slot is gone or has another volume: users remove services by
+    /// mistake.
     static let abandonedRetention = Duration.seconds(7 * 24 * 3600)
-    /// So many files of a volume are looked at to find out whether a program has changed what its image had put there.
+    /// Maximum files examined to detect whether a program has changed a volume's initial image content.
     static let comparedFiles = 1_000
-    /// A note of when an image filled a volume is at most so much older than its file, unless that was copied.
+    /// Maximum difference between the time in a fill marker and the file's ctime. More means that the file was copied.
     static let markNanoseconds: Int64 = 2_000_000_000
-    /// How long a container that is to start waits for the end of the one before it, which has its volume.
+    /// How long a starting container waits for the exit of its predecessor, which still has its volume.
     static let handoverTimeout = Duration.seconds(10)
     static let handoverInterval = Duration.milliseconds(50)
 
-    // Plugins are other programs: none is waited for without end.
+    // Plugins are external programs, so every call has a timeout.
 
-    /// For the connection alone.
+    /// The connect timeout.
     static let pluginConnection = Duration.seconds(5)
-    /// A plugin that does not listen yet is tried again for so long: those in containers start beside what needs them.
+    /// How long to retry a plugin that does not listen yet: containerized plugins start at the same time as their
+    /// users.
     static let pluginStart = Duration.seconds(15)
     static let pluginFirstPause = Duration.milliseconds(100)
     static let pluginLongestPause = Duration.seconds(3)
-    /// Docker's, for making and mounting.
+    /// Docker's timeout for create and mount.
     static let pluginLongCall = Duration.seconds(120)
-    /// Docker's, for the rest.
+    /// Docker's timeout for all other calls.
     static let pluginShortCall = Duration.seconds(60)
-    /// For questions that are put to all plugins, so that one that hangs does not hold up `volume ls`.
+    /// For queries sent to all plugins, so that a hung one does not hold up `volume ls`.
     static let pluginQuestion = Duration.seconds(5)
     static let pluginAnswerBytes = 4 << 20
     static let pluginFileBytes = 64 << 10
-    /// Characters of an answer that is shown because it is no answer.
+    /// How much of an invalid response is quoted in the error.
     static let shownAnswer = 200
 
-    // An unmount that did not reach its plugin is tried again until the last attempt, and after each start of the daemon.
+    // An unmount that did not reach its plugin is retried up to the attempt limit, and again after each daemon start.
 
     static let unmountFirstPause = Duration.seconds(1)
     static let unmountLongestPause = Duration.seconds(60)

@@ -4,17 +4,17 @@ import Logging
 import Primitives
 import Synchronization
 
-/// A volume as a container asks for it.
+/// A container's request for a volume.
 public struct VolumeWish: Hashable, Sendable {
-    /// Empty: one is made up.
+    /// Empty generates a name.
     public var name: String
-    /// It is made for the container alone, and goes with it, unless later tasks inherit it.
+    /// The volume is created for this container and removed with it, unless later tasks inherit it.
     public var isAnonymous: Bool
     public var inheritance: VolumeInheritance?
-    /// Where the container is to have it.
+    /// The mount point in the container.
     public var target: String
     public var definition: VolumeDefinition
-    /// An empty one gets what the image has at the target.
+    /// Fill an empty volume with the image's content at the target.
     public var copiesImageContent: Bool
 
     public init(
@@ -30,18 +30,18 @@ public struct VolumeWish: Hashable, Sendable {
     }
 }
 
-/// A volume that is just a folder, at its place in a container.
+/// A plain directory volume, bound at a target in a container.
 struct BoundFolder: Hashable, Sendable {
     var user: String
     var target: String
 }
 
 extension NodeVolumes {
-    /// Makes the volumes that are missing, and keeps all of them for a container until ``release(_:)``.
+    /// Creates missing volumes, and claims all of them for a container until ``release(_:)``.
     ///
-    /// Called again for the same container, it goes on where it was cut off.
+    /// A repeated call for the same container resumes an interrupted one.
     ///
-    /// - Returns: the volumes, in the order of the wishes.
+    /// - Returns: the volumes, in the order of `wishes`.
     @discardableResult
     public func claim(_ wishes: [VolumeWish], for user: VolumeUser) async throws -> [Volume] {
         var volumes: [Volume] = []
@@ -56,7 +56,7 @@ extension NodeVolumes {
             let isOfTaskAlone = isTask && isAnonymous && wish.inheritance == nil
             volumes.append(
                 try await turns.take(name) { [self] in
-                    // A task's own volumes are gone with it after a power cut.
+                    // A task's private volumes need not be durable: the task does not survive a power failure.
                     let volume = try await make(name, wanted, isDurable: !isOfTaskAlone, mayRedefine: isTask)
                     try folders.reclaim(name)
                     try claims.change(user, isDurable: !isTask) { record in
@@ -83,10 +83,10 @@ extension NodeVolumes {
         return wish.name.isEmpty ? VolumeName.random() : wish.name
     }
 
-    /// Mounts a container's volumes before it starts, and gives empty ones what the image has.
+    /// Mounts a container's volumes before it starts, and fills empty ones with the image's content.
     ///
-    /// - Parameter layers: the image's folders, topmost first; empty copies nothing.
-    /// - Returns: the folders to bind, by target.
+    /// - Parameter layers: the image's layer directories, topmost first; empty copies nothing.
+    /// - Returns: the directories to bind, by target.
     public func mount(for container: String, filling layers: [String] = []) async throws -> [String: String] {
         guard let record = claims[container] else { return [:] }
         do {
@@ -110,7 +110,7 @@ extension NodeVolumes {
         }
     }
 
-    /// In the volume's turn.
+    /// The caller must hold the volume's lock in `turns`.
     private func mount(_ claim: VolumeClaim, for user: VolumeUser) async throws -> String {
         guard let volume = try folders.find(claim.volume) else {
             throw Failure(.notFound, "the volume \(claim.volume) for \(claim.target) is gone")
@@ -120,7 +120,7 @@ extension NodeVolumes {
         if driver.isEmpty {
             let data = folders.data(volume.name)
             if let mount = try LocalVolumeMount(volume.definition.options) {
-                // Written first: what is mounted then has somebody it is for, whenever the daemon ends.
+                // Record first, so that every mount has a known user even if the daemon exits here.
                 try note(claim, of: user, mount: volume.name, isDurable: false)
                 try await OwnThread.run("volumes") {
                     if try !LocalMounts.isMounted(data) { try LocalMounts.mount(volume.name, mount, at: data) }
@@ -135,16 +135,17 @@ extension NodeVolumes {
             await undo(OwedUnmount(driver: driver, volume: volume.name, mount: old), of: user)
         }
         let id = VolumeName.random()
-        // Durable: a plugin may have attached a disk to this machine, and waits for the other half after a power cut, too.
+        // Durable: a plugin may have attached a disk to this machine, and expects the unmount even after a power
+        // failure.
         try note(claim, of: user, mount: id, isDurable: true)
         do throws(PluginFault) {
             let folder = try await plugins.mount(volume.name, id: id, in: driver)
-            // For who looks at the container.
+            // Record the directory for container inspection.
             try? note(claim, of: user, mount: id, folder: folder, isDurable: false)
             report("mount", volume, attributes, of: user)
             return folder
         } catch {
-            // Where it is not known whether it is mounted, the unmount follows.
+            // If the outcome is unknown, keep the record so that an unmount follows.
             if error.kind != .unknown { try note(claim, of: user, mount: nil, isDurable: false) }
             throw error.failure
         }
@@ -160,7 +161,7 @@ extension NodeVolumes {
         }
     }
 
-    /// Takes back what ``mount(for:filling:)`` did, once the container has ended. Called again it does nothing.
+    /// Undoes ``mount(for:filling:)`` after the container has exited. Idempotent.
     public func unmount(for container: String) async {
         guard let record = claims[container] else { return }
         for claim in record.claims {
@@ -179,7 +180,7 @@ extension NodeVolumes {
         } catch { log.error("\(error)") }
     }
 
-    /// In the volume's turn.
+    /// The caller must hold the volume's lock in `turns`.
     private func unmount(_ claim: VolumeClaim, for user: VolumeUser) async throws {
         // Another call may have done it while this one waited.
         guard let mount = claims[user.id]?.claims.first(where: { $0.target == claim.target })?.mount else { return }
@@ -194,13 +195,13 @@ extension NodeVolumes {
         if let volume { report("unmount", volume, ["container": user.id], of: user) }
     }
 
-    /// Tells a plugin that a mount is over; what does not reach it is written down and tried again.
+    /// Asks a plugin to unmount. If the request does not get through, it is persisted and retried.
     private func undo(_ unmount: OwedUnmount, of user: VolumeUser) async {
         do throws(PluginFault) {
             try await plugins.unmount(unmount.volume, id: unmount.mount, in: unmount.driver)
         } catch {
             log.warning("\(error.failure)")
-            // An answer is an answer: the plugin knows.
+            // No retry after a refusal: the plugin has received the request.
             guard error.kind != .refused else { return }
             do {
                 try claims.change(user, isDurable: true) { record in
@@ -211,9 +212,9 @@ extension NodeVolumes {
         }
     }
 
-    /// Lets go of a container's volumes when it is removed; those that were made for it alone go with it.
+    /// Releases a removed container's volumes, and removes those that were created only for it.
     ///
-    /// - Parameter isSlotGone: whether its service is to have no other container in its place.
+    /// - Parameter isSlotGone: whether the service will not replace the container.
     public func release(
         _ container: String, removingAnonymous: Bool = true, isSlotGone: Bool = false
     ) async throws {
@@ -226,7 +227,7 @@ extension NodeVolumes {
                 }
                 guard claim.isAnonymous, removingAnonymous, let volume = try folders.find(claim.volume) else { return }
                 if let slot = volume.slot, isWritten(volume.name) {
-                    // One that was made to follow another, and is not wanted any more, leaves the slot as it is.
+                    // Removing a replacement task that was never needed leaves the slot's volume in use.
                     let isWanted = !isSlotGone || claims.writer(of: volume.name, besides: container) != nil
                     if !isWanted || current(of: slot) != volume.name { try folders.abandon(volume.name) }
                 } else if claims.users(of: volume.name).isEmpty {
@@ -237,17 +238,17 @@ extension NodeVolumes {
         if record.user.kind == .task { await removeAbandoned() }
     }
 
-    /// Mounts volumes for a short use without a container. Those that are folders need no mount.
+    /// Mounts volumes temporarily, without a container. Plain directory volumes need no mount.
     ///
     /// - Parameters:
-    ///   - user: for people.
-    ///   - body: gets the folders of the mounted volumes by their names.
+    ///   - user: the user's name in messages.
+    ///   - body: receives the directories of the mounted volumes, by name.
     public func withMounts<Result: Sendable>(
         of names: [String], for user: String, _ body: @Sendable ([String: String]) async throws -> Result
     ) async throws -> Result {
         let mounted = try names.filter { try folders.find($0)?.definition.isFolder == false }
         if mounted.isEmpty { return try await body([:]) }
-        // A task's claim is released by the next start of the daemon if this one ends first.
+        // Claim as a task, so that the next daemon releases the claim if this one exits first.
         let user = VolumeUser(.task, id: VolumeName.random(), name: user)
         let wishes = mounted.map { VolumeWish(name: $0, target: $0, copiesImageContent: false) }
         do {
@@ -261,26 +262,25 @@ extension NodeVolumes {
         }
     }
 
-    /// Claims volumes for a container that runs and has claimed none: that of a version before there were claims.
+    /// Claims volumes for a running container that has no claims, because a release without claims started it.
     ///
-    /// - Parameter anonymousPrefix: how the names of those begin that go with it.
+    /// - Parameter anonymousPrefix: the name prefix of the volumes that are removed with the container.
     public func adopt(_ names: [String], anonymousPrefix: String, for user: VolumeUser) throws {
         guard claims[user.id] == nil else { return }
         let own = try folders.names().filter { $0.hasPrefix(anonymousPrefix) }
         let found = Set(names).subtracting(own).sorted().filter { (try? folders.find($0)) != nil }
         try claims.change(user, isDurable: false) { record in
             record.claims = (found + own).map { name in
-                // Its place in the container does not matter any more.
+                // The real target no longer matters.
                 VolumeClaim(
                     volume: name, target: name, copiesImageContent: false, isAnonymous: name.hasPrefix(anonymousPrefix))
             }
         }
     }
 
-    /// After a start of the daemon: brings what is mounted in line with the containers that are there.
+    /// Reconciles mounts and claims with the existing containers after a daemon start.
     ///
-    /// - Parameters:
-    ///   - containers: all that there are of this kind, and whether each runs.
+    /// - Parameter containers: all containers of this kind, and whether each is running.
     public func settle(_ kind: VolumeUser.Kind, _ containers: [String: Bool]) async {
         for record in claims.all where record.user.kind == kind {
             switch containers[record.user.id] {

@@ -3,21 +3,22 @@ import LinuxSystem
 import Logging
 public import Primitives
 
-/// Volumes without a name that tasks of services hand on: a container that ends leaves them to the next one of its slot.
+/// Anonymous volumes that a service's task passes on to the next task of its slot.
 extension NodeVolumes {
-    /// The volume that a slot has; nil if it has none, or if its container goes on beside the new one.
+    /// The slot's volume to inherit; nil if there is none, or if its container keeps running alongside the new one.
     func inherited(_ inheritance: VolumeInheritance, by user: VolumeUser) -> String? {
         guard let volume = current(of: inheritance.slot), content(of: volume) != .ofImage else { return nil }
         return inheritance.startsAfterFormer || claims.writer(of: volume, besides: user.id) == nil ? volume : nil
     }
 
-    /// The one that the slot's next task is to have. What was made for a task that never ran is no successor of what others have written.
+    /// The volume for the slot's next task. A volume with written data takes precedence over a newer one whose task
+    /// never ran.
     func current(of slot: VolumeSlot) -> String? {
         let volumes = catalog.volumes(of: slot)
         return volumes.first(where: isWritten) ?? volumes.first
     }
 
-    /// Takes back what was made for a task that never ran. Else it would count as one that writes to its slot's volumes.
+    /// Releases the claims of a task that never ran. Otherwise it would count as a writer of its slot's volumes.
     public func withdraw(_ container: String) async {
         await unmount(for: container)
         guard let user = claims[container]?.user, user.kind == .task else { return }
@@ -26,7 +27,8 @@ extension NodeVolumes {
         } catch { log.error("volumes of \(user.name), which never ran: \(error)") }
     }
 
-    /// Marks what a removed service has left here: it goes after a while. Tasks that were forgotten before do not tell of theirs.
+    /// Marks the volumes of a removed service for delayed removal. This covers volumes whose tasks were removed
+    /// earlier.
     public func abandon(_ service: ServiceID) {
         for name in catalog.ofSlots where catalog.service(of: name) == service && claims.users(of: name).isEmpty {
             do {
@@ -35,7 +37,7 @@ extension NodeVolumes {
         }
     }
 
-    /// Whether a later task is to get a volume without a name, though no container has it now.
+    /// Whether an anonymous volume is reserved for a later task, although no container uses it now.
     public func isAwaited(_ volume: Volume) -> Bool {
         volume.slot != nil && folders.abandonedAt(volume.name) == nil && isWritten(volume.name)
     }
@@ -44,12 +46,13 @@ extension NodeVolumes {
         writes.content(of: folders.data(volume), filledAt: folders.fillMarker(volume))
     }
 
-    /// Whether there is something in it that no image has.
+    /// Whether the volume contains data that did not come from an image.
     func isWritten(_ volume: String) -> Bool { content(of: volume) == .written }
 
-    /// To be called before a container starts: its volumes may still be another one's, since it was made while that ran.
+    /// Waits until no other task writes to the container's anonymous volumes. Call before the start: the container may
+    /// have been created while its predecessor ran.
     ///
-    /// - Throws: ``Failure`` naming the other one, if it does not end in time.
+    /// - Throws: ``Failure`` naming the other task, if it does not exit in time.
     public func awaitHandover(to container: String) async throws {
         let end = Clock.now + VolumeLimits.handoverTimeout
         for claim in claims[container]?.claims ?? [] where claim.isAnonymous {
@@ -65,30 +68,30 @@ extension NodeVolumes {
         }
     }
 
-    /// The name of the volume that a container has at a place.
+    /// The name of the volume that a container has at a target.
     public func name(at target: String, in container: String) -> String? {
         claims[container]?.claims.first { $0.target == target }?.volume
     }
 
-    /// Tells managers which volumes with a name a service's tasks use where their image keeps its data (`VOLUME`): a database there would be
-    /// damaged by a second one.
+    /// Records for the managers which named volumes a service mounts at its image's data paths (`VOLUME`). A second
+    /// instance would corrupt a database there.
     public func note(ownData: Set<String>, among names: [String], of service: ServiceID) {
         for name in names { catalog.note(ownData.contains(name), in: name, of: service) }
     }
 
-    /// Gives a slot the volume of a task of an earlier version, unless it has one.
+    /// Assigns the volume of a task from an earlier release to a slot, unless the slot has one.
     public func assign(_ name: String, to slot: VolumeSlot) async throws {
         try await turns.take(name) { [self] in
             guard catalog.volumes(of: slot).isEmpty, let volume = try folders.find(name), volume.slot == nil else {
                 return
             }
             let labelled = try folders.relabel(volume, slot.labels)
-            // As a task's name is, without its id.
+            // The format of a task's name, without its id.
             catalog.use(labelled, by: "\(slot.serviceName).\(slot.number).", now: Clock.wallTime)
         }
     }
 
-    /// Removes volumes that no slot has wanted for a while.
+    /// Removes abandoned volumes whose retention period has expired.
     func removeAbandoned() async {
         let limit = Clock.wallTime - VolumeLimits.abandonedRetention
         for name in catalog.ofSlots {

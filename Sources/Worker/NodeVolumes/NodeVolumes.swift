@@ -4,10 +4,10 @@ public import Logging
 import Primitives
 import Synchronization
 
-/// This node's volumes: folders, mounts of the driver `local`, and what plugins have.
+/// This node's volumes: plain directories, mounts of the `local` driver, and plugin volumes.
 ///
-/// A container claims its volumes when it is made and releases them when it is removed; in between they are mounted for it and
-/// unmounted. Both are written down, so that a later run of the daemon goes on where this one ended.
+/// A container claims its volumes when it is created and releases them when it is removed; in between they are mounted
+/// and unmounted for it. Claims and mounts are persisted, so that a restarted daemon can resume.
 public final class NodeVolumes: Sendable {
     let folders: VolumeFolders
     let plugins: VolumePlugins
@@ -19,10 +19,10 @@ public final class NodeVolumes: Sendable {
     let log: Logger
     let onEvent: @Sendable (VolumeEvent) -> Void
     let debts = UnmountDebts()
-    /// Folders in containers that run: nothing is to be undone for them at the end, but it is told.
+    /// Directory volumes of running containers. They need no unmount, but an `unmount` event is still emitted.
     let bound = Mutex<Set<BoundFolder>>([])
 
-    /// - Parameter folder: of the volumes; made where it is missing.
+    /// - Parameter folder: the volumes' root directory; created if missing.
     public convenience init(
         folder: String, plugins: PluginFolders = .docker, log: Logger,
         onEvent: @escaping @Sendable (VolumeEvent) -> Void = { _ in }
@@ -44,7 +44,7 @@ public final class NodeVolumes: Sendable {
         self.onEvent = onEvent
     }
 
-    /// Picks up what an earlier run of the daemon left. To be called once, before all else.
+    /// Loads the state of an earlier run of the daemon. Call once, before any other method.
     public func open() throws {
         for fault in try claims.load() {
             log.warning("what a container's volumes were is not known any more: \(fault) was damaged")
@@ -54,16 +54,16 @@ public final class NodeVolumes: Sendable {
         payDebts()
     }
 
-    // MARK: Looking
+    // MARK: Queries
 
-    /// The volumes that later tasks may want, as the managers are to know them.
+    /// The volumes to report to the managers: those that later tasks may need.
     public var reported: [NodeVolume] {
         let ofSlots = Set(catalog.ofSlots)
         return catalog.list.filter { !ofSlots.contains($0.name) || isWritten($0.name) }
     }
 
-    /// - Returns: also what of it is not known, a sentence each: plugins that do not answer, damaged records. A volume with a damaged
-    ///   record is listed as a folder.
+    /// - Returns: the volumes, and a warning for each unresponsive plugin or damaged record. A volume with a damaged
+    ///   record is listed as a plain directory.
     public func list() async throws -> (volumes: [Volume], warnings: [String]) {
         var found: [String: Volume] = [:]
         var warnings: [String] = []
@@ -115,32 +115,34 @@ public final class NodeVolumes: Sendable {
         return volume
     }
 
-    /// Those who keep a volume from being removed.
+    /// The containers that prevent the volume's removal.
     public func users(of name: String) -> [VolumeUser] { claims.users(of: name) }
 
-    /// How many containers have it, ended tasks included: as with Docker, no prune takes it from them.
+    /// The number of containers that have the volume. Exited tasks count, so that prune keeps their volumes, as in
+    /// Docker.
     public func holders(of name: String) -> Int { claims.holders(of: name) }
 
-    /// Where a volume's data is on this node, as far as that is known without asking a plugin; else empty.
+    /// The host path of a volume's data; empty if only its plugin could tell.
     public func folder(of name: String) -> String {
         let mounted = claims.all.lazy.flatMap(\.claims).first { $0.volume == name && $0.folder != nil }
         if let folder = mounted?.folder { return folder }
         return (try? folders.find(name))?.mountpoint ?? ""
     }
 
-    /// Whether a folder of this node contains volumes or is in one. Links in the path are not followed: its file system may not answer.
+    /// Whether a host path contains the volumes' directory or is inside it. Symlinks are not followed, because the file
+    /// system may hang.
     public func mayHaveMounts(below path: String) -> Bool {
         let names = path.pathNames
         return folders.places.contains { $0.starts(with: names) || names.starts(with: $0) }
     }
 
-    /// Whose volume it is, as far as that is known without asking a plugin.
+    /// The volume's driver, if it is known without asking a plugin.
     public func driver(of name: String) -> String? { (try? folders.find(name))?.definition.driverName }
 
-    /// `local`, and the plugins that are here.
+    /// `local`, and the plugins on this node.
     public var drivers: [String] { [VolumeDefinition.localDriver] + plugins.names }
 
-    /// One that is kept here, or that a plugin has from elsewhere.
+    /// Finds a volume that is recorded here, or that a plugin has from elsewhere.
     private func existing(_ name: String) async throws -> Volume? {
         if let volume = try folders.find(name) { return volume }
         let drivers = plugins.names
@@ -157,12 +159,12 @@ public final class NodeVolumes: Sendable {
         return holders.min().map { Volume(name: name, definition: VolumeDefinition(driver: $0)) }
     }
 
-    // MARK: Making and removing
+    // MARK: Creating and removing
 
-    /// Makes a volume; one that exists is kept with what it holds.
+    /// Creates a volume; an existing one is kept with its data.
     ///
-    /// - Parameter name: empty makes one up.
-    /// - Throws: ``Failure`` `conflict` where it exists and is something else than what is asked for.
+    /// - Parameter name: empty generates a name.
+    /// - Throws: ``Failure`` `conflict` if it exists with a different definition.
     public func create(_ name: String, _ definition: VolumeDefinition) async throws -> Volume {
         var definition = definition
         if name.isEmpty { definition.labels[VolumeName.anonymousLabel] = "" }
@@ -172,7 +174,7 @@ public final class NodeVolumes: Sendable {
         }
     }
 
-    /// In the name's turn.
+    /// The caller must hold the name's lock in `turns`.
     func make(
         _ name: String, _ definition: VolumeDefinition, isDurable: Bool, mayRedefine: Bool
     ) async throws -> Volume {
@@ -185,7 +187,7 @@ public final class NodeVolumes: Sendable {
             case .redefine: return try folders.redefine(volume, as: definition)
             case .keep where volume.definition.driver.isEmpty: return volume
             case .keep:
-                // It may be gone from its plugin, by another node's wish.
+                // Another node may have removed it from the plugin.
                 if try await findOrFail(name, in: volume.definition.driver) { return try remember(volume, isDurable) }
                 try folders.remove(name)
                 return try await make(name, volume.definition, isDurable: isDurable, mayRedefine: false)
@@ -211,7 +213,7 @@ public final class NodeVolumes: Sendable {
         } catch { throw error.failure }
     }
 
-    /// Keeps a volume that was made elsewhere, so that its driver need not be looked for again.
+    /// Records a volume that was created elsewhere, so that its driver need not be searched again.
     private func remember(_ volume: Volume, _ isDurable: Bool) throws -> Volume {
         if try folders.find(volume.name) != nil { return volume }
         return try folders.make(volume.name, volume.definition, now: Clock.wallTime, isDurable: isDurable)
@@ -221,8 +223,8 @@ public final class NodeVolumes: Sendable {
         volume.definition.isFolder && (try? File.names(in: folders.data(volume.name)).isEmpty) ?? false
     }
 
-    /// - Parameter force: also where it is not there, and where its plugin does not remove it.
-    /// - Throws: ``Failure`` `conflict` naming who uses it.
+    /// - Parameter force: succeed even if the volume does not exist, or its plugin fails to remove it.
+    /// - Throws: ``Failure`` `conflict` naming the containers that use it.
     public func remove(_ name: String, force: Bool = false) async throws {
         try await turns.take(name) { [self] in
             guard let volume = try await (force ? readable(name) : existing(name)) else {
@@ -233,7 +235,7 @@ public final class NodeVolumes: Sendable {
         }
     }
 
-    /// One with a damaged record as the folder that it has on this node.
+    /// Like `existing`, but treats a volume with a damaged record as a plain directory.
     private func readable(_ name: String) async throws -> Volume? {
         do {
             return try await existing(name)
@@ -243,7 +245,7 @@ public final class NodeVolumes: Sendable {
         }
     }
 
-    /// In the name's turn.
+    /// The caller must hold the name's lock in `turns`.
     func removeHere(_ volume: Volume, force: Bool) async throws {
         let name = volume.name
         let users = claims.users(of: name)
@@ -255,7 +257,7 @@ public final class NodeVolumes: Sendable {
         }
         if volume.definition.driver.isEmpty {
             let data = folders.data(name)
-            // What is mounted there is not the volume's to remove.
+            // Unmount first: the data of a mounted file system must not be deleted.
             try await OwnThread.run("volumes") { [folders] in
                 try LocalMounts.unmount(name, at: data)
                 try folders.remove(name)
@@ -272,7 +274,7 @@ public final class NodeVolumes: Sendable {
         report("destroy", volume)
     }
 
-    /// - Parameter user: who begins or ends to use it.
+    /// - Parameter user: the container that starts or stops using the volume.
     func report(
         _ action: String, _ volume: Volume, _ attributes: [String: String] = [:], of user: VolumeUser? = nil
     ) {
@@ -288,7 +290,7 @@ public final class NodeVolumes: Sendable {
 }
 
 extension Volume {
-    /// Takes over what its plugin says.
+    /// Applies the details that its plugin reports.
     fileprivate mutating func tell(_ answer: PluginAnswer.Volume, scope: Scope) {
         mountpoint = answer.Mountpoint ?? ""
         status = answer.Status

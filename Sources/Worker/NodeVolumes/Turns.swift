@@ -1,10 +1,10 @@
 import Synchronization
 
-/// One piece of work at a time for each name, in the order in which it came.
+/// An asynchronous FIFO lock per name.
 ///
-/// Who waits is not woken by a cancellation: all that is done in a turn has a time limit of its own.
+/// Cancellation does not wake a waiter: all work under the lock has its own timeout.
 final class Turns: Sendable {
-    /// Those who wait, by name; the one whose turn it is has an entry, too.
+    /// The waiters by name. A name has an entry, possibly empty, while it is locked.
     private let waiting = Mutex<[String: [CheckedContinuation<Void, Never>]]>([:])
 
     func take<Result: Sendable>(

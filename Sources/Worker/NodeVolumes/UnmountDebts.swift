@@ -2,7 +2,7 @@ import Logging
 import Primitives
 import Synchronization
 
-/// Whether unmounts that did not reach their plugins are being tried again.
+/// Tracks whether the retry loop for pending plugin unmounts is running.
 final class UnmountDebts: Sendable {
     private let isPaying = Mutex(false)
 
@@ -17,7 +17,7 @@ final class UnmountDebts: Sendable {
 }
 
 extension NodeVolumes {
-    /// Tells plugins of the mounts that are over, until they know.
+    /// Retries pending unmounts with backoff until their plugins have received them.
     func payDebts() {
         guard claims.all.contains(where: { !$0.owed.isEmpty }), debts.begin() else { return }
         Task { [weak self] in
@@ -31,12 +31,12 @@ extension NodeVolumes {
                 pause = min(pause * 2, VolumeLimits.unmountLongestPause)
             }
             self?.debts.end()
-            // One that was written down meanwhile was left to this round.
+            // An unmount recorded in the meantime found this loop running, and did not start its own.
             if hasPaid { self?.payDebts() }
         }
     }
 
-    /// - Returns: whether nothing is owed any more.
+    /// - Returns: whether no unmount is pending any more.
     private func payOnce() async -> Bool {
         for record in claims.all {
             for unmount in record.owed {

@@ -7,20 +7,20 @@ public import Primitives
 /// A volume of this node.
 public struct Volume: Hashable, Sendable {
     public enum Scope: String, Hashable, Sendable {
-        /// It is here only.
+        /// The volume exists only on this node.
         case local
-        /// A plugin has it on every node.
+        /// A plugin provides it on every node.
         case global
     }
 
     public var name: String
     public var definition: VolumeDefinition
-    /// Nil where it was made before this was kept.
+    /// Nil if the volume predates the recording of creation times.
     public var created: Timestamp?
-    /// Where its data is on this node; empty where its plugin shows it only while it is mounted.
+    /// The host path of its data; empty if its plugin provides one only while it is mounted.
     public var mountpoint: String
     public var scope: Scope
-    /// What its plugin says of it.
+    /// The status that its plugin reports.
     public var status: [String: JSONValue]?
 
     init(
@@ -37,12 +37,12 @@ public struct Volume: Hashable, Sendable {
 }
 
 extension Volume {
-    /// Which tasks get it, as it has no name.
+    /// The slot whose tasks inherit this anonymous volume.
     var slot: VolumeSlot? { VolumeSlot(labels: definition.labels) }
 }
 
 public enum VolumeName {
-    /// Docker's, on volumes that were made without a name.
+    /// Docker's label for anonymous volumes.
     public static let anonymousLabel = "com.docker.volume.anonymous"
 
     /// 64 hexadecimal digits.
@@ -54,7 +54,7 @@ public enum VolumeName {
         }.joined()
     }
 
-    /// It is a folder's name.
+    /// Validates a name, which is used as a directory name.
     static func check(_ name: String) throws(Failure) {
         guard let first = name.utf8.first, first.isLetterOrDigit, name.utf8.count <= VolumeLimits.nameBytes,
             name.utf8.allSatisfy({ $0.isLetterOrDigit || "_.-".utf8.contains($0) })
@@ -66,7 +66,7 @@ public enum VolumeName {
     }
 }
 
-/// Something that happened to a volume, in Docker's words.
+/// A volume event, in Docker's terms.
 public struct VolumeEvent: Hashable, Sendable {
     /// `create`, `mount`, `unmount`, `destroy`.
     public var action: String

@@ -4,14 +4,14 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// The volumes that managers are to know: those with a name, and those that slots of services have. The file `NAME/used` keeps their last use:
-/// the task's name is in it, and the time is that of its last change.
+/// The volumes to report to the managers: named ones, and those of service slots. The file `NAME/used` records the last
+/// use: its content is the task's name, and its mtime the time.
 final class VolumeCatalog: Sendable {
     private struct Known {
         var volumes: [String: NodeVolume] = [:]
-        /// The slots that volumes without a name belong to, and when each was made.
+        /// The slot and creation time of each anonymous volume.
         var slots: [String: (slot: VolumeSlot, created: Timestamp)] = [:]
-        /// Made of them when somebody asks.
+        /// A cache, built from `volumes` on demand.
         var list: [NodeVolume]?
     }
 
@@ -32,33 +32,33 @@ final class VolumeCatalog: Sendable {
         }
     }
 
-    /// Those that a slot has, newest first: older ones are of tasks that ran beside each other, and of some that never ran.
+    /// A slot's volumes, newest first. There are several if tasks overlapped or never ran.
     func volumes(of slot: VolumeSlot) -> [String] {
         known.withLock { known in known.slots.filter { $0.value.slot == slot } }
             .sorted { ($0.value.created, $0.key) > ($1.value.created, $1.key) }.map(\.key)
     }
 
-    /// Whose slot has a volume.
+    /// The service whose slot has the volume.
     func service(of name: String) -> ServiceID? { known.withLock { $0.slots[name]?.slot.service } }
 
-    /// All that slots have, sorted.
+    /// The sorted names of all volumes that belong to slots.
     var ofSlots: [String] { known.withLock { $0.slots.keys.sorted() } }
 
-    /// One that was found when the daemon started.
+    /// Adds a volume found at daemon start.
     func add(_ volume: Volume) {
         let user = (try? File.readText(file(volume.name), maximumBytes: VolumeLimits.recordBytes)) ?? ""
-        // A version before this was kept left none: the folder is as old as the volume.
+        // Volumes from earlier releases have no such file: use the directory's time.
         let time = File.changeTime(of: file(volume.name)) ?? File.changeTime(of: "\(folder)/\(volume.name)")
         set(volume, usedAt: time ?? .zero, usedBy: user)
     }
 
-    /// A container begins or ends to use it, or it has just been made.
+    /// Records that the volume was created, or that a container starts or stops using it.
     ///
-    /// - Parameter task: nil for a container of the node's own, which leaves the last task's name.
+    /// - Parameter task: nil for a plain container, which keeps the last task's name.
     func use(_ volume: Volume, by task: String?, now: Timestamp) {
         let last = known.withLock { $0.volumes[volume.name] }
         let user = task.map { String($0[..<($0.lastIndex(of: ".") ?? $0.endIndex)]) } ?? last?.usedBy ?? ""
-        // A container that ends and starts all the time is not news each time.
+        // Rate-limit updates for a container in a restart loop.
         if let last, last.usedBy == user, last.isMounted == !volume.definition.isFolder,
             last.usedAt <= now, last.usedAt + VolumeLimits.useInterval > now
         {
@@ -68,7 +68,7 @@ final class VolumeCatalog: Sendable {
         set(volume, usedAt: now, usedBy: user)
     }
 
-    /// Whether the tasks of a service use one with a name where their image keeps its data.
+    /// Records whether a service's tasks mount a named volume at their image's data path.
     func note(_ isOwnData: Bool, in name: String, of service: ServiceID) {
         known.withLock { known in
             guard known.slots[name] == nil, let volume = known.volumes[name] else { return }

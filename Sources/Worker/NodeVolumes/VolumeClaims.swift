@@ -6,16 +6,16 @@ import Synchronization
 /// A container as the user of volumes.
 public struct VolumeUser: Hashable, Sendable, Codable {
     public enum Kind: String, Hashable, Sendable, Codable {
-        /// A service's: it runs once, and what it used is free when it has ended.
+        /// A service's container: it runs once, and its volumes are free after it exits.
         case task
-        /// One of the node's own: it may be started again, and keeps its volumes until it is removed.
+        /// A plain container: it may be restarted, and keeps its volumes until it is removed.
         case container
     }
 
     public var kind: Kind
     /// The container's id.
     public var id: String
-    /// For people.
+    /// The name shown in messages.
     public var name: String
 
     public init(_ kind: Kind, id: String, name: String) {
@@ -28,14 +28,14 @@ public struct VolumeUser: Hashable, Sendable, Codable {
 /// One volume of a container.
 struct VolumeClaim: Hashable, Codable {
     var volume: String
-    /// Where the container has it.
+    /// The mount point in the container.
     var target: String
     var copiesImageContent: Bool
-    /// It goes with the container.
+    /// The volume is removed with the container.
     var isAnonymous: Bool
-    /// Nil while it is not mounted for this container. Written before anything is mounted, taken back after that is undone.
+    /// Nil while not mounted for this container. Set before mounting, and cleared after unmounting.
     var mount: String?
-    /// Where its plugin has it while it is mounted.
+    /// The plugin's mount point while it is mounted.
     var folder: String?
 }
 
@@ -51,14 +51,14 @@ struct ContainerVolumes: Hashable, Codable {
     var user: VolumeUser
     var claims: [VolumeClaim] = []
     var owed: [OwedUnmount] = []
-    /// Of a task: only its anonymous volumes are still kept for it.
+    /// Set for an exited task, which then holds only its anonymous volumes.
     var hasEnded = false
 
     /// Whether the claim keeps the volume from being removed.
     func holds(_ claim: VolumeClaim) -> Bool { !hasEnded || claim.isAnonymous || claim.mount != nil }
 }
 
-/// Which container has which volumes, a file a container: it outlives the daemon, since containers do.
+/// The containers' volume claims, persisted as one file per container, because containers outlive the daemon.
 final class VolumeClaims: Sendable {
     private let folder: String
     private let known = Mutex<[String: ContainerVolumes]>([:])
@@ -67,9 +67,10 @@ final class VolumeClaims: Sendable {
         self.folder = folder
     }
 
-    /// Reads what an earlier run of the daemon left.
+    /// Loads the claims of an earlier run of the daemon.
     ///
-    /// - Returns: what could not be read, and is dropped: a power cut leaves that of tasks, whose containers are gone with it.
+    /// - Returns: the unreadable files, which are dropped. A power failure can damage those of tasks, whose containers
+    ///   it also ends.
     func load() throws(Failure) -> [String] {
         var faults: [String] = []
         var found: [String: ContainerVolumes] = [:]
@@ -77,7 +78,7 @@ final class VolumeClaims: Sendable {
             try File.createFolders(folder, mode: 0o700)
             for name in try File.names(in: folder) {
                 let path = "\(folder)/\(name)"
-                // Of a daemon that was killed while it wrote: the file before it counts.
+                // Left by a daemon that was killed while writing; the previous file is still valid.
                 if name.hasSuffix(".new") {
                     try File.remove(path)
                     continue
@@ -100,9 +101,9 @@ final class VolumeClaims: Sendable {
     /// Ordered by the containers' ids.
     var all: [ContainerVolumes] { known.withLock { $0.sorted { $0.key < $1.key }.map(\.value) } }
 
-    /// Changes a container's record, here and on disk; one that holds nothing any more is removed.
+    /// Updates a container's record in memory and on disk; an empty record is removed.
     ///
-    /// - Parameter isDurable: whether it holds for a power cut, too.
+    /// - Parameter isDurable: whether the change must survive a power failure.
     func change(
         _ user: VolumeUser, isDurable: Bool, _ body: (inout ContainerVolumes) -> Void
     ) throws(Failure) {
@@ -133,7 +134,7 @@ final class VolumeClaims: Sendable {
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
     }
 
-    /// How many containers have a volume. Those of ended tasks count for as long as the managers remember them.
+    /// The number of containers that have a volume. Exited tasks count for as long as the managers keep them.
     func holders(of volume: String) -> Int {
         known.withLock { $0.values.count { record in record.claims.contains { $0.volume == volume } } }
     }
@@ -146,7 +147,7 @@ final class VolumeClaims: Sendable {
         }?.user
     }
 
-    /// Whether it is mounted for any container but `container`'s mount at `target`.
+    /// Whether the volume has any mount except for that of `container` at `target`.
     func isMounted(_ volume: String, besides container: String = "", _ target: String = "") -> Bool {
         all.contains { record in
             record.claims.contains { claim in
@@ -158,12 +159,12 @@ final class VolumeClaims: Sendable {
 }
 
 extension [String: ContainerVolumes] {
-    /// Called after every change. Assertions alone look.
+    /// Checks the invariants after every change. Does nothing when assertions are disabled.
     fileprivate func assertSound() {
         assert(contradiction == nil, "the claims of volumes contradict each other: \(contradiction ?? "")")
     }
 
-    /// What does not fit together among the claims of all containers; nil while all does.
+    /// Describes a violated invariant of the claims; nil if all hold.
     var contradiction: String? {
         for (container, record) in self {
             let name = record.user.name

@@ -1,19 +1,19 @@
 import ClusterModel
 import Primitives
 
-/// What becomes of a volume that exists and is asked for.
+/// Decides how to handle a request for a volume that already exists.
 enum VolumeConflict {
     enum Verdict: Hashable {
-        /// It is what is asked for, or nothing in particular is.
+        /// The volume matches the request, or the request has no driver or options.
         case keep
-        /// Its options change: its data is elsewhere.
+        /// Replace its options; its data is stored elsewhere.
         case redefine
     }
 
     /// - Parameters:
     ///   - isFree: whether its options may change now.
-    ///   - isEmpty: whether it is a folder with nothing in it.
-    /// - Throws: ``Failure`` `conflict` with what to do.
+    ///   - isEmpty: whether it is an empty plain directory.
+    /// - Throws: ``Failure`` `conflict` with instructions for the user.
     static func judge(
         _ volume: Volume, _ wanted: VolumeDefinition, isFree: Bool, isEmpty: Bool
     ) throws(Failure) -> Verdict {
@@ -55,7 +55,7 @@ enum VolumeConflict {
                 + "data along: \(steps)")
     }
 
-    /// Without passwords.
+    /// Formats options with passwords masked.
     private static func text(_ options: [String: String]) -> String {
         options.isEmpty
             ? "none"

@@ -3,19 +3,19 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// A volume that gets what the image has at its mount point, as long as it is empty (Docker's rule).
+/// A volume that, if empty, is filled with the image's content at its mount point (Docker's rule).
 struct VolumeFilling: Hashable, Sendable {
-    /// The volume's folder on this node.
+    /// The volume's directory on this node.
     var folder: String
     /// The mount point in the container.
     var target: String
 
-    /// Exists while content is copied: what is in the folder then is not all of it.
+    /// A file that exists during the copy, and so marks incomplete content.
     var marker: String
-    /// Is written once all is there.
+    /// A file written when the copy is complete.
     var endMarker: String
 
-    /// Whether there is something to do.
+    /// Whether the volume needs filling.
     ///
     /// A server may keep root out of a share (NFS: `root_squash`). Such a volume belongs to its users, and is left as it is.
     var isWanted: Bool {
@@ -32,14 +32,14 @@ struct VolumeFilling: Hashable, Sendable {
 
 /// Copies images' content into volumes.
 ///
-/// The image is looked at through an overlay mount in a mount namespace of the copying thread's own: nothing of it
-/// appears elsewhere, and it goes with the thread.
+/// The image is read through an overlay mount in the copying thread's private mount namespace, which disappears with
+/// the thread.
 final class VolumeContent: Sendable {
     private let mountPoint: String
-    /// One at a time: two tasks that begin with the same empty volume fill it once.
+    /// Serializes copies, so that two tasks starting with the same empty volume fill it once.
     private let turn = Mutex<Void>(())
 
-    /// - Parameter mountPoint: an empty folder.
+    /// - Parameter mountPoint: an empty directory.
     init(mountPoint: String) {
         self.mountPoint = mountPoint
     }
@@ -54,7 +54,7 @@ final class VolumeContent: Sendable {
         }
     }
 
-    /// For a thread that ends after it.
+    /// Must run on a disposable thread.
     private func fillHere(_ fillings: [VolumeFilling], _ layers: [String]) throws {
         let image: AnchoredFolder
         do {
@@ -74,8 +74,8 @@ final class VolumeContent: Sendable {
         }
     }
 
-    /// Not in the loop above: a descriptor that is set inside of two `do` there makes the compiler run for ever
-    /// (Swift 6.3, fixing stack nesting).
+    /// Kept out of the loop above: a descriptor assigned inside two nested `do` blocks there hangs the compiler (Swift
+    /// 6.3, fixing stack nesting).
     private static func copy(_ filling: VolumeFilling, from image: borrowing AnchoredFolder) throws {
         let source: OwnedDescriptor
         do throws(Errno) {

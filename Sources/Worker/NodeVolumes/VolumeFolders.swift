@@ -4,10 +4,10 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// The volumes on disk: `NAME/_data` with the data, and beside it `NAME/volume.json` with what is kept of it. One without that file was
-/// made before there was one.
+/// The volumes on disk: `NAME/_data` holds the data, and `NAME/volume.json` the metadata. Volumes from early releases
+/// lack that file.
 ///
-/// Names that begin with a dot are no volumes: what is being made or removed.
+/// Names with a leading dot are not volumes, but directories being created or removed.
 struct VolumeFolders: Sendable {
     let path: String
 
@@ -25,20 +25,20 @@ struct VolumeFolders: Sendable {
         static let gone = ".gone-"
     }
 
-    /// The folder's path as it was given, and without links.
+    /// The root directory's path as given, and with symlinks resolved.
     var places: [[Substring]] {
         guard let resolved = realpath(path, nil) else { return [path.pathNames] }
         defer { free(resolved) }
         return [path.pathNames, String(cString: resolved).pathNames]
     }
 
-    /// Where a local volume's data is, and what it mounts.
+    /// A local volume's data directory, which is also its mount point.
     func data(_ name: String) -> String { "\(path)/\(name)/_data" }
 
-    /// Stands there while the image's content is copied into the volume: what is there then is not all of it.
+    /// Exists while the image's content is copied into the volume, and so marks incomplete content.
     func copyMarker(_ name: String) -> String { data(name) + ".copying" }
 
-    /// As old as the end of that copy.
+    /// Its ctime records when that copy finished.
     func fillMarker(_ name: String) -> String { data(name) + ".filled" }
 
     private func record(_ name: String) -> String { "\(path)/\(name)/volume.json" }
@@ -49,7 +49,7 @@ struct VolumeFolders: Sendable {
         } catch { throw Failure(.internal, "cannot list \(path): \(error)") }
     }
 
-    /// - Returns: nil where there is none of that name.
+    /// - Returns: nil if there is no such volume.
     func find(_ name: String) throws(Failure) -> Volume? {
         guard (try? VolumeName.check(name)) != nil, File.isDirectory("\(path)/\(name)") else { return nil }
         let bytes: [UInt8]
@@ -59,7 +59,7 @@ struct VolumeFolders: Sendable {
             guard error == .noSuchFile else { throw Failure(.internal, "cannot read \(record(name)): \(error)") }
             return Volume(name: name, definition: VolumeDefinition(), mountpoint: data(name))
         }
-        // Only volumes without a name are written without waiting for the disk: a power cut may leave the file empty (ext4(5)).
+        // Only anonymous volumes are written without fsync; a power failure may leave their file empty (ext4(5)).
         if bytes.isEmpty {
             let definition = VolumeDefinition(labels: [VolumeName.anonymousLabel: ""])
             return Volume(name: name, definition: definition, mountpoint: data(name))
@@ -84,9 +84,9 @@ struct VolumeFolders: Sendable {
             mountpoint: definition.driver.isEmpty ? data(name) : "")
     }
 
-    /// Appears as a whole, or not at all.
+    /// Creates a volume atomically.
     ///
-    /// - Parameter isDurable: false for what nobody misses after a power cut.
+    /// - Parameter isDurable: false if the volume need not survive a power failure.
     func make(_ name: String, _ definition: VolumeDefinition, now: Timestamp, isDurable: Bool) throws(Failure) -> Volume
     {
         let new = "\(path)/\(Prefix.new)\(name)"
@@ -102,7 +102,7 @@ struct VolumeFolders: Sendable {
             name: name, definition: definition, created: now, mountpoint: definition.driver.isEmpty ? data(name) : "")
     }
 
-    /// Other options for a volume whose folder holds no data.
+    /// Replaces the options of a volume whose directory holds no data.
     func redefine(_ volume: Volume, as definition: VolumeDefinition) throws(Failure) -> Volume {
         var volume = volume
         volume.definition.options = definition.options
@@ -116,7 +116,7 @@ struct VolumeFolders: Sendable {
         let record = Record(
             created: created?.nanoseconds, driver: definition.driver, options: definition.options,
             labels: definition.labels)
-        // Text and numbers always have a form in JSON.
+        // Strings and numbers always encode as JSON.
         guard let bytes = try? DockerJSON.encode(record) else { throw Errno.invalidArgument }
         return bytes
     }
@@ -130,9 +130,9 @@ struct VolumeFolders: Sendable {
         return volume
     }
 
-    // MARK: Volumes that no slot has any more
+    // MARK: Abandoned slot volumes
 
-    /// As old as the time when that was noted.
+    /// A marker file whose mtime is when the volume was abandoned.
     private func abandonment(_ name: String) -> String { "\(path)/\(name)/abandoned" }
 
     func abandon(_ name: String) throws(Errno) {
@@ -143,7 +143,7 @@ struct VolumeFolders: Sendable {
 
     func abandonedAt(_ name: String) -> Timestamp? { File.changeTime(of: abandonment(name)) }
 
-    /// Nothing may be mounted there.
+    /// Removes a volume, which must not be mounted.
     func remove(_ name: String) throws(Failure) {
         let gone = "\(path)/\(Prefix.gone)\(name)"
         do throws(Errno) {
@@ -161,9 +161,9 @@ struct VolumeFolders: Sendable {
         }
     }
 
-    /// What was being made or removed when the daemon ended.
+    /// Removes directories that were being created or removed when the daemon exited.
     ///
-    /// - Returns: what could not be removed.
+    /// - Returns: the paths that could not be removed, with their errors.
     func removeLeftovers() -> [String] {
         guard let names = try? File.names(in: path) else { return [] }
         return names.filter { $0.hasPrefix(Prefix.new) || $0.hasPrefix(Prefix.gone) }.compactMap { name in

@@ -1,17 +1,18 @@
 public import ClusterModel
 public import Primitives
 
-/// The place of a volume without a name: the next task of the service's slot on this node gets it again. The volume's labels say so.
+/// The service slot and target that an anonymous volume belongs to, stored in its labels. The slot's next task on this
+/// node inherits the volume.
 public struct VolumeSlot: Hashable, Sendable {
     public var service: ServiceID
     public var serviceName: String
     /// 0 in a global service.
     public var number: UInt64
-    /// Where containers have it: `/data`.
+    /// The mount point in containers: `/data`.
     public var target: String
 
     private enum Label {
-        // Docker's, on the containers of tasks.
+        // Docker's labels for task containers.
         static let service = "com.docker.swarm.service.id"
         static let serviceName = "com.docker.swarm.service.name"
         static let number = "swarm.volume.slot"
@@ -25,7 +26,7 @@ public struct VolumeSlot: Hashable, Sendable {
         self.target = "/" + target.pathNames.joined(separator: "/")
     }
 
-    /// Nil for a volume that no slot has, or that has a name.
+    /// Nil for a named volume, or one without a slot.
     init?(labels: [String: String]) {
         guard labels[VolumeName.anonymousLabel] != nil, let service = labels[Label.service].flatMap(ServiceID.init),
             let serviceName = labels[Label.serviceName], let number = labels[Label.number].flatMap({ UInt64($0) }),
@@ -42,10 +43,10 @@ public struct VolumeSlot: Hashable, Sendable {
     }
 }
 
-/// How a container asks for the volume that its slot has.
+/// A container's request to inherit its slot's volume.
 public struct VolumeInheritance: Hashable, Sendable {
     public var slot: VolumeSlot
-    /// It starts only once the slot's former container has ended: two programs never write to one volume.
+    /// The container starts only after its predecessor has exited, so the two never write to the volume at once.
     public var startsAfterFormer: Bool
 
     public init(slot: VolumeSlot, startsAfterFormer: Bool) {

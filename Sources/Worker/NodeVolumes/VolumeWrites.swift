@@ -3,18 +3,19 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Whether programs have written to volumes that images have filled. What only an image has put there, the next one puts there anew.
+/// Detects whether programs have written to a volume since an image filled it. Unmodified content is dispensable: the
+/// next image supplies it again.
 final class VolumeWrites: Sendable {
     enum Content {
         case empty, ofImage, written
     }
 
-    /// Volumes that are known to be written to: they stay so.
+    /// Caches the volumes known to be written, which is permanent.
     private let written = Mutex<Set<String>>([])
 
     /// - Parameters:
-    ///   - folder: of the volume's data.
-    ///   - marker: ``VolumeFolders/fillMarker(_:)``; where it is not there, no image has filled the volume.
+    ///   - folder: the volume's data directory.
+    ///   - marker: ``VolumeFolders/fillMarker(_:)``; if it is missing, no image has filled the volume.
     func content(of folder: String, filledAt marker: String) -> Content {
         if written.withLock({ $0.contains(folder) }) { return .written }
         guard let names = try? File.names(in: folder) else { return .written }
@@ -28,7 +29,7 @@ final class VolumeWrites: Sendable {
 
     func forget(_ folder: String) { written.withLock { _ = $0.remove(folder) } }
 
-    /// A folder with more files than are looked at counts as changed.
+    /// A directory with more files than the limit counts as changed.
     private static func hasChanges(in folder: String, after end: Timestamp) -> Bool {
         var left = VolumeLimits.comparedFiles
         var folders = [folder]
@@ -48,15 +49,15 @@ final class VolumeWrites: Sendable {
         return false
     }
 
-    /// Notes that an image has filled a volume until now.
+    /// Records that an image has just finished filling a volume.
     static func mark(_ marker: String) throws(Errno) {
         try File.replace(marker, with: [], isDurable: false)
-        // Written into the same file, so that its own time is later.
+        // Store the ctime in the file itself, so that a copied marker can be detected.
         let text = changeTime(of: marker)?.nanoseconds.description ?? ""
         try File.writeValue(marker, text)
     }
 
-    /// Nil where it is not known: copied to another disk, files all have new times.
+    /// Nil if unknown, for example after a copy to another disk, which changes all ctimes.
     private static func endOfFilling(_ marker: String) -> Timestamp? {
         guard let end = changeTime(of: marker), let text = try? File.readText(marker), let noted = Int64(text),
             abs(end.nanoseconds - noted) < VolumeLimits.markNanoseconds

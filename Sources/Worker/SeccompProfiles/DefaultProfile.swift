@@ -1,11 +1,12 @@
 extension SeccompProfile {
     /// Docker's default profile for a container with these capabilities, given by their names (`CAP_SYS_ADMIN`).
     ///
-    /// What the kernel guards by a capability is allowed with it; what reaches beyond the container's namespaces or has
-    /// a history of holes (keyrings, bpf, userfaultfd, module loading, clock setting) is not.
+    /// A call that the kernel guards with a capability is allowed if the container has it. Otherwise, calls that reach
+    /// beyond its namespaces or have a history of vulnerabilities (keyrings, bpf, userfaultfd, module loading, clock
+    /// setting) are denied.
     public static func containerDefault(capabilities: Set<String>) -> SeccompProfile {
-        // 32-bit x86's older way to a socket has the family in memory, where a filter cannot look. First, because the
-        // library would allow it together with each call that it stands for.
+        // 32-bit x86's socketcall passes the address family in memory, which a filter cannot inspect. This rule comes
+        // first, because libseccomp would otherwise allow socketcall along with each call that it multiplexes.
         var rules = [Rule(["socketcall"], .fail(errno: 38))]
         rules += [Rule(DefaultCalls.everyone), Rule(["process_vm_readv", "process_vm_writev", "ptrace"])]
         rules += personalities
@@ -14,7 +15,8 @@ extension SeccompProfile {
         if !hasAdmin {
             // New namespaces; CLONE_NEWNS | NEWCGROUP | NEWUTS | NEWIPC | NEWUSER | NEWPID | NEWNET.
             rules.append(Rule(["clone"], .allow, [Condition(argument: 0, .masked(mask: 0x7e02_0000, value: 0))]))
-            // Its flags are in memory, where a filter cannot look: "not there" has libraries fall back to clone.
+            // clone3 passes its flags in memory, which a filter cannot inspect. ENOSYS makes libraries fall back to
+            // clone.
             rules.append(Rule(["clone3"], .fail(errno: 38)))
         }
         for (capability, calls) in DefaultCalls.byCapability where capabilities.contains(capability) {
@@ -30,8 +32,9 @@ extension SeccompProfile {
 }
 
 enum DefaultCalls {
-    /// Numbers of linux/socket.h. Not among them are 38 (AF_ALG), through which programs changed files that they could
-    /// only read (CVE-2026-31431), 40 (AF_VSOCK), which reaches a virtual machine's host, and what Linux has given up.
+    /// Address families from linux/socket.h. Excluded are 38 (AF_ALG), which let programs modify files that they could
+    /// only read (CVE-2026-31431), 40 (AF_VSOCK), which reaches a virtual machine's host, and families that Linux has
+    /// dropped.
     static let socketFamilies: [UInt64] =
         Array(0...11) + Array(13...18) + [21, 22, 24] + Array(26...33) + [35, 36, 39] + Array(41...45)
 
@@ -129,7 +132,7 @@ enum DefaultCalls {
         "setresuid", "setresuid32", "setreuid", "setreuid32", "setuid", "setuid32",
     ]
 
-    /// Waiting, and System V and POSIX messages.
+    /// Polling, and System V and POSIX IPC.
     private static let events = [
         "epoll_create", "epoll_create1", "epoll_ctl", "epoll_ctl_old", "epoll_pwait", "epoll_pwait2", "epoll_wait",
         "epoll_wait_old", "eventfd", "eventfd2", "inotify_add_watch", "inotify_init", "inotify_init1",

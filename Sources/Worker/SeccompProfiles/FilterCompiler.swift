@@ -20,8 +20,8 @@ extension SeccompProfile {
         // A balanced tree instead of a list: some 10 comparisons for a call instead of some 300. Older libraries
         // (before 2.5) do not know the setting, and compile a correct filter without it.
         _ = seccomp_attr_set(context, SCMP_FLTATR_CTL_OPTIMIZE, 2)
-        // Without no_new_privs in the library's hands: who installs the filter decides that.
-        // The library refuses rules that say what the default does; as with runc they have no effect.
+        // no_new_privs is left to the code that installs the filter. libseccomp rejects rules with the default action,
+        // so they are skipped, as in runc.
         for rule in rules.flatMap(\.compilable) where rule.action != .fail(errno: UInt32(EPERM)) {
             for call in rule.calls { try SeccompProfile.add(rule, call, to: context) }
         }
@@ -93,15 +93,15 @@ extension SeccompProfile {
 }
 
 extension SeccompProfile.Rule {
-    /// What stands for this rule in the library, which compares each argument once per rule. As with runc, a rule with
-    /// several conditions on one argument applies where any of its conditions holds.
+    /// The equivalent rules for libseccomp, which compares each argument only once per rule. As in runc, a rule with
+    /// several conditions on one argument applies if any of its conditions holds.
     fileprivate var compilable: [SeccompProfile.Rule] {
         if Set(conditions.map(\.argument)).count == conditions.count { return [self] }
         return conditions.map { SeccompProfile.Rule(calls, action, [$0]) }
     }
 }
 
-/// Compiled default profiles, one for each set of capabilities that was asked for.
+/// Caches compiled default profiles by capability set.
 public actor SeccompFilters {
     private var filters: [Set<String>: [UInt8]] = [:]
 

@@ -1,12 +1,13 @@
 import CSeccomp
 import Glibc
 
-/// What stands before the library's filter and answers for system calls that the library may not know.
+/// A prologue to libseccomp's filter that handles system calls which the library may not know.
 ///
-/// By itself it would refuse them with EPERM, which libraries take for an answer; ENOSYS has them do it the older way.
-/// Since Linux 5.1 a new call has one number on all architectures of a machine, so that none of this looks at them.
+/// The filter would reject them with EPERM, which C libraries treat as final; ENOSYS makes them fall back to older
+/// calls. Since Linux 5.1 a new call has the same number on all architectures of a machine, so the prologue does not
+/// check the architecture.
 enum NewerCalls {
-    /// In the order of their numbers. libseccomp 2.5.4 knows none of them, and the profile judges none behind them.
+    /// Sorted by number. libseccomp 2.5.4 knows none of them, and the profile has no rules for later calls.
     private static let names = [
         "cachestat", "fchmodat2", "map_shadow_stack", "futex_wake", "futex_wait", "futex_requeue", "statmount",
         "listmount", "lsm_get_self_attr", "lsm_set_self_attr", "lsm_list_modules", "mseal", "setxattrat", "getxattrat",
@@ -15,19 +16,19 @@ enum NewerCalls {
     private static let firstNumber: UInt32 = 451
     private static let lastNumber = firstNumber + UInt32(names.count) - 1
 
-    // High numbers of old calls, which are the library's matter.
+    // Old calls with high numbers, which are left to libseccomp.
     #if arch(arm64)
-        /// 32-bit Arm's own: cacheflush, set_tls.
+        /// 32-bit Arm's private calls: cacheflush, set_tls.
         private static let oldNumbers: ClosedRange<UInt32> = 0xf_0000...0xf_07ff
     #else
-        /// What x32 calls differently.
+        /// The calls specific to x32.
         private static let oldNumbers: ClosedRange<UInt32> = 512...547
     #endif
-    /// Marks the calls of x32, which are x86-64's otherwise; no number of any architecture is so high.
+    /// The bit that distinguishes x32 calls from x86-64 calls; no call number on any architecture is this high.
     private static let x32Mark: UInt32 = 1 << 30
 
-    /// The instructions for these rules: newer calls that they allow whatever the arguments pass, unknown ones are
-    /// answered with ENOSYS, and all else is left to the filter behind.
+    /// Builds the prologue: newer calls that the rules allow unconditionally pass, unknown calls fail with ENOSYS, and
+    /// all others fall through to libseccomp's filter.
     static func program(for rules: [SeccompProfile.Rule]) -> [UInt8] {
         let open = Set(rules.filter { $0.action == .allow && $0.conditions.isEmpty }.flatMap(\.calls))
         let allowed = names.indices.filter { open.contains(names[$0]) }.map { firstNumber + UInt32($0) }
@@ -50,7 +51,7 @@ enum NewerCalls {
     /// Instructions of classic BPF (`struct sock_filter`, linux/filter.h).
     private struct Program {
         enum Code: UInt8 {
-            /// Of `struct seccomp_data`, which begins with the call's number.
+            /// Loads from `struct seccomp_data`, which begins with the call's number.
             case loadWord = 0x20
             case and = 0x54
             case isEqual = 0x15
@@ -63,7 +64,7 @@ enum NewerCalls {
 
         mutating func add(_ code: Code, _ constant: UInt32) { append(code, constant, 0, 0) }
 
-        /// Goes to the instruction of that index, or on to the next one.
+        /// Adds a conditional jump to instruction indexes; nil means the next instruction.
         mutating func jump(_ code: Code, _ constant: UInt32, to target: Int? = nil, else other: Int? = nil) {
             let next = bytes.count / 8 + 1
             append(code, constant, UInt8((target ?? next) - next), UInt8((other ?? next) - next))

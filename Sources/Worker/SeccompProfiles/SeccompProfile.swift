@@ -1,5 +1,5 @@
-/// Which system calls a container's programs may make: everything that no rule allows fails with EPERM, or with ENOSYS
-/// where it is newer than what the profiles know.
+/// The system calls that a container may make. A call that no rule allows fails with EPERM, or with ENOSYS if it is
+/// newer than all calls known to the profiles.
 public struct SeccompProfile: Hashable, Sendable {
     /// A condition on one argument of a call.
     public struct Condition: Hashable, Sendable {

@@ -1,15 +1,17 @@
 import LinuxSystem
 public import Primitives
 
-/// Wakes a shell when its instance next has something to do.
+/// A timer that wakes a shell at its instance's next deadline.
 public struct Alarm: Sendable {
     private var set: (at: Instant, task: Task<Void, Never>)?
 
     public init() {}
 
     /// - Parameters:
-    ///   - next: nil where there is nothing to wait for. One that rings before then stays: whoever hears it sets the next.
-    ///   - ring: puts a new alarm in place of this one, which may have rung early, tells the instance the time, and sets that.
+    ///   - next: the deadline, or nil if there is none. An earlier pending alarm is kept; its handler sets the next
+    ///     one.
+    ///   - ring: the handler, which may be called early. It must replace this alarm with a new one, pass the time to
+    ///     the instance, and set the new alarm.
     public mutating func set(for next: Instant?, ring: @escaping @Sendable () async -> Void) {
         guard let next else { return }
         if let set, set.at <= next, set.at > Clock.now { return }
@@ -18,7 +20,7 @@ public struct Alarm: Sendable {
     }
 
     private static func wait(until next: Instant, _ ring: @Sendable () async -> Void) async {
-        // Only a cancelled one wakes early.
+        // The sleep ends early only on cancellation.
         guard (try? await Task.sleep(for: next - Clock.now)) != nil else { return }
         await ring()
     }

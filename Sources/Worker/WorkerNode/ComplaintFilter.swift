@@ -1,8 +1,8 @@
 public import Primitives
 import Synchronization
 
-/// Lets a complaint into the log once a minute: the same one is the same text but for its figures, since clocks and ports
-/// in it change with each attempt.
+/// Limits a repeated log message to once a minute. Messages are compared without digits, because times and ports change
+/// with each attempt.
 public final class ComplaintFilter: Sendable {
     private let known = Mutex<[String: Instant]>([:])
 
@@ -18,6 +18,6 @@ public final class ComplaintFilter: Sendable {
         }
     }
 
-    /// What was wrong is right: the next time it is news.
+    /// Resets the filter once the problem is resolved, so that a recurrence is logged at once.
     public func forget() { known.withLock { $0 = [:] } }
 }

@@ -1,43 +1,43 @@
 enum WorkerLimits {
-    /// Between two attempts to find a manager that takes this agent.
+    /// Delay between attempts to open a session with a manager.
     static let sessionBackoff = Duration.milliseconds(250)
-    /// Between two looks at whether the manager still answers.
+    /// Interval between checks for an unresponsive manager.
     static let silenceCheck = Duration.milliseconds(200)
-    /// After a manager has refused this node: it may have been let in again, or the other machine may be gone.
+    /// Retry delay after a manager has rejected this node: it may be readmitted, or its clone may be gone.
     static let refusedBackoff = Duration.seconds(5)
-    /// Between two log lines that say the same, and how many different ones are told apart.
+    /// Minimum interval between identical log messages, and the number of distinct messages tracked.
     static let complaintPeriod = Duration.seconds(60)
     static let knownComplaints = 64
-    /// Of a session's random mark.
+    /// The size of a session's random mark.
     static let markBytes = 16
-    /// Marks of sessions without an answer that are shown with the next.
+    /// Marks of unanswered sessions that are sent with the next registration.
     static let openMarks = 8
-    /// Messages to a manager that wait to be sent; above it the session is ended and starts anew.
+    /// Queued messages to a manager; beyond this the session is restarted.
     static let outgoingMessages = 10_000
-    /// Tasks of which one message tells.
+    /// Task statuses per message.
     static let statusesPerMessage = 200
-    /// Heartbeats vary by this share, so that a thousand agents do not beat at once.
+    /// Heartbeat intervals vary by this fraction, so that a thousand agents do not send at once.
     static let heartbeatJitter = 0.1
     /// A task's record.
     static let recordBytes = 4 << 20
-    /// Of a container's /etc/hosts, which it may write to: a larger one is left as it is.
+    /// A container can write to its /etc/hosts; a file larger than this is not updated.
     static let hostsBytes = 1 << 20
-    /// Between two looks at whether a paused container goes on.
+    /// Polling interval while waiting for a container to be unpaused.
     static let pauseLook = Duration.seconds(1)
-    /// A new task's program has so long to listen at its published ports before clients are led to it all the same; and so long for the
-    /// others once it listens at one of them.
+    /// How long a new task may take to listen on its published ports before it gets traffic anyway, and the time left
+    /// for the other ports once it listens on one.
     static let listenTime = Duration.seconds(10)
     static let furtherListenTime = Duration.seconds(1)
-    /// Between two looks at that: the first, and the longest.
+    /// The initial and the maximum polling interval for that wait.
     static let firstListenerLook = Duration.milliseconds(10)
     static let longestListenerLook = Duration.milliseconds(100)
-    /// A post_start hook; its task cannot be stopped before it has ended.
+    /// Timeout of a post_start hook; its task cannot be stopped until the hook has exited.
     static let startHookTime = Duration.seconds(300)
-    /// From the end of a program that ended with its container to the word that this has ended.
+    /// How long to wait for a container's exit to be reported, after an exec may have died with it.
     static let containerEndWait = Duration.milliseconds(200)
-    /// What a program has to end by itself where its pre_stop hooks have used its time up.
+    /// The minimum grace period left to a program after its pre_stop hooks.
     static let graceAfterHooks = Duration.seconds(1)
-    /// Of what a hook, a health check or a readiness probe writes.
+    /// Output kept from a hook, a health check or a readiness probe.
     static let programOutputBytes = 4096
     /// Health check results that `docker inspect` shows.
     static let healthLogProbes = 5

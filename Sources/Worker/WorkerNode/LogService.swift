@@ -5,7 +5,7 @@ import ContainerRuntime
 public import GRPCCore
 import Primitives
 
-/// Gives managers the logs of this node's tasks: what there is by its time, then each line as it comes.
+/// Serves the logs of this node's tasks to managers: existing lines merged by time, then new lines as they arrive.
 struct LogService: RegistrableRPCService {
     let runtime: ContainerTasks
 
@@ -35,11 +35,11 @@ struct LogService: RegistrableRPCService {
         }
     }
 
-    /// In batches, and no more of each log in memory than one.
+    /// Sends the existing lines in batches, keeping at most one batch per log in memory.
     private func writePast(
         of logs: inout [(task: TaskID, lines: TaskLog.Iterator)], to response: RPCWriter<LogFrames>
     ) async throws {
-        // All at one time: what is written meanwhile follows in order.
+        // Open all logs first, for a common cut-off: later lines are sent by the follow phase, in order.
         for index in logs.indices { try await logs[index].lines.open() }
         var merge = TimeMerge<LogFrame>()
         for index in logs.indices { try await advance(&logs[index], as: index, in: &merge) }
@@ -80,7 +80,7 @@ extension LogQuery {
 }
 
 extension Worker {
-    /// What every node offers on its listener.
+    /// The services that every node offers on its listener.
     public nonisolated func services(_ runtime: ContainerTasks) -> [any RegistrableRPCService] {
         [LogService(runtime: runtime)]
     }

@@ -21,11 +21,11 @@ public struct ManagerSession: Sendable {
     private let log: Logger
 
     /// - Parameters:
-    ///   - marks: of the node's sessions before this one, too.
-    ///   - lineage: of the state that this node's own manager has; nil where it has none.
-    ///   - describe: the machine as it is now; asked at the beginning of each session.
-    ///   - onAssignments: takes what the managers say beside tasks and what these need: what the node is to be, whom it is to trust.
-    ///   - onRefusal: takes why they will have nothing to do with it any more.
+    ///   - marks: the node's session marks, including those of earlier sessions.
+    ///   - lineage: the lineage of the local manager's state; nil if there is none.
+    ///   - describe: the machine's current description; called at the start of each session.
+    ///   - onAssignments: receives each message, for its node-level parts: the wanted role and trust.
+    ///   - onRefusal: receives the reason when the managers reject the node.
     public init(
         worker: Worker, connections: NodeConnections, marks: SessionMarkBook, log: Logger,
         lineage: @escaping @Sendable () -> UInt64?,
@@ -50,7 +50,7 @@ public struct ManagerSession: Sendable {
         var isParted: Bool
     }
 
-    /// One session after the other, until cancelled.
+    /// Opens one session after another, until cancelled.
     public func run() async {
         var search = ManagerSearch()
         let complaints = ComplaintFilter()
@@ -95,7 +95,8 @@ public struct ManagerSession: Sendable {
         await worker.endSession()
     }
 
-    /// Why the managers will have nothing to do with this node; nil where that is not said, or by one for itself.
+    /// The managers' reason for rejecting this node; nil if the error is no rejection, or the other managers may
+    /// disagree.
     private func refusal(
         _ error: any Error, by address: String, of managers: [String], _ lapses: inout LapseVerdicts
     ) -> Failure? {
@@ -107,7 +108,7 @@ public struct ManagerSession: Sendable {
         return Failure(.unauthenticated, answer.message)
     }
 
-    /// Of `HOST:PORT`.
+    /// The host part of `HOST:PORT`.
     private func host(of address: String) -> String {
         address[..<(address.lastIndex(of: ":") ?? address.endIndex)].filter { $0 != "[" && $0 != "]" }
     }
@@ -154,8 +155,8 @@ public struct ManagerSession: Sendable {
         }
     }
 
-    /// Between two heartbeats: a period that is made shorter meanwhile counts at once, since a leader to come knows no
-    /// other.
+    /// Waits for the next heartbeat. A shortened period applies at once, because a new leader would know only the new
+    /// one.
     private static func rest(_ worker: Worker) async throws {
         let jitter = Double.random(in: 1 - WorkerLimits.heartbeatJitter...1 + WorkerLimits.heartbeatJitter)
         let start = Clock.now
@@ -164,7 +165,7 @@ public struct ManagerSession: Sendable {
         }
     }
 
-    /// Until the session ends, or its manager has not answered for too long.
+    /// Runs the session until it ends or its manager times out.
     private func unlessSilent(
         _ silence: SilenceWatch, _ address: String, _ session: @escaping @Sendable () async throws -> Void
     ) async throws {
@@ -182,7 +183,7 @@ public struct ManagerSession: Sendable {
     }
 }
 
-/// One session's ``ManagerSilence``, for its two directions.
+/// One session's ``ManagerSilence``, shared by its sending and receiving tasks.
 private final class SilenceWatch: Sendable {
     private let silence = Mutex(ManagerSilence(now: Clock.now))
 
@@ -194,7 +195,8 @@ private final class SilenceWatch: Sendable {
 }
 
 extension AgentMessage {
-    /// Not made where it is sent: the compiler (6.3.1) breaks the stack of an async function that has a struct of so many fields.
+    /// Kept out of the sending function: the compiler (6.3.1) corrupts the stack of an async function that holds a
+    /// struct with this many fields.
     fileprivate static func registration(
         of machine: NodeDescription, _ marks: (own: [UInt8], earlier: [[UInt8]]), _ lineage: UInt64?, underlay: UInt16?
     ) -> AgentMessage {

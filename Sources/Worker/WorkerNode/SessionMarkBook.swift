@@ -1,15 +1,15 @@
 import Synchronization
 
-/// What this agent shows as its own: a random mark for each session, and the marks of those before it, so that managers
-/// tell it from a second machine with the same identity.
+/// A random mark for each session, sent together with those of earlier sessions, so that managers can tell this agent
+/// from a clone with the same identity.
 ///
-/// In memory alone: a copy of the disk does not know them, and a copy of a running machine falls behind with its first
-/// session.
+/// Marks are kept only in memory: a copy of the disk lacks them, and a copy of a running machine diverges with its
+/// first session.
 public final class SessionMarkBook: Sendable {
     private struct State {
-        /// Of the last session that a manager answered.
+        /// The mark of the last session that a manager answered.
         var answered: [UInt8]?
-        /// Of sessions since then that may have begun without this agent's knowledge; the newest last.
+        /// The marks of later, unanswered sessions, which a manager may still have accepted; the newest last.
         var open: [[UInt8]] = []
     }
 
@@ -17,7 +17,7 @@ public final class SessionMarkBook: Sendable {
 
     public init() {}
 
-    /// A new session's mark, and those before it.
+    /// Returns a new session's mark, and the earlier ones.
     public func next() -> (own: [UInt8], earlier: [[UInt8]]) {
         var random = SystemRandomNumberGenerator()
         let own = (0..<WorkerLimits.markBytes).map { _ in UInt8.random(in: .min ... .max, using: &random) }
@@ -28,7 +28,7 @@ public final class SessionMarkBook: Sendable {
         }
     }
 
-    /// A manager has taken the newest session.
+    /// A manager has accepted the newest session.
     func onAnswer() {
         state.withLock { state in
             guard let newest = state.open.last else { return }

@@ -6,50 +6,50 @@ import LinuxSystem
 public import Logging
 import Primitives
 
-/// A node's agent: keeps its tasks as the managers want them, with or without a connection to them.
+/// A node's agent: keeps its tasks in the state that the managers want, with or without a connection to them.
 public actor Worker {
     private let runtime: ContainerTasks
     private let log: Logger
     private var agent = Agent()
     private var work: [TaskID: Task<Void, Never>] = [:]
     private var waits: [TaskID: Task<Void, Never>] = [:]
-    /// The last one: they come one after the other.
+    /// The latest admission change. Each waits for the previous one, which keeps them in order.
     private var admission: Task<Void, Never>?
     private var alarm = Alarm()
     private var session: AsyncStream<AgentReport>.Continuation?
     private var networkUpdates = NetworkUpdates()
     private var networkAlarm = Alarm()
     private var usage = TaskMeter()
-    /// Assignments of this session that want an answer: the last ones.
+    /// The sequence number of the latest assignments in this session that still need an acknowledgement.
     private var unanswered: UInt64?
-    /// What has just been found out of tasks, until all of it is: a manager has to write each message to its log.
+    /// Statuses batched while directives are performed, because each message costs the manager a log write.
     private var statuses: [TaskID: TaskStatus] = [:]
     private var sessionCount = 0
-    /// What this session was told of the node's volumes.
+    /// The volumes last reported in this session.
     private var toldVolumes: [NodeVolume]?
     private var isStopped = false
-    /// The machine is going down: there is no session any more.
+    /// The machine is shutting down: no new session is opened.
     private(set) var isEnding = false
     private var restWaits: [CheckedContinuation<Void, Never>] = []
 
-    /// Where managers were last heard to be, `HOST:PORT`.
+    /// The managers' last known addresses, as `HOST:PORT`.
     public private(set) var managers: [String]
     private(set) var heartbeatPeriod = Duration.seconds(5)
     private let onManagers: @Sendable ([String]) -> Void
 
-    /// What goes up to the managers.
+    /// A message to the managers.
     enum AgentReport: Sendable {
-        /// Of each task the last one, ordered by task.
+        /// The latest status of each task, sorted by task.
         case statuses([(task: TaskID, status: TaskStatus)])
-        /// With what tasks of services that autoscale use, and the node's volumes where they have changed.
+        /// Carries the usage of autoscaled services' tasks, and the node's volumes if they have changed.
         case heartbeat([TaskUsage], [NodeVolume]?)
-        /// The node leads its clients as the assignments of this number say.
+        /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
         case answer(UInt64)
-        /// The machine goes down.
+        /// The machine is shutting down.
         case farewell
     }
 
-    /// - Parameter onManagers: keeps the list of managers for the next start.
+    /// - Parameter onManagers: persists the list of managers for the next start.
     public init(
         runtime: ContainerTasks, managers: [String], log: Logger,
         onManagers: @escaping @Sendable ([String]) -> Void
@@ -60,7 +60,7 @@ public actor Worker {
         self.onManagers = onManagers
     }
 
-    /// Picks up what an earlier run of the daemon left. To be called once, before any session.
+    /// Restores the tasks of an earlier run of the daemon. Call once, before any session.
     public func restore() async throws {
         for (record, container) in try await runtime.restore() {
             let id = record.task.id
@@ -69,7 +69,7 @@ public actor Worker {
         }
     }
 
-    /// Lets go of all work; containers stay as they are. What comes of the work is not taken for an end of its task.
+    /// Cancels all work and leaves containers running. The cancellations are not treated as task exits.
     public func stop() {
         isStopped = true
         for task in work.values { task.cancel() }
@@ -80,9 +80,9 @@ public actor Worker {
         tellRest()
     }
 
-    /// The machine goes down: tells the managers, stops all tasks as their services say, and begins none any more.
+    /// Handles machine shutdown: notifies the managers, stops all tasks as their services specify, and starts no more.
     ///
-    /// Returns when nothing runs, or when the daemon ends.
+    /// Returns when no task runs, or when the daemon stops.
     public func end() async {
         if !isEnding {
             isEnding = true
@@ -101,9 +101,9 @@ public actor Worker {
 
     // MARK: Sessions
 
-    /// A session begins: returns what is to be sent in it.
+    /// Starts a session and returns the stream of messages to send in it.
     ///
-    /// - Parameter volumes: as its first message has them.
+    /// - Parameter volumes: the volumes reported in its registration.
     func beginSession(_ volumes: [NodeVolume]?) -> AsyncStream<AgentReport> {
         let (stream, continuation) = AsyncStream.makeStream(
             of: AgentReport.self, bufferingPolicy: .bufferingOldest(WorkerLimits.outgoingMessages))
@@ -125,7 +125,7 @@ public actor Worker {
         report(.heartbeat(usage.take(), changedVolumes { $0 != $1 }))
         guard usage.begins(now: Clock.now) else { return }
         let tasks = agent.tasks.filter { $0.phase == .running && $0.task.reportsUsage }.map(\.task.id)
-        // The next heartbeats tell it: none waits for the kernel.
+        // Sample in the background, so that no heartbeat waits for the kernel; a later one reports the result.
         run { [runtime] in
             let readings = tasks.isEmpty ? [:] : await runtime.usage(of: tasks)
             await self.measured(readings)
@@ -134,7 +134,7 @@ public actor Worker {
 
     private func measured(_ readings: [TaskID: TaskMeter.Reading]) { usage.onReadings(readings, now: Clock.now) }
 
-    /// Where managers are to be found from now on; nothing where none is named.
+    /// Replaces the managers' addresses; an empty list is ignored.
     public func follow(_ known: [String]) {
         guard !known.isEmpty, known != managers else { return }
         managers = known
@@ -172,7 +172,7 @@ public actor Worker {
         }
     }
 
-    /// One at a time; what changed meanwhile follows at once.
+    /// Applies one view at a time; changes that arrive meanwhile follow immediately.
     private func apply(_ view: NetworkView) {
         Task { [unanswered, sessionCount] in
             do {
@@ -194,7 +194,8 @@ public actor Worker {
         if !isStopped { updateNetworks() }
     }
 
-    /// - Parameter session: the number of the one that they came in: each counts its assignments anew.
+    /// - Parameter session: the session in which the assignments arrived, because sequence numbers restart with each
+    ///   session.
     private func answer(_ sequence: UInt64?, in session: Int) {
         guard let sequence, session == sessionCount else { return }
         if unanswered == sequence { unanswered = nil }
@@ -203,12 +204,12 @@ public actor Worker {
 
     // MARK: Directives
 
-    /// Tells the agent what has happened, and does what follows.
+    /// Passes an event to the agent and performs the resulting directives.
     private func act(_ event: @Sendable (inout Agent, Instant, Timestamp) -> [Agent.Directive]) {
         perform(event(&agent, Clock.now, Clock.wallTime))
     }
 
-    /// As ``act(_:)``, for an event from which nothing follows at once.
+    /// Like ``act(_:)``, for an event that returns no directives.
     private func note(_ event: @Sendable (inout Agent, Instant) -> Void) {
         event(&agent, Clock.now)
         setAlarm()
@@ -221,7 +222,7 @@ public actor Worker {
         setAlarm()
     }
 
-    /// Nil where the session knows them. Managers store all of them each time.
+    /// The volumes to report; nil if the session already has them. Managers store the whole list each time.
     private func changedVolumes(_ areNews: ([NodeVolume], [NodeVolume]) -> Bool) -> [NodeVolume]? {
         let volumes = runtime.reportedVolumes
         guard session != nil, toldVolumes.map({ areNews(volumes, $0) }) ?? true else { return nil }
@@ -231,7 +232,8 @@ public actor Worker {
 
     private func reportStatuses() {
         if statuses.isEmpty { return }
-        // First, since a task that has a container has its volumes. When they were used can wait for the next heartbeat.
+        // Report volumes first, because a task with a container has its volumes. Changed usage times can wait for the
+        // next heartbeat.
         let volumes = changedVolumes { now, told in
             now.count != told.count || zip(now, told).contains { !$0.isSame(as: $1) }
         }
@@ -250,7 +252,7 @@ public actor Worker {
         case .start(let id): start(id)
         case .probe(let id, let check, let timeout):
             run { [runtime] in
-                // One that has ended is heard of by its exit.
+                // No result means that the container has exited, which is reported separately.
                 guard let result = await runtime.probe(id, check, timeout: timeout) else { return }
                 await self.probed(id, result)
             }
@@ -278,7 +280,7 @@ public actor Worker {
                     await self.note { $0.onStopFailed(id, now: $1) }
                 }
             }
-            // A container that was never started has nobody waiting for it.
+            // A container that was never started has no exit watcher yet.
             if waits[id] == nil { watch(id) }
         case .remove(let id):
             run { [runtime, log] in
@@ -298,7 +300,7 @@ public actor Worker {
         }
     }
 
-    /// Work of the agent's; it ends by itself, and comes back as an event.
+    /// Runs background work, which finishes by itself and reports back as an event.
     private func run(_ body: @escaping @Sendable () async -> Void) { Task { await body() } }
 
     private func prepare(_ task: ClusterTask, _ secrets: [Secret], _ configs: [Config]) {
@@ -362,7 +364,7 @@ public actor Worker {
         act { $0.onExited(id, exit, now: $1, wallClock: $2) }
     }
 
-    /// Follows each event.
+    /// Called after each event.
     private func setAlarm() {
         tellRest()
         alarm.set(for: agent.nextWakeUp) { [weak self] in await self?.ring() }
@@ -381,7 +383,7 @@ extension Failure {
 }
 
 extension NodeVolume {
-    /// Apart from the time of its use.
+    /// Compares everything except `usedAt`.
     fileprivate func isSame(as other: Self) -> Bool {
         var copy = self
         copy.usedAt = other.usedAt

@@ -3,7 +3,8 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Mounts of volumes of the driver `local`, made at their data's folder. Each call blocks: a server that does not answer takes minutes.
+/// Mounts volumes of the `local` driver at their data directory. Each call blocks, for minutes if a server does not
+/// respond.
 enum LocalMounts {
     /// - Throws: ``Failure`` naming the volume, what was tried, and the kernel's answer.
     static func mount(_ volume: String, _ mount: LocalVolumeMount, at target: String) throws(Failure) {
@@ -28,7 +29,7 @@ enum LocalMounts {
 
     private static func make(_ arguments: MountArguments, at target: String) throws(Errno) {
         if arguments.usesLoopDevice {
-            // It frees itself with the last mount, so nothing has to be kept of it.
+            // The loop device is released automatically with its last mount, so it need not be tracked.
             let device = try LoopDevice(file: arguments.source, isReadOnly: arguments.flags.contains(.readOnly))
             try device.mount(
                 at: target, fileSystem: arguments.fileSystem, arguments.flags,
@@ -39,7 +40,7 @@ enum LocalMounts {
                 data: arguments.data.joined(separator: ","))
         }
         do throws(Errno) {
-            // The kernel takes neither of these together with the mount itself.
+            // The kernel needs separate calls for a read-only bind and for propagation.
             if arguments.flags.isSuperset(of: [.bind, .readOnly]) {
                 try MountTree.add(nil, at: target, fileSystem: nil, arguments.flags.union(.remount), data: "")
             }
@@ -52,7 +53,7 @@ enum LocalMounts {
         }
     }
 
-    /// Whether something is mounted at a volume's folder: also what an earlier run of the daemon has mounted.
+    /// Whether anything is mounted at a volume's directory, including by an earlier run of the daemon.
     static func isMounted(_ target: String) throws(Failure) -> Bool {
         do throws(Errno) {
             return try !MountTree.mounts(at: target).isEmpty
@@ -62,9 +63,9 @@ enum LocalMounts {
         }
     }
 
-    /// Takes all away that is mounted there. What still has files open there keeps them.
+    /// Lazily unmounts everything mounted there; open files stay usable.
     static func unmount(_ volume: String, at target: String) throws(Failure) {
-        // More than one stands there where somebody else has mounted over it.
+        // There are several mounts if another program has mounted over the volume.
         while try isMounted(target) {
             do {
                 try MountTree.detach(target)

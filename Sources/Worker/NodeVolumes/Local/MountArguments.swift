@@ -2,14 +2,14 @@ import ClusterModel
 import Glibc
 import LinuxSystem
 
-/// What mount(2) is called with for a volume of the driver `local`.
+/// The mount(2) arguments for a volume of the `local` driver.
 ///
-/// The options that mount(8) reads itself become flags or go; the file system gets the rest.
+/// Options that mount(8) interprets itself become flags or are dropped; the file system gets the rest.
 struct MountArguments: Hashable {
     var source: String
     var fileSystem: String
     var flags: MountFlags
-    /// How later mounts below it are shared; set by a call of its own. Nil: as around it.
+    /// The propagation type, set by a separate call. Nil inherits it from the parent mount.
     var propagation: MountFlags?
     /// For the file system: `addr=10.0.0.1,vers=4`.
     var data: [String]
@@ -45,7 +45,7 @@ struct MountArguments: Hashable {
             || option.hasPrefix("comment=")
     }
 
-    /// What each option does to a flag.
+    /// The flag that each option sets or clears.
     private static let flags: [String: (MountFlags, Bool)] = [
         "ro": (.readOnly, true), "rw": (.readOnly, false), "nosuid": (.noSetUserID, true),
         "suid": (.noSetUserID, false),
@@ -67,9 +67,9 @@ struct MountArguments: Hashable {
 
     // MARK: Addresses
 
-    /// The name of a server that the kernel must be told the address of: it looks up none itself.
+    /// The server name to resolve, because the kernel does no DNS lookups.
     ///
-    /// That in `addr=` counts, as in Docker; without it the device's own.
+    /// Taken from `addr=`, as in Docker, or else from the device.
     var server: String? {
         guard ["nfs", "nfs4", "cifs", "smb3"].contains(fileSystem) else { return nil }
         if let named = data.first(where: MountArguments.isAddress) {
@@ -81,7 +81,7 @@ struct MountArguments: Hashable {
         return name.isEmpty ? nil : String(name)
     }
 
-    /// Of `HOST:/PATH`, where an IPv6 address stands in brackets.
+    /// The host in `HOST:/PATH`; an IPv6 address is in brackets.
     private var nfsHost: Substring {
         if source.hasPrefix("["), let end = source.firstIndex(of: "]") { return source[..<end] }
         return source.contains(":") ? source.prefix { $0 != ":" } : ""
@@ -89,7 +89,7 @@ struct MountArguments: Hashable {
 
     private static func isAddress(_ option: String) -> Bool { option.hasPrefix("addr=") || option.hasPrefix("ip=") }
 
-    /// Tells the kernel where the server is.
+    /// Sets the server's resolved address in the options.
     mutating func setAddress(_ address: String) {
         guard let position = data.firstIndex(where: MountArguments.isAddress) else {
             data.append("addr=\(address)")
@@ -100,7 +100,7 @@ struct MountArguments: Hashable {
 
     // MARK: Text
 
-    /// As mount(8) would be called, without passwords.
+    /// The equivalent mount(8) command, with passwords masked.
     var description: String {
         var options = data.map { option in
             let name = option.prefix { $0 != "=" }

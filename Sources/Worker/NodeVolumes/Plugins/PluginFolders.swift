@@ -3,12 +3,12 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Where volume plugins are found: sockets, and files that say where else one listens.
+/// The directories for plugin discovery: sockets, and spec files with a plugin's address.
 public struct PluginFolders: Hashable, Sendable {
     public var sockets: String
     public var files: [String]
 
-    /// Docker's, so that its plugins are found where they are.
+    /// Docker's directories, so that existing plugins are found.
     public static let docker = PluginFolders(
         sockets: "/run/docker/plugins", files: ["/etc/docker/plugins", "/usr/lib/docker/plugins"])
 
@@ -20,9 +20,9 @@ public struct PluginFolders: Hashable, Sendable {
 
 /// Where a plugin listens.
 struct PluginAddress: Hashable {
-    /// For people: `unix:///run/docker/plugins/nas.sock`.
+    /// The address as shown in messages: `unix:///run/docker/plugins/nas.sock`.
     var text: String
-    /// Of HTTP, without a slash at its end.
+    /// The HTTP base URL, without a trailing slash.
     var url: String
     var certificates: PluginCertificates?
 
@@ -76,7 +76,7 @@ extension PluginFolders {
         return found.sorted()
     }
 
-    /// - Throws: ``Failure`` `notFound` naming the places that were looked at, or what is wrong with the plugin's file.
+    /// - Throws: ``Failure`` `notFound` naming the paths searched, or the error in the plugin's file.
     func address(of name: String) throws(Failure) -> PluginAddress {
         if !name.isEmpty, !name.contains("/"), !name.hasPrefix(".") {
             for path in ["\(sockets)/\(name).sock", "\(sockets)/\(name)/\(name).sock"]

@@ -28,7 +28,7 @@ struct PluginRequest: Encodable {
     var Opts: [String: String]?
 }
 
-/// Every answer: what a call does not answer with is nil.
+/// The response to any call; fields that a call does not return are nil.
 // swift-format-ignore: AlwaysUseLowerCamelCase
 struct PluginAnswer: Codable {
     struct Volume: Codable {
@@ -50,14 +50,14 @@ struct PluginAnswer: Codable {
     var Implements: [String]?
 }
 
-/// What came of a call that failed, since it decides whether the other half of a pair has to follow.
+/// A failed plugin call. Its kind decides whether the counterpart, such as an unmount, must still follow.
 struct PluginFault: Error {
     enum Kind {
         /// The plugin was not reached: nothing has happened.
         case unreached
-        /// It answered, and said no.
+        /// The plugin responded with an error.
         case refused
-        /// It was reached; what it did is not known.
+        /// The plugin was reached, but the outcome is unknown.
         case unknown
     }
 
@@ -66,9 +66,9 @@ struct PluginFault: Error {
 }
 
 extension PluginAnswer {
-    /// Reads an answer that may be anything.
+    /// Decodes an untrusted response.
     ///
-    /// - Throws: what the plugin says is wrong, or that it made no sense.
+    /// - Throws: the plugin's error, or a fault for a malformed response.
     init(status: Int, _ bytes: [UInt8], from plugin: String, _ call: PluginCall) throws(PluginFault) {
         func fault(_ kind: PluginFault.Kind, _ code: Failure.Code, _ text: String) -> PluginFault {
             PluginFault(kind: kind, failure: Failure(code, "volume plugin \(plugin), \(call.rawValue): \(text)"))
@@ -77,7 +77,7 @@ extension PluginAnswer {
         let shown = String(text.map { $0.isNewline ? " " : $0 })
         let answer: PluginAnswer
         do {
-            // Nothing at all is what some plugins say where nothing is wrong.
+            // Some plugins send an empty body on success.
             answer = try DockerJSON.decode(PluginAnswer.self, from: bytes.isEmpty ? Array("{}".utf8) : bytes)
         } catch {
             guard status < 300 else { throw fault(.refused, .unavailable, "status \(status): \(shown)") }

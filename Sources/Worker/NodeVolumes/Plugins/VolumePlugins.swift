@@ -10,10 +10,10 @@ import NIOSSL
 import Primitives
 import Synchronization
 
-/// The volume plugins of this node. Each is another program: it may not be there yet, hang, or answer nonsense.
+/// The client for this node's volume plugins. Each is an external program that may be absent, hang, or send garbage.
 final class VolumePlugins: Sendable {
     private let folders: PluginFolders
-    /// Where plugins listened that said what they are, with their volumes' scope.
+    /// The addresses of activated plugins, with their volumes' scope.
     private let active = Mutex<[PluginAddress: Volume.Scope]>([:])
 
     /// Bounds every call, whatever its own limit is.
@@ -27,7 +27,7 @@ final class VolumePlugins: Sendable {
     private static let http: HTTPClient = {
         var configuration = HTTPClient.Configuration()
         configuration.timeout.connect = .nanoseconds(VolumeLimits.pluginConnection.wholeNanoseconds)
-        // Here it is decided what is tried again.
+        // This class handles retries itself.
         configuration.connectionPool.retryConnectionEstablishment = false
         configuration.redirectConfiguration = .disallow
         return HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
@@ -37,7 +37,8 @@ final class VolumePlugins: Sendable {
 
     // MARK: Volumes
 
-    /// - Returns: nil where the plugin has no such volume; it is asked for a plain answer, since each has words of its own for that.
+    /// - Returns: nil if the plugin has no such volume. Any refusal counts as that, because each plugin words it
+    ///   differently.
     func find(_ name: String, in plugin: String, timeLimit: Duration? = nil) async throws(PluginFault) -> PluginAnswer
         .Volume?
     {
@@ -57,7 +58,7 @@ final class VolumePlugins: Sendable {
         _ = try await call(plugin, .remove, PluginRequest(Name: name))
     }
 
-    /// - Returns: the folder of this machine where the volume is.
+    /// - Returns: the host directory at which the volume is mounted.
     func mount(_ name: String, id: String, in plugin: String) async throws(PluginFault) -> String {
         let answer = try await call(plugin, .mount, PluginRequest(Name: name, ID: id))
         let path = answer.Mountpoint ?? ""
@@ -104,7 +105,7 @@ final class VolumePlugins: Sendable {
         }
     }
 
-    /// The handshake, once as long as the plugin is reached.
+    /// Performs the handshake, once for as long as the plugin stays reachable.
     private func activate(_ plugin: String, _ address: PluginAddress, _ limit: Duration) async throws(PluginFault) {
         guard active.withLock({ $0[address] }) == nil else { return }
         let answer = try await reach(plugin, address, limit)
@@ -117,12 +118,12 @@ final class VolumePlugins: Sendable {
                     "the plugin \(plugin) at \(address.text) is none for volumes"
                         + (kinds.isEmpty ? "" : ": it is for \(kinds)")))
         }
-        // It need not know this call.
+        // Plugins need not implement this call.
         let said = try? await send(.capabilities, PluginRequest(), to: plugin, address, limit).Capabilities?.Scope
         active.withLock { $0[address] = said.flatMap { Volume.Scope(rawValue: $0.lowercased()) } ?? .local }
     }
 
-    /// A plugin that does not listen yet is tried again, later and later.
+    /// Retries with backoff while the plugin does not listen yet.
     private func reach(
         _ plugin: String, _ address: PluginAddress, _ limit: Duration
     ) async throws(PluginFault) -> PluginAnswer {
@@ -168,7 +169,7 @@ final class VolumePlugins: Sendable {
         request.headers = [
             "User-Agent": "swarm",
             "Accept": "application/vnd.docker.plugins.v1.2+json", "Content-Type": "application/json",
-            // A connection of its own for each call: one that is kept may be to a program that has ended.
+            // One connection per call: a pooled one may lead to a plugin that has exited.
             "Connection": "close",
         ]
         if let content { request.body = .bytes(ByteBuffer(bytes: try DockerJSON.encode(content))) }
@@ -176,7 +177,7 @@ final class VolumePlugins: Sendable {
         return request
     }
 
-    /// The limit is for all of it: a plugin may also stop in the middle of its answer.
+    /// The timeout covers the whole exchange, because a plugin may stall in the middle of its response.
     private func exchange(_ request: HTTPClientRequest, _ limit: Duration) async throws -> (status: Int, bytes: [UInt8])
     {
         try await withThrowingTaskGroup(of: (status: Int, bytes: [UInt8])?.self) { group in

@@ -5,13 +5,13 @@ import LaunchProtocol
 import LinuxSystem
 import Primitives
 
-/// Programs that run in containers beside their own: health checks, readiness probes and hooks.
+/// Additional programs that run in containers: health checks, readiness probes and hooks.
 extension ContainerHost {
     /// Runs a container's health check.
     ///
-    /// - Parameter shell: for a check that is a line of text; nil is `/bin/sh -c`.
-    /// - Returns: nil where the container has ended meanwhile, which says nothing of its health. The exit code is -1 where the check could not
-    ///   be run or took too long.
+    /// - Parameter shell: the shell for a `CMD-SHELL` check; nil means `/bin/sh -c`.
+    /// - Returns: nil if the container exited meanwhile, which says nothing about its health. The exit code is -1 if
+    ///   the check could not run or timed out.
     public func probe(
         _ container: Container, _ test: [String], shell: [String]? = nil, timeout: Duration
     ) async -> Docker.Health.Probe? {
@@ -41,14 +41,14 @@ extension ContainerHost {
 }
 
 extension Container {
-    /// What stands still is asked once it goes on: a person has paused it, and is to find it as it was.
+    /// Waits while the container is paused: a user paused it, and expects to find it unchanged.
     func awaitUnpaused() async throws {
         while try await isPaused() { try await Task.sleep(for: WorkerLimits.pauseLook) }
     }
 }
 
 extension ExecResult {
-    /// Why a program has failed, for people; nil where it has ended with 0.
+    /// Describes the program's failure for users; nil if it exited with 0.
     func fault(of name: String, within limit: Duration) -> String? {
         if timedOut { return "\(name): has not ended after \(limit)" }
         if exitCode == 0 { return nil }

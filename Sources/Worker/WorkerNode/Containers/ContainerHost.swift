@@ -9,21 +9,23 @@ public import NodeVolumes
 public import Primitives
 import SeccompProfiles
 
-/// The networks of one owner's containers: the cluster's for tasks, this machine's for users' containers.
+/// The networks for one kind of container: the cluster's for tasks, this machine's for plain containers.
 public protocol ContainerNetworks: Sendable {
     /// Gives a container its interfaces, names and published ports, before its program starts.
     func attach(task: ClusterTask, containerPID pid: Int32) async throws
-    /// Takes them away again; a container that was never attached is no error.
+    /// Undoes `attach`; succeeds for a container that was never attached.
     func detach(_ task: TaskID) async throws
-    /// To be kept by the container's supervisor while no daemon is here.
+    /// The resolver's sockets, which the container's supervisor holds while the daemon is down.
     func resolverSockets(of task: TaskID) async -> [SharedDescriptor]
 }
 
 extension ClusterNetwork: ContainerNetworks {}
 
-/// What every container of this node goes through, whoever owns it. A user's container is a ``ClusterTask`` of no service.
+/// The container lifecycle shared by tasks and plain containers. A plain container is a ``ClusterTask`` without a
+/// service.
 ///
-/// Tasks and users have a host each, whose runtime has folders of its own: neither removes what it does not know.
+/// Each kind has its own host, with separate runtime directories, so that neither removes the other's containers as
+/// unknown.
 public struct ContainerHost: Sendable {
     private let owner: VolumeUser.Kind
     public let runtime: ContainerRuntime
@@ -45,12 +47,12 @@ public struct ContainerHost: Sendable {
         self.log = log
     }
 
-    // MARK: From its creation to its removal
+    // MARK: Lifecycle
 
-    /// All that can be found out without a process. The container's volumes are mounted then.
+    /// Builds the container's configuration and mounts its volumes, without starting a process.
     ///
-    /// - Parameter change: adds what a plan does not say.
-    /// - Throws: ``Failure`` naming what cannot be had; nothing is mounted then.
+    /// - Parameter change: adds settings that the plan does not cover.
+    /// - Throws: ``Failure`` naming what is unavailable; nothing stays mounted in that case.
     public func configuration(
         _ plan: ContainerPlan, _ change: (inout ContainerConfiguration) throws -> Void
     ) async throws -> ContainerConfiguration {
@@ -67,11 +69,11 @@ public struct ContainerHost: Sendable {
         }
     }
 
-    /// A container whose program waits for its start.
+    /// A created container whose program has not started yet.
     public final class Made: Sendable {
         public let container: Container
         public let task: ClusterTask
-        /// Its program may be about to set up its data.
+        /// A data mount is empty, so the program may be about to initialize it.
         public let hasEmptyStorage: Bool
 
         init(_ container: Container, _ task: ClusterTask, hasEmptyStorage: Bool) {
@@ -82,7 +84,7 @@ public struct ContainerHost: Sendable {
     }
 
     /// - Parameter keepsContent: as for ``ContainerRuntime/create(_:keepsContent:)``.
-    /// - Throws: ``Failure`` or ``LaunchFailure``; nothing is mounted then.
+    /// - Throws: ``Failure`` or ``LaunchFailure``; nothing stays mounted in that case.
     public func make(
         _ configuration: ContainerConfiguration, for task: ClusterTask, keepsContent: Bool = false
     ) async throws -> Made {
@@ -99,22 +101,22 @@ public struct ContainerHost: Sendable {
     /// The name under which a supervisor keeps the sockets of its container's resolver.
     private static let resolverName = "resolver"
 
-    /// Connects a container that was made to its networks.
+    /// Connects a created container to its networks.
     public func connect(_ made: Made) async throws {
         try await networks.attach(task: made.task, containerPID: made.container.pid)
         let sockets = await networks.resolverSockets(of: made.task.id)
         if sockets.isEmpty { return }
         do {
-            // Lookups then wait for a daemon that is away, instead of being refused.
+            // DNS queries then queue while the daemon is down, instead of being refused.
             try await made.container.storeDescriptors(ContainerHost.resolverName, sockets)
         } catch {
             log.warning("names in container \(made.task.name) will not answer while swarmd restarts: \(error)")
         }
     }
 
-    /// Ends a container that could not be started, or did not say so in time: its successor needs its ports and addresses.
+    /// Kills a container whose start failed or timed out, because its replacement needs its ports and addresses.
     ///
-    /// - Returns: nil where that failed.
+    /// - Returns: the exit record; nil if the kill failed.
     @discardableResult
     public func end(_ container: Container, of task: TaskID) async -> ExitRecord? {
         var exit: ExitRecord?
@@ -129,9 +131,9 @@ public struct ContainerHost: Sendable {
         return exit
     }
 
-    /// Returns when the container has ended. Its ports and addresses are free then, and its volumes unmounted.
+    /// Waits until the container has exited, then frees its ports and addresses and unmounts its volumes.
     ///
-    /// - Throws: ``Failure`` where nobody knows how it ended; `CancellationError` where it runs on.
+    /// - Throws: ``Failure`` if the exit status is unknown; `CancellationError` if cancelled while it still runs.
     public func awaitEnd(of container: Container, _ task: TaskID, named name: String) async throws -> ExitRecord {
         let end: Result<ExitRecord, any Error>
         do {
@@ -146,10 +148,10 @@ public struct ContainerHost: Sendable {
         return try end.get()
     }
 
-    /// Tells of output that is not safely in the log, once that is known; nobody waits for it.
+    /// Logs, in the background, if any of the container's output did not safely reach its log.
     private func reportLogLoss(of container: Container, named name: String) {
         Task {
-            // Where its supervisor was killed, whoever waits for its end tells of that.
+            // If the supervisor was killed, the caller that waits for the exit reports that.
             guard let loss = try? await container.logLoss() else { return }
             log.error("container \(name): \(loss)")
         }
@@ -161,7 +163,7 @@ public struct ContainerHost: Sendable {
         } catch { log.error("cannot take container \(task) off its networks: \(error)") }
     }
 
-    /// Removes a container with its log, once its collector has that. Its volumes stay.
+    /// Removes a container and its log, after the log has been forwarded. Its volumes stay.
     public func remove(_ id: String) async throws {
         await forwarding.finish(id)
         try await runtime.remove(id)
@@ -169,23 +171,25 @@ public struct ContainerHost: Sendable {
 
     // MARK: Logs
 
-    /// Sends a container's lines on, where its log driver says so: from where an earlier run of the daemon has left them.
+    /// Forwards a container's log if its log driver has a collector, resuming where an earlier daemon stopped.
     public func forwardLog(_ driver: LogDriver?, from source: LogSource) {
-        // The runtime refuses nothing but what is no id.
+        // This fails only for an invalid id.
         guard let lines = try? runtime.log(of: source.containerID) else { return }
         forwarding.begin(LogSettings(stored: driver), from: source, lines)
     }
 
-    /// Lets go of all logs; containers stay as they are.
+    /// Stops all log forwarding; containers are not affected.
     public func stop() async { await forwarding.stop() }
 
     // MARK: Start of the daemon
 
-    /// What became of containers while no daemon was here, in their order. One that was made and not started has ended.
+    /// Finds the state of containers after a daemon restart, in the given order. A container that was created but not
+    /// started is killed.
     ///
-    /// - Throws: ``Failure`` `resourceExhausted` where one cannot be asked: it goes on, and this daemon does not.
+    /// - Throws: ``Failure`` `resourceExhausted` if a container cannot be queried; it keeps running, and the daemon
+    ///   must exit.
     public func find(_ containers: [(id: String, name: String)]) async throws -> [FoundContainer] {
-        // All at once: each one that does not answer takes its time.
+        // Query concurrently: each unresponsive supervisor costs a timeout.
         try await withThrowingTaskGroup(of: (Int, FoundContainer).self) { group in
             for (place, container) in containers.enumerated() {
                 group.addTask {
@@ -199,7 +203,7 @@ public struct ContainerHost: Sendable {
         }
     }
 
-    /// One that does not answer is ended, and lost: it must not keep the node with all others from coming back.
+    /// An unresponsive container is killed and reported as lost, so that it does not block the node's recovery.
     private func find(_ id: String, _ name: String) async throws -> FoundContainer {
         guard runtime.hasFolder(of: id) else { return .lost }
         do {
@@ -215,9 +219,9 @@ public struct ContainerHost: Sendable {
         }
     }
 
-    /// A container that runs since before the daemon was started, for its networks.
+    /// Describes a container that survived a daemon restart, so that its networking can be restored.
     ///
-    /// - Parameter isReady: whether the ports of this node lead to it.
+    /// - Parameter isReady: whether this node's ports forward to it.
     public func resume(
         _ container: Container, as task: ClusterTask, isReady: Bool = true
     ) async -> NodeNetwork.RunningTask {
@@ -228,7 +232,7 @@ public struct ContainerHost: Sendable {
         return NodeNetwork.RunningTask(task: task, pid: container.pid, resolver: sockets, isReady: isReady)
     }
 
-    /// Removes containers that nobody owns: an earlier run of the daemon was about to keep or to remove them.
+    /// Removes containers without a record, which an earlier daemon was about to record or remove.
     ///
     /// - Returns: the ids of the removed containers.
     public func removeAll(except known: Set<String>) async throws -> [String] {
@@ -245,7 +249,7 @@ public struct ContainerHost: Sendable {
 }
 
 extension SeccompFilters {
-    /// What a container's programs may ask of the kernel; empty: everything.
+    /// The container's compiled seccomp filter; empty means unconfined.
     fileprivate func filter(_ host: HostSettings, _ capabilities: Capabilities) throws -> [UInt8] {
         let names = Set(capabilities.memberNames)
         switch host.systemCalls {

@@ -6,7 +6,8 @@ import LinuxSystem
 import NodeVolumes
 import Primitives
 
-/// What a task's container is made of: its spec, and for what the spec leaves open its image. A plain container is a task of no service.
+/// Builds a container's configuration from a task's spec, with defaults from its image. A plain container is a task
+/// without a service.
 public struct ContainerPlan: Sendable {
     let task: ClusterTask
     private let image: ImageConfig
@@ -22,11 +23,12 @@ public struct ContainerPlan: Sendable {
     private var spec: ContainerSpec { task.spec.container }
 
     /// - Parameters:
-    ///   - layers: folders, the uppermost first.
-    ///   - mountedImages: likewise of the images that it mounts, by the container's path.
-    ///   - apiSocket: of this node, which containers get that mount Docker's, whoever owns that path here.
-    ///   - domainName: behind the hostname in /etc/hosts; tasks have none.
-    ///   - node: what templates in texts say of it; nil leaves all texts as they are.
+    ///   - layers: the image's layer directories, the uppermost first.
+    ///   - mountedImages: the layers of each mounted image, by target path.
+    ///   - apiSocket: this node's API socket, mounted in place of Docker's regardless of what is at that path on the
+    ///     host.
+    ///   - domainName: appended to the hostname in /etc/hosts; tasks have none.
+    ///   - node: the node's values for templates; nil disables template expansion.
     public init(
         task: ClusterTask, image: ImageConfig, containerID: String, layers: [String],
         mountedImages: [String: [String]] = [:], apiSocket: String, domainName: String = "",
@@ -44,9 +46,9 @@ public struct ContainerPlan: Sendable {
         self.configs = configs
     }
 
-    /// Makes the volumes that are missing, with what the image has at their places, and mounts them for the container.
+    /// Creates missing volumes, fills them with the image's content, and mounts them for the container.
     ///
-    /// - Throws: ``Failure`` naming what of the spec cannot be done; volumes may be mounted then.
+    /// - Throws: ``Failure`` naming the part of the spec that cannot be met; volumes may stay mounted in that case.
     func configuration(with volumes: NodeVolumes, for user: VolumeUser) async throws -> ContainerConfiguration {
         let wishes = (spec.mounts + imageVolumes).compactMap { VolumeWish($0, of: task) }
         try await volumes.claim(wishes, for: user)
@@ -54,8 +56,8 @@ public struct ContainerPlan: Sendable {
         return try configuration(volumes, try await volumes.mount(for: user.id, filling: layers))
     }
 
-    /// - Parameter folders: of the mounted volumes, by the container's path.
-    /// - Throws: ``Failure`` naming what of the spec cannot be done.
+    /// - Parameter folders: the directories of the mounted volumes, by target path.
+    /// - Throws: ``Failure`` naming the part of the spec that cannot be met.
     private func configuration(_ volumes: NodeVolumes, _ folders: [String: String]) throws -> ContainerConfiguration {
         let arguments = arguments
         guard !arguments.isEmpty else {
@@ -99,13 +101,14 @@ public struct ContainerPlan: Sendable {
         return result
     }
 
-    /// Kernel parameters that are set before the container has its interfaces. Whether a plain one gets any is not in its spec.
+    /// The sysctls to set before the container has its interfaces. A plain container gets all of them, because its spec
+    /// does not say whether it will have interfaces.
     private var parameters: [String: String] {
         let isPlain = task.serviceID.value == 0
         return isPlain || !task.spec.hasInterfaces ? spec.sysctls : InterfaceParameter.others(in: spec.sysctls)
     }
 
-    /// With the devices that are among the task's share of its node's resources.
+    /// The spec's host settings, plus the devices of the task's generic resources.
     private var host: HostSettings {
         let own = Set(spec.host.devices.map(\.target))
         let shared = task.genericResources.flatMap(\.devices).filter { !own.contains($0.target) }
@@ -123,8 +126,8 @@ public struct ContainerPlan: Sendable {
         return image.entrypoint + (spec.arguments.isEmpty ? image.command : spec.arguments)
     }
 
-    /// The image's variables with the service's over them, and over these what the task has of its node's resources, in the order in
-    /// which they first appear.
+    /// The image's variables, overridden by the service's, and then by those for the task's generic resources. Ordered
+    /// by first appearance.
     private var environment: [String] {
         var values: [String: String] = [:]
         var order: [String] = []
@@ -133,7 +136,7 @@ public struct ContainerPlan: Sendable {
             let name = String(text.prefix { $0 != "=" })
             if values.updateValue(text, forKey: name) == nil { order.append(name) }
         }
-        // `NAME` without a value takes the variable away.
+        // `NAME` without a value unsets the variable.
         return order.compactMap { values[$0] }.filter { $0.contains("=") }
     }
 
@@ -142,7 +145,8 @@ public struct ContainerPlan: Sendable {
     /// Where Docker's clients look for its API.
     private static let dockerSockets = [["var", "run", "docker.sock"], ["run", "docker.sock"]]
 
-    /// What is mounted for a path of this node: its own API where Docker's is asked for, whoever owns that path here.
+    /// The host path to bind: Docker's socket path always maps to this node's API socket, and other paths are
+    /// unchanged.
     public static func source(ofBind path: String, apiSocket: String) -> String {
         dockerSockets.contains(path.split(separator: "/").map(String.init)) ? apiSocket : path
     }
@@ -173,7 +177,7 @@ public struct ContainerPlan: Sendable {
                 mount.subpath.isEmpty
                     ? .bind(source: folder, propagation: .private, isRecursive: true)
                     : .part(of: folder, path: mount.subpath), target: mount.target, isReadOnly: mount.readOnly)
-            // An image declares /var/run/db, which is a link to /run, and the user mounts /run/db.
+            // For example, an image declares /var/run/db, where /var/run links to /run, and the user mounts /run/db.
             volume.yields = name.isEmpty && !ContainerPlan.isOfRuntime(mount.target.pathNames)
             return volume
         case .tmpfs(let size, let mode):
@@ -190,7 +194,7 @@ public struct ContainerPlan: Sendable {
 
     private var imageVolumes: [ClusterModel.Mount] { spec.imageVolumes(image.volumes) }
 
-    /// Whether a path is in a folder that the runtime mounts itself, or is the root.
+    /// Whether a path is the root, or in a directory that the runtime mounts itself.
     public static func isOfRuntime(_ path: [Substring]) -> Bool {
         path.first.map { ["dev", "proc", "sys"].contains($0) } ?? true
     }
@@ -238,8 +242,8 @@ public struct ContainerPlan: Sendable {
 
     private func first(_ texts: String...) -> String { texts.first { !$0.isEmpty } ?? "" }
 
-    /// As services of systemd have it, which is 1,024 of up to 524,288: not what this daemon has, since some programs close every number
-    /// that they might have open.
+    /// The default of systemd services: soft 1,024, hard up to 524,288. The daemon's own limit is not inherited,
+    /// because some programs close every possible descriptor number.
     static let openFiles: ResourceLimit = {
         let hard = min((try? CurrentProcess.openFilesMaximum()) ?? 1024, 524_288)
         return ResourceLimit(name: "nofile", soft: min(1024, hard), hard: hard)
@@ -249,7 +253,7 @@ public struct ContainerPlan: Sendable {
 }
 
 extension LaunchMount.Propagation {
-    /// What is mounted below the folder is always bound, too, and propagates likewise.
+    /// Recursive and non-recursive modes are equivalent here: submounts always get the same propagation.
     init(_ propagation: BindPropagation) {
         switch propagation {
         case .rprivate, .private: self = .private

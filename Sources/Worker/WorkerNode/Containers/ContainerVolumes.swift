@@ -3,9 +3,9 @@ import ImageStore
 public import NodeVolumes
 public import Primitives
 
-/// Volumes as tasks' specs name them; a plain container is a task of no service.
+/// Maps the mounts in task specs to volumes. A plain container is a task without a service.
 extension NodeVolumes {
-    /// Under which name a mount's volume is here; nil where it is none.
+    /// The local name of a mount's volume; nil if the mount is not a volume.
     public func name(of mount: ClusterModel.Mount, task: TaskID) -> String? {
         guard case .volume(let name, _, _) = mount.source else { return nil }
         if !name.isEmpty { return name }
@@ -13,18 +13,19 @@ extension NodeVolumes {
             ?? NodeVolumes.anonymousName(mount.target, task)
     }
 
-    /// Of a volume without a name at that place: the same one when the container is made again.
+    /// The name of the anonymous volume at a target. It is deterministic, so a recreated container gets the same
+    /// volume.
     public static func anonymousName(_ target: String, _ task: TaskID) -> String {
         anonymousPrefix(task) + ContentDigest(hashing: Array(target.utf8)).short
     }
 
-    /// The propagation of a bind, which is `rslave` in place of the default for folders that contain this node's volumes, or are in one:
-    /// a private copy of a volume's mount would outlive the volume's last user.
+    /// The propagation of a bind. The default becomes `rslave` for paths that contain this node's volumes or are inside
+    /// one, because a private copy of a volume's mount would outlive the volume's last user.
     public func propagation(_ wanted: BindPropagation, ofBind path: String) -> BindPropagation {
         wanted == .rprivate && mayHaveMounts(below: path) ? .rslave : wanted
     }
 
-    /// Notes which of a task's volumes with a name hold its image's own data.
+    /// Records which of a task's named volumes are mounted at its image's `VOLUME` paths.
     func note(_ task: ClusterTask, declared: [String]) {
         guard task.serviceID.value != 0 else { return }
         let places = Set(declared.map(\.pathNames))
@@ -37,7 +38,7 @@ extension NodeVolumes {
 }
 
 extension ContainerSpec {
-    /// Volumes without a name for the targets that an image declares (`VOLUME`) and that have no mount of the service.
+    /// Anonymous volumes for the targets that an image declares (`VOLUME`) and that the service does not mount.
     ///
     /// Targets are compared as paths: `/data/` is `/data`. Those in /dev, /proc and /sys are left out: the runtime's own mounts there
     /// confine the container, and an image is not trusted to replace them.
@@ -51,10 +52,10 @@ extension ContainerSpec {
 }
 
 extension VolumeWish {
-    /// Nil for another mount than a volume.
+    /// Nil if the mount is not a volume.
     init?(_ mount: ClusterModel.Mount, of task: ClusterTask) {
         guard case .volume(let name, let copiesImageContent, let definition) = mount.source else { return nil }
-        // What the image has at that place belongs to no part of a volume.
+        // A subpath mount is never filled with the image's content.
         self.init(
             name: name.isEmpty ? NodeVolumes.anonymousName(mount.target, task.id) : name, target: mount.target,
             definition: definition, copiesImageContent: copiesImageContent && mount.subpath.isEmpty,
@@ -65,10 +66,10 @@ extension VolumeWish {
 }
 
 extension VolumeSlot {
-    /// Folders whose files no program expects to find again (FHS 3.0).
+    /// Directories for temporary files (FHS 3.0).
     private static let temporary = [["tmp"], ["var", "tmp"], ["run"], ["var", "run"], ["var", "cache"]]
 
-    /// Nil for a task that has no successor, and for temporary files.
+    /// Nil for plain containers and jobs, which have no successor, and for temporary directories.
     init?(of task: ClusterTask, at target: String) {
         let path = target.pathNames.map(String.init)
         guard task.serviceID.value != 0, !task.isOfJob, !Self.temporary.contains(where: { path.starts(with: $0) })

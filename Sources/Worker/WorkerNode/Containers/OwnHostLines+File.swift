@@ -4,9 +4,9 @@ import LinuxSystem
 public import Primitives
 
 extension OwnHostLines {
-    /// Changes the file of a container that exists. One that has brought a file of its own keeps that.
+    /// Updates the container's own addresses in its /etc/hosts. A user-supplied hosts file is left alone.
     ///
-    /// - Parameter folder: the container's.
+    /// - Parameter folder: the container's directory.
     public static func change(
         in folder: String, from former: [IPv4Address], to current: [IPv4Address], names: String
     ) throws(Failure) {
@@ -14,7 +14,7 @@ extension OwnHostLines {
         try rewrite(in: folder) { changed($0, from: former, to: current, names: names) }
     }
 
-    /// As ``change(in:from:to:names:)``, with any text, and any other file of a container's own in `/etc`.
+    /// Like ``change(in:from:to:names:)``, for any edit of any generated file in the container's `/etc`.
     public static func rewrite(
         in folder: String, _ name: String = "hosts", _ change: (String) -> String
     ) throws(Failure) {
@@ -25,7 +25,7 @@ extension OwnHostLines {
             let new = change(text)
             if new == text { return }
             let bytes = Array(new.utf8)
-            // It is mounted in the container, which would not see another file in its place.
+            // Write in place: the file is bind-mounted, so the container would not see a replacement.
             let file = try File.open(path, O_WRONLY)
             try file.write(all: bytes)
             try checked(ftruncate(file.number, off_t(bytes.count)))

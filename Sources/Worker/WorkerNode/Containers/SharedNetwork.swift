@@ -5,11 +5,11 @@ import LinuxSystem
 
 /// Containers without a network of their own.
 extension ContainerConfiguration {
-    /// Where the container finds names, which follows from whose network it is in.
+    /// Configures name resolution according to the container's network.
     ///
     /// - Parameters:
-    ///   - network: nil for networks of its own.
-    ///   - resolverFile: for one that has interfaces of its own.
+    ///   - network: the predefined network that it uses, if any.
+    ///   - resolverFile: the resolv.conf for a container with its own interfaces.
     public mutating func takeNames(in network: PredefinedNetwork?, _ spec: ContainerSpec, resolverFile: String) {
         switch network {
         case .host:
@@ -20,7 +20,7 @@ extension ContainerConfiguration {
         }
     }
 
-    /// In the node's network a container finds names as the node's programs do.
+    /// In the host's network, a container resolves names as the host does.
     private mutating func takeNamesOfNode(_ spec: ContainerSpec) {
         takeResolverOfNode(spec.dns)
         hostsFile = ContainerConfiguration.text("/etc/hosts") + spec.hosts.map { $0 + "\n" }.joined()

@@ -3,9 +3,9 @@ public import LinuxSystem
 public import Primitives
 
 extension CgroupLimits {
-    /// All that a task's container may use of this node.
+    /// The resource limits of a task's container.
     ///
-    /// - Throws: ``Failure`` naming what this node does not have.
+    /// - Throws: ``Failure`` naming a resource that this node lacks.
     public init(_ spec: TaskSpec) throws(Failure) {
         let limits = spec.limits
         self.init(
@@ -60,9 +60,9 @@ extension Int64 {
 
 extension ProcessorList {
     /// - Parameters:
-    ///   - what: `CPUs`, for the refusal.
-    ///   - file: says which there are.
-    /// - Returns: nil where nothing is asked for.
+    ///   - what: the resource's name in error messages, such as `CPUs`.
+    ///   - file: the sysfs file that lists the available ones.
+    /// - Returns: nil if `text` is empty.
     fileprivate static func checked(_ text: String, _ what: String, in file: String) throws(Failure) -> String? {
         guard !text.isEmpty else { return nil }
         let available = ((try? File.readText(file)) ?? "0").filter { !$0.isWhitespace }

@@ -5,9 +5,9 @@ import LinuxSystem
 import Primitives
 
 extension ContainerConfiguration {
-    /// What it has of this node beyond what every container has; its limits and its system calls are not among it.
+    /// Applies the host settings, except for resource limits and the seccomp profile.
     ///
-    /// - Throws: ``Failure`` naming what this node does not have.
+    /// - Throws: ``Failure`` naming a resource that this node lacks.
     mutating func apply(_ host: HostSettings) throws(Failure) {
         if host.sharesProcesses { namespaces.process = .host }
         if host.sharesHostname { namespaces.hostname = .host }
@@ -34,7 +34,7 @@ extension ContainerConfiguration {
 
     private mutating func applyPrivileges() {
         capabilities = .all
-        // After the devices that were asked for, which may have other names in the container.
+        // Append after the requested devices, which may have other names in the container.
         devices += HostDevices.all()
         deviceRules = [DeviceRule(.character, nil, nil, .all), DeviceRule(.block, nil, nil, .all)]
         maskedPaths = []

@@ -6,13 +6,13 @@ import Primitives
 
 /// Devices of this machine for a container.
 enum HostDevices {
-    /// What each container has of its own below /dev, or must not see.
+    /// Entries of /dev that each container has its own copy of, or must not see.
     private static let leftOut: Set<String> = ["console", "fd", "mqueue", "pts", "ptmx", "shm"]
 
     /// All of /dev, for a privileged container.
     static func all() -> [LaunchDevice] { devices(below: "/dev", at: "/dev") }
 
-    /// A device, or all below a folder.
+    /// Resolves a requested device, or all devices below a requested directory.
     static func found(_ wanted: HostDevice) throws(Failure) -> (devices: [LaunchDevice], rules: [DeviceRule]) {
         let source = wanted.path
         guard File.exists(source) else {
@@ -50,7 +50,7 @@ enum HostDevices {
         ((try? File.names(in: folder)) ?? []).filter { folder != "/dev" || !leftOut.contains($0) }.flatMap { name in
             let (path, place) = ("\(folder)/\(name)", "\(target)/\(name)")
             var status = stat()
-            // A link leads to what is met by itself, or out of the folder.
+            // Skip symlinks: their targets are either listed anyway or outside the directory.
             guard lstat(path, &status) == 0 else { return [LaunchDevice]() }
             if status.st_mode & S_IFMT == S_IFDIR { return devices(below: path, at: place) }
             return device(path, at: place, status).map { [$0] } ?? []
@@ -71,7 +71,7 @@ enum HostDevices {
             user: status.st_uid, group: status.st_gid)
     }
 
-    /// Of a block device, for limits of its use.
+    /// Resolves a block device's numbers, for I/O limits.
     static func block(_ path: String, value: UInt64) throws(Failure) -> BlockDeviceValue {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFBLK else {
@@ -81,7 +81,7 @@ enum HostDevices {
         return BlockDeviceValue(major: major, minor: minor, value: value)
     }
 
-    /// As makedev(3) of glibc lays them out.
+    /// Decodes the layout of glibc's makedev(3).
     private static func numbers(of device: dev_t) -> (major: UInt32, minor: UInt32) {
         let number = UInt64(device)
         let major = number >> 8 & 0xfff | number >> 32 & 0xffff_f000

@@ -4,7 +4,7 @@ import LinuxSystem
 public import Primitives
 public import SeccompProfiles
 
-/// A seccomp profile as Docker's users write it, in JSON.
+/// A seccomp profile in Docker's JSON format.
 struct SeccompFile: Codable, Sendable {
     struct Rule: Codable, Sendable {
         var name: String?
@@ -35,8 +35,8 @@ struct SeccompFile: Codable, Sendable {
 }
 
 extension SeccompProfile {
-    /// - Parameter capabilities: with `CAP_`; parts of a profile are for containers that have some, or have not.
-    /// - Throws: ``Failure`` naming what of it cannot be had.
+    /// - Parameter capabilities: the container's, with the `CAP_` prefix; rules can depend on them.
+    /// - Throws: ``Failure`` naming the invalid or unsupported part of the profile.
     public init(json text: String, capabilities: Set<String>) throws(Failure) {
         let file: SeccompFile
         do throws(Failure) {
@@ -58,7 +58,7 @@ extension SeccompProfile {
 
 extension SeccompFile.Rule {
     fileprivate func applies(to capabilities: Set<String>) throws(Failure) -> Bool {
-        // All that it includes must hold, and nothing that it excludes may.
+        // All `includes` conditions must hold, and no `excludes` condition may.
         if let wanted = includes?.caps, !capabilities.isSuperset(of: wanted) { return false }
         if let unwanted = excludes?.caps, !capabilities.isDisjoint(with: unwanted) { return false }
         if let arches = includes?.arches, !arches.isEmpty, !arches.contains(Self.architecture) { return false }

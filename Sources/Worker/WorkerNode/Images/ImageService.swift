@@ -4,7 +4,7 @@ public import GRPCCore
 import ImageStore
 import Primitives
 
-/// Gives other nodes the parts of this node's images, by their digests.
+/// Serves the blobs of this node's images to other nodes, by digest.
 struct ImageService: RegistrableRPCService {
     let images: LocalImages
 
@@ -28,6 +28,6 @@ struct ImageService: RegistrableRPCService {
 }
 
 extension ContainerTasks {
-    /// What every node offers on its listener beside its tasks' logs.
+    /// The image service, which every node offers on its listener.
     public var imageService: any RegistrableRPCService { ImageService(images: images) }
 }

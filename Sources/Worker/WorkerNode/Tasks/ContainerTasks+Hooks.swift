@@ -7,21 +7,21 @@ import LinuxSystem
 import Logging
 import Primitives
 
-/// Programs that a service has run in its containers beside their own.
+/// A service's post_start and pre_stop hooks.
 extension ContainerTasks {
-    /// - Throws: ``Failure`` naming the first one that fails; none where the container has ended by itself meanwhile.
+    /// - Throws: ``Failure`` naming the first hook that fails, unless the container itself has exited meanwhile.
     func runStartHooks(of task: ClusterTask, in container: Container) async throws {
         for hook in task.spec.container.startHooks {
             guard let fault = await fault(of: hook, in: container, within: WorkerLimits.startHookTime) else { continue }
-            // Its own end tells more than that of a program which ended with it.
+            // The container's exit says more than the failure of a hook that died with it.
             if try await container.wait(upTo: WorkerLimits.containerEndWait) != nil { return }
             throw Failure(.failedPrecondition, "post_start: \(fault)")
         }
     }
 
-    /// Whatever becomes of them, the container is stopped then.
+    /// Runs the pre_stop hooks. The container is stopped afterwards even if they fail.
     ///
-    /// - Returns: what is left of its time to stop.
+    /// - Returns: the remaining grace period.
     func runStopHooks(of task: TaskID, in container: Container, grace: Duration) async -> Duration {
         let hooks = records[task]?.task.spec.container.stopHooks ?? []
         guard !hooks.isEmpty, container.startedAt != nil, container.process.isAlive else { return grace }
@@ -39,9 +39,9 @@ extension ContainerTasks {
         return max(end - Clock.now, min(grace, WorkerLimits.graceAfterHooks))
     }
 
-    /// Runs it to its end.
+    /// Runs a hook to completion.
     ///
-    /// - Returns: nil where it has ended with 0, else what went wrong.
+    /// - Returns: nil if it exited with 0, otherwise a description of the failure.
     private func fault(of hook: ContainerHook, in container: Container, within limit: Duration) async -> String? {
         let name = hook.command.joined(separator: " ")
         do {
@@ -69,7 +69,7 @@ extension ContainerTasks {
             group.addTask { try await program.wait() }
             group.addTask {
                 try await Task.sleep(for: limit)
-                // The other one hears of its end.
+                // The other child task then sees the exit.
                 Glibc.kill(program.pid, SIGKILL)
                 return nil
             }
@@ -81,6 +81,6 @@ extension ContainerTasks {
 }
 
 extension TaskRecord {
-    /// Whether it was in their midst when the record was written.
+    /// Whether the post_start hooks may have been running when the record was written.
     var isRunningStartHooks: Bool { phase == .starting && !task.spec.container.startHooks.isEmpty }
 }

@@ -6,14 +6,15 @@ import NodeNetwork
 import Primitives
 
 extension ContainerTasks {
-    /// What its spec leaves to the node: the host's address in its hosts, and placeholders in its mounts.
+    /// Resolves the node-specific parts of a spec: the host's address in its hosts entries, and placeholders in its
+    /// mounts.
     public func asOnThisNode(_ task: ClusterTask) -> ClusterTask {
         var own = task.withOwnMounts(on: identity)
         own.spec.container = own.spec.container.withHostGateway(NodeNetwork.hostAddress.description)
         return own
     }
 
-    /// Limits that this node's kernel does not know are left out, as those of plain containers; here the log tells it.
+    /// Logs the limits that this node's kernel does not support. They are ignored, as for plain containers.
     func reportMissing(_ limits: CgroupLimits, of task: ClusterTask) async {
         guard task.spec.container.hasHostSettings else { return }
         do {

@@ -3,9 +3,10 @@ import ClusterModel
 public import ImageStore
 import Primitives
 
-/// The images that a task's container is made of.
+/// The images of tasks' containers.
 extension ContainerTasks {
-    /// An image that is here is not asked for again: the service's reference is pinned by its digest.
+    /// Pulls an image unless it is present. No update check is needed, because the service's reference is pinned by
+    /// digest.
     func image(_ name: String, for task: ClusterTask) async throws -> ImageSummary {
         let reference = try ImageReference(parsing: name)
         if await images.contains(reference) { return try await images.inspect(name) }
@@ -14,8 +15,8 @@ extension ContainerTasks {
             reference, credentials: account.map { RegistryCredentials(username: $0.username, password: $0.password) })
     }
 
-    /// The images of containers that have not ended, and those that these mount. Also of the last one that each service had here: what comes
-    /// next, after a failure or as a job's next run, is mostly made of the same, which may be in no registry.
+    /// The images that unfinished tasks run or mount, and those of each service's last finished task here. A
+    /// replacement or a job's next run usually needs the same image, which may not be in any registry.
     public var imagesInUse: [ContentDigest: ImageUser] {
         let users = (records.unended + records.lastEnded).flatMap { record in
             let task = record.task
@@ -27,7 +28,7 @@ extension ContainerTasks {
         return Dictionary(users) { min($0, $1) }
     }
 
-    /// The ids of those that it mounts, by the container's path.
+    /// The ids of the images that the task mounts, by target path.
     func mountedImages(of task: ClusterTask) async throws -> [String: ContentDigest] {
         var found: [String: ContentDigest] = [:]
         for mount in task.spec.container.mounts {
@@ -39,7 +40,7 @@ extension ContainerTasks {
 }
 
 extension LocalImages {
-    /// As ``layersForMount(imageID:)``, of several by the same keys.
+    /// Like ``layersForMount(imageID:)``, for several images; keys are preserved.
     public func layersForMount(imageIDs: [String: ContentDigest]) throws -> [String: [String]] {
         try imageIDs.mapValues { try layersForMount(imageID: $0) }
     }

@@ -6,9 +6,9 @@ import Logging
 import NodeNetwork
 import Primitives
 
-/// Whether tasks take clients. Programs of the container's are needed for commands alone.
+/// Readiness probes. Only command probes run a program in the container.
 extension ContainerTasks {
-    /// Asks whether it takes clients: nil where it does, else why it does not.
+    /// Runs a readiness probe: nil if the task is ready, otherwise the reason.
     func fault(of task: TaskID, _ readiness: Readiness) async -> String? {
         guard let container = container(of: task) else { return "there is no container of it here" }
         do {
@@ -30,7 +30,7 @@ extension ContainerTasks {
         } catch let failure as Failure { return failure.message } catch { return "\(error)" }
     }
 
-    /// Returns when the task's program listens at these TCP ports, has ended, or takes too long.
+    /// Returns when the task's program listens on these TCP ports, exits, or times out.
     func awaitListener(of task: TaskID, at ports: [UInt16]) async {
         guard let container = container(of: task) else { return }
         var deadline = Clock.now + WorkerLimits.listenTime
@@ -50,7 +50,7 @@ extension ContainerTasks {
 
     private func addresses(of task: TaskID) -> [IPv4Address] { records[task]?.task.networks.map(\.address) ?? [] }
 
-    /// Lets the ports of this node lead to it, or not any more.
+    /// Enables or disables forwarding from this node's ports to the task.
     func admit(_ task: TaskID, _ isReady: Bool) async {
         do {
             try await network.admit(task, isReady)

@@ -10,9 +10,9 @@ import NodeVolumes
 import Primitives
 import Synchronization
 
-/// What a restarted daemon finds of an earlier run.
+/// Recovery after a daemon restart.
 extension ContainerTasks {
-    /// Tasks that an earlier run of the daemon left, with what has become of their containers.
+    /// Loads the tasks of an earlier run of the daemon, with the current state of their containers.
     func restore() async throws -> [(record: TaskRecord, container: RestoredContainer)] {
         var result: [(record: TaskRecord, container: RestoredContainer)] = []
         var attached: [NodeNetwork.RunningTask] = []
@@ -39,7 +39,7 @@ extension ContainerTasks {
                     await host.resume(
                         container, as: record.task, isReady: record.status.container?.isReady ?? true))
             case .created(let container):
-                // Its network was being made when the daemon ended: it is made again from the beginning.
+                // The daemon may have exited while setting up its network: recreate it from scratch.
                 do { try await container.remove() } catch {
                     log.error("cannot remove container \(container.id), left from before: \(error)")
                 }
@@ -47,7 +47,7 @@ extension ContainerTasks {
             }
             result.append((record, RestoredContainer(found)))
         }
-        // Also of those that have ended, however that was: their collector may not have all lines yet.
+        // Include exited and lost containers: their collector may not have all lines yet.
         for (record, _) in result where runtime.hasFolder(of: ContainerTasks.containerID(of: record.task.id)) {
             forwardLog(of: record)
         }
@@ -59,7 +59,7 @@ extension ContainerTasks {
         return result
     }
 
-    /// Brings what is mounted in line with the containers that were found.
+    /// Reconciles volume mounts with the containers that were found.
     private func settleVolumes(_ found: [(record: TaskRecord, container: RestoredContainer)]) async {
         var running: [String: Bool] = [:]
         for (record, container) in found {
@@ -73,7 +73,7 @@ extension ContainerTasks {
                 try volumes.adopt(names, anonymousPrefix: NodeVolumes.anonymousPrefix(task.id), for: user)
             } catch { log.error("volumes of task \(task.name): \(error)") }
         }
-        // The newest ones first: those are what the next tasks are to get.
+        // Running tasks first, then the newest: their volumes are the ones that the next tasks inherit.
         let newest = found.sorted { a, b in
             let isRunning = (
                 running[VolumeUser(a.record.task).id] == true, running[VolumeUser(b.record.task).id] == true
@@ -86,7 +86,8 @@ extension ContainerTasks {
         await volumes.settle(.task, running)
     }
 
-    /// For tasks of versions before slots had volumes, and for what is known only of containers.
+    /// Assigns volumes to slots for tasks from releases without slot volumes, and restores volume usage that is not
+    /// persisted.
     private func assignVolumes(of task: ClusterTask, isRunning: Bool) async {
         let task = asOnThisNode(task)
         let spec = task.spec.container

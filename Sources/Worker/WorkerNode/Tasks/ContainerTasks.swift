@@ -11,7 +11,7 @@ public import NodeVolumes
 public import Primitives
 import Synchronization
 
-/// Tasks as containers of this machine, for their agent.
+/// Runs the agent's tasks as containers on this machine.
 public final class ContainerTasks: Sendable {
     let host: ContainerHost
     let images: LocalImages
@@ -27,16 +27,16 @@ public final class ContainerTasks: Sendable {
     private let healthLogs = Mutex<[TaskID: Docker.Health]>([:])
     private let networks = Mutex<[NetworkID: Network]>([:])
 
-    /// What happens to a task's container.
+    /// A lifecycle event of a task's container.
     public enum Notice: Hashable, Sendable {
         case created, removed
-        /// Before its first line: clients ask for its log since then.
+        /// The start time precedes the first log line, because clients request the log since that time.
         case started(Timestamp?)
         case health(HealthState)
         case ended(ExitRecord)
     }
 
-    /// - Parameter tell: called for each container, in the order in which it happens to it.
+    /// - Parameter tell: receives each container's events, in order.
     public init(
         runtime: ContainerRuntime, images: LocalImages, volumes: NodeVolumes, recordsFolder: String,
         network: ClusterNetwork, identity: NodeNames, apiSocket: String, logs: LogDefaults, log: Logger,
@@ -56,12 +56,14 @@ public final class ContainerTasks: Sendable {
         self.machine = machine
     }
 
-    /// The container's id follows from the task's, so that one that was half made when the daemon ended is found.
+    /// Derives the container's id from the task's, so that a half-created container can be found after a daemon
+    /// restart.
     public static func containerID(of task: TaskID) -> String {
         ContentDigest(hashing: Array(task.description.utf8)).hex
     }
 
-    /// A task that is in no network of the cluster's finds itself by its hostname, too. It has its address only once it is attached.
+    /// Adds the address of a task without cluster networks to its /etc/hosts, so that its hostname resolves. The
+    /// address is known only after attaching.
     private func noteLoneAddress(of task: ClusterTask, _ configuration: ContainerConfiguration) async {
         guard let address = await network.loneAddress(of: task.id) else { return }
         do {
@@ -73,49 +75,49 @@ public final class ContainerTasks: Sendable {
 
     public var volumes: NodeVolumes { host.volumes }
     var runtime: ContainerRuntime { host.runtime }
-    /// The node's volumes that later tasks may want, sorted by name.
+    /// The node's volumes that later tasks may need, sorted by name.
     var reportedVolumes: [NodeVolume] { volumes.reported }
     public func describe() async throws -> NodeDescription { try await machine() }
-    /// Keeps the record for ``restore()``.
+    /// Persists the record for ``restore()``.
     func save(_ record: TaskRecord) throws { try records.save(record) }
-    /// Who else is in the networks of this node's tasks.
+    /// Applies the managers' view of the networks that this node's tasks are in.
     func update(_ view: NetworkView) async throws {
         networks.withLock { $0 = Dictionary(view.networks.map { ($0.id, $0) }) { first, _ in first } }
         try await network.update(view)
     }
 
-    /// One that a task of this node is in.
+    /// A network that a task of this node is in.
     public func network(with id: NetworkID) -> Network? { networks.withLock { $0[id] } }
-    /// All of them, and `ingress`.
+    /// All networks of this node's tasks, and `ingress`.
     public var knownNetworks: [Network] { networks.withLock { $0.values.sorted { $0.spec.name < $1.spec.name } } }
 
-    /// The tasks that have a container here, running or ended, with its id.
+    /// The tasks that have a running or exited container here, with the container's id.
     public var recordsOfContainers: [(id: String, record: TaskRecord)] {
         records.byContainer.filter { $0.value.status.container != nil }
             .map { (id: $0.key, record: $0.value) }.sorted { $0.record.task.id < $1.record.task.id }
     }
 
-    /// The same for one of them.
+    /// The record of the task that owns a container.
     public func record(ofContainer id: String) -> TaskRecord? {
         records.record(ofContainer: id).flatMap { $0.status.container == nil ? nil : $0 }
     }
 
-    /// When the task's container was made on this node, and how it ended; nil for what is not known.
+    /// The creation time and exit record of the task's container; each is nil if unknown.
     public func times(of task: TaskID) -> (createdAt: Timestamp?, exit: ExitRecord?) {
         (try? runtime.records(of: ContainerTasks.containerID(of: task))) ?? (nil, nil)
     }
 
-    /// Of its container.
+    /// The directory of the task's container.
     public func folder(of task: TaskID) -> String { runtime.folder(of: ContainerTasks.containerID(of: task)) }
 
-    // MARK: Use
+    // MARK: Images
 
-    /// What its container was made of; its name may lead to another image by now. Empty where that is not known.
+    /// The id of the image that the container was created from; the name may refer to another by now. Empty if unknown.
     public func imageID(of task: TaskID) -> String { records.image(of: task)?.description ?? "" }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Pulls the image and makes the container, not yet started. Honours cancellation.
+    /// Pulls the image and creates the container without starting it. Honours cancellation.
     func prepare(_ task: ClusterTask, secrets: [Secret], configs: [Config]) async throws -> PreparedContainer {
         let id = ContainerTasks.containerID(of: task.id)
         var own = asOnThisNode(task)
@@ -130,7 +132,7 @@ public final class ContainerTasks: Sendable {
             layers: try await images.layersForMount(imageID: image.id),
             mountedImages: try await images.layersForMount(imageIDs: mounted), apiSocket: apiSocket, node: identity,
             secrets: secrets, configs: configs)
-        // Of an attempt that was cut off.
+        // Remove leftovers of an interrupted attempt.
         try await runtime.remove(id)
         let configuration = try await host.configuration(plan) { configuration in
             configuration.takeNames(
@@ -157,7 +159,7 @@ public final class ContainerTasks: Sendable {
             hasEmptyStorage: made.hasEmptyStorage, logDriver: own.spec.logDriver)
     }
 
-    /// The task's container, running or ended; nil where this run of the daemon has not seen it run.
+    /// The task's container, running or exited; nil if this run of the daemon has not seen it run.
     public func container(of task: TaskID) -> Container? { containers.withLock { $0[task] } }
 
     private func find(_ task: TaskID) throws -> (container: Container, record: TaskRecord) {
@@ -183,7 +185,7 @@ public final class ContainerTasks: Sendable {
         return ContainerStatus(container)
     }
 
-    /// Returns when the container has ended.
+    /// Returns when the container has exited.
     func waitForExit(of id: TaskID) async throws -> ContainerExit {
         let (container, record) = try find(id)
         // The `die` event precedes the unmounts, which may wait for a volume plugin. `awaitEnd` throws the same error again.
@@ -192,13 +194,13 @@ public final class ContainerTasks: Sendable {
         return ContainerExit(exit)
     }
 
-    /// Ends this daemon's part of the network; containers go on talking.
+    /// Stops log forwarding and this daemon's part of the network; container traffic continues.
     public func stop() async {
         await host.stop()
         await network.stop()
     }
 
-    /// Leaves nothing behind of network and containers.
+    /// Removes all containers, task records and network state.
     public func removeEverything() async throws {
         networks.withLock { $0 = [:] }
         for id in try await runtime.list() { try await runtime.remove(id) }
@@ -209,7 +211,7 @@ public final class ContainerTasks: Sendable {
         try await network.removeAll()
     }
 
-    /// Runs a health check; nil where the container has ended.
+    /// Runs a health check; nil if the container has exited.
     func probe(_ task: TaskID, _ check: Healthcheck, timeout: Duration) async -> Docker.Health.Probe? {
         guard let container = container(of: task) else { return nil }
         return await host.probe(container, check.test, timeout: timeout)
@@ -239,14 +241,15 @@ public final class ContainerTasks: Sendable {
         return (try? await images.inspect(image).config.stopSignal) ?? ""
     }
 
-    /// Removes the container and everything it left. A task that was never prepared is no error.
+    /// Removes the container and its resources. Succeeds for a task that was never prepared.
     func remove(_ task: TaskID) async throws {
         let id = ContainerTasks.containerID(of: task)
         containers.withLock { _ = $0.removeValue(forKey: task) }
         healthLogs.withLock { $0[task] = nil }
         await host.leaveNetworks(task)
         try await host.remove(id)
-        // Only tasks of removed services are told to go for good, or go without a word.
+        // Only tasks of removed services have a desired state other than `shutdown` here: they are marked for removal
+        // or simply unassigned.
         let removed = records[task].flatMap { $0.task.desiredState == .shutdown ? nil : $0.task.serviceID }
         try await volumes.release(id, isSlotGone: removed != nil)
         if let removed, removed.value != 0 { volumes.abandon(removed) }
@@ -254,10 +257,10 @@ public final class ContainerTasks: Sendable {
         try records.remove(task)
     }
 
-    /// What tasks use; those that do not run are left out.
+    /// The resource usage of tasks; those that do not run are omitted.
     func usage(of tasks: [TaskID]) async -> [TaskID: TaskMeter.Reading] {
         let running = tasks.compactMap { task in container(of: task).map { (task: task, container: $0) } }
-        // Made for each look: what a container has open would be held beyond its end.
+        // Use new gauges for each sample: cached files would stay open after a container's exit.
         guard let readings = try? await ContainerGauges().read(running.map(\.container)) else { return [:] }
         var found: [TaskID: TaskMeter.Reading] = [:]
         for (task, reading) in zip(running.map(\.task), readings) {
@@ -280,32 +283,32 @@ public final class ContainerTasks: Sendable {
             containerID: ContainerTasks.containerID(of: task.id), containerName: task.name,
             imageID: imageID(of: task.id), imageName: spec.image)
         source.command = (spec.command + spec.arguments).joined(separator: " ")
-        // Managers do not tell nodes when a task was made; 1970 would be wrong.
+        // Managers do not send a task's creation time to nodes; omit it instead of reporting 1970.
         if task.meta.createdAt.nanoseconds != 0 { source.created = task.meta.createdAt.rfc3339 }
         source.labels = spec.labels.merging(task.containerLabels) { $1 }
         source.environment = spec.environment
         host.forwardLog(record.logDriver, from: source)
     }
 
-    /// The task's log, oldest line first; ends with the log, or with the task where it is followed.
+    /// The task's log, oldest line first. It ends at the last line or, when following, when the task exits.
     public func logs(of task: TaskID, _ query: LogQuery) throws -> TaskLog {
         TaskLog(try runtime.log(of: ContainerTasks.containerID(of: task)), query)
     }
 }
 
-/// A container that is made and not started.
+/// A container that is created but not started.
 struct PreparedContainer {
     var status: ContainerStatus
-    /// What its image says of its health.
+    /// The health check defined by its image.
     var imageHealthcheck: Healthcheck?
-    /// Its program may be about to set up its data.
+    /// A data mount is empty, so the program may be about to initialize it.
     var hasEmptyStorage: Bool
-    /// Where its lines go, with what the service leaves to the node.
+    /// The effective log driver, with the node's defaults applied.
     var logDriver: LogDriver?
 }
 
 extension Healthcheck {
-    /// What an image's configuration says; a part that it leaves out is zero.
+    /// Converts an image's health check; unset fields become zero.
     public init(_ image: ImageConfig.Healthcheck) {
         self.init(
             test: image.test, interval: image.interval ?? .zero, timeout: image.timeout ?? .zero,
@@ -319,7 +322,7 @@ extension ContainerStatus {
 }
 
 extension ClusterTask {
-    /// What Docker adds to the labels of a task's container.
+    /// The labels that Docker adds to a task's container.
     public var containerLabels: [String: String] {
         [
             "com.docker.swarm.node.id": nodeID?.description ?? "", "com.docker.swarm.service.id": serviceID.description,

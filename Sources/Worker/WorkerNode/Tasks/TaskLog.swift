@@ -1,7 +1,7 @@
 public import ContainerRuntime
 public import Primitives
 
-/// A container's lines, read from its log as they are asked for: a reader that is slow holds up nothing and fills no memory.
+/// A container's log lines, read on demand: a slow reader neither blocks the container nor fills memory.
 public struct TaskLog: AsyncSequence, Sendable {
     private let entries: ContainerLog.Entries
     private let query: LogQuery
@@ -13,12 +13,11 @@ public struct TaskLog: AsyncSequence, Sendable {
 
     public func makeAsyncIterator() -> Iterator { Iterator(lines: entries.makeAsyncIterator(), query: query) }
 
-    /// A place in the log.
     public struct Iterator: AsyncIteratorProtocol, Sendable {
         fileprivate var lines: ContainerLog.Iterator
         fileprivate let query: LogQuery
 
-        /// Opens the log now, so that all of it is read though the container is removed meanwhile.
+        /// Opens the log now, so that it can be read completely even if the container is removed meanwhile.
         public mutating func open() async throws { try await lines.open() }
 
         public mutating func next() async throws -> LogEntry? {
@@ -28,7 +27,8 @@ public struct TaskLog: AsyncSequence, Sendable {
             return nil
         }
 
-        /// The next line that was there before it was opened. ``next()`` goes on behind the last one, where the log is followed.
+        /// The next line that existed when the log was opened. When following, ``next()`` continues after the last of
+        /// these.
         mutating func nextOfPast() async throws -> LogEntry? {
             while let entry = try await lines.nextOfPast() {
                 if isWanted(entry) { return entry }
@@ -42,12 +42,12 @@ public struct TaskLog: AsyncSequence, Sendable {
     }
 }
 
-/// Which lines of a log.
+/// Selects lines of a log.
 public struct LogQuery: Hashable, Sendable {
     public var stdout: Bool
     public var stderr: Bool
     public var follow: Bool
-    /// The newest so many; nil is all.
+    /// The number of final lines; nil means all.
     public var tail: Int?
     public var since: Timestamp?
     public var until: Timestamp?

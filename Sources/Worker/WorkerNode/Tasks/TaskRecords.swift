@@ -6,10 +6,10 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// The agent's records, a file a task, for the daemon's next life.
+/// The agent's task records, persisted as one file per task so that they survive a daemon restart.
 final class TaskRecords: Sendable {
     private let folder: String
-    /// By the ids of the containers that the tasks have, or are to have.
+    /// Keyed by the id of the task's current or future container.
     private let known = Mutex<[String: TaskRecord]>([:])
 
     init(folder: String) throws {
@@ -33,7 +33,7 @@ final class TaskRecords: Sendable {
     func save(_ record: TaskRecord) throws {
         note(record)
         do {
-            // After a power cut its container is gone, and the managers know how far the task was, or how it ended.
+            // No fsync: a power failure ends the container, and the managers know the task's last state.
             try File.replace("\(folder)/\(record.task.id)", with: record.encoded, isDurable: false)
         } catch { throw Failure(.internal, "cannot write \(folder)/\(record.task.id): \(error)") }
     }
@@ -48,7 +48,7 @@ final class TaskRecords: Sendable {
         } catch { throw Failure(.internal, "cannot remove \(folder)/\(task): \(error)") }
     }
 
-    /// Tasks that have, or are about to have, a container that has not ended.
+    /// Tasks that have, or are about to have, a container that has not exited.
     var unended: [TaskRecord] {
         all.filter { record in
             switch record.phase {
@@ -58,7 +58,7 @@ final class TaskRecords: Sendable {
         }
     }
 
-    /// Of each service the newest task that has ended and had an image.
+    /// For each service, the newest finished task that has a recorded image.
     var lastEnded: [TaskRecord] {
         var newest: [ServiceID: TaskRecord] = [:]
         for record in all where record.phase == .ended && image(of: record.task.id) != nil {
@@ -74,7 +74,8 @@ final class TaskRecords: Sendable {
     private func imageFile(_ task: TaskID) -> String { "\(folder)/\(task).image" }
     private func mountedFile(_ task: TaskID) -> String { "\(folder)/\(task).mounted" }
 
-    /// Notes which image the task's container is made of, and which ones it mounts: their names may lead to others later.
+    /// Records the ids of the container's image and of its mounted images, because their names may later refer to
+    /// others.
     func save(image: ContentDigest, mounted: [ContentDigest], of task: TaskID) throws {
         do {
             try File.replace(imageFile(task), with: Array(image.description.utf8), isDurable: false)
@@ -88,7 +89,7 @@ final class TaskRecords: Sendable {
         (try? File.readText(imageFile(task))).flatMap { ContentDigest($0) }
     }
 
-    /// Also those that its container mounts.
+    /// The container's image and the images that it mounts.
     func images(of task: TaskID) -> [ContentDigest] {
         let mounted = (try? File.readText(mountedFile(task))) ?? ""
         return [image(of: task)].compactMap { $0 }
@@ -105,7 +106,7 @@ final class TaskRecords: Sendable {
                 return try? TaskRecord(
                     encoded: try File.read("\(folder)/\(name)", maximumBytes: WorkerLimits.recordBytes))
             }
-            // What belongs to no record is left from a crash.
+            // Files that belong to no record are left over from a crash.
             let kept = Set(records.flatMap { ["\($0.task.id)", "\($0.task.id).image", "\($0.task.id).mounted"] })
             for name in names where !kept.contains(name) { try File.remove("\(folder)/\(name)") }
         } catch { throw Failure(.internal, "cannot read \(folder): \(error)") }
@@ -115,8 +116,9 @@ final class TaskRecords: Sendable {
 }
 
 extension TaskRecord {
-    /// Version, phase, the task as assigned, and once more with what was reported of it, the health check and the log driver in force. The
-    /// environment and registries' accounts stay in memory: a container that was lost is replaced, never made again from here.
+    /// The version, phase and task as assigned, then the task again with its reported status and effective health check
+    /// and log driver. The environment and registry credentials stay in memory: a lost container is replaced, never
+    /// recreated from its record.
     var encoded: [UInt8] {
         var task = task
         task.spec.container.registryAuth = nil
@@ -155,7 +157,8 @@ extension TaskRecord {
 }
 
 extension TaskRecord.Phase {
-    /// By their numbers in records. The second `running` is of a drain, which goes on so: what is wanted of the task is looked at again.
+    /// The phases by their number in a record. The second `running` stands for `draining`: such a task is restored as
+    /// running and then reconciled again.
     private static let numbered: [Self] = [
         .accepted, .preparing, .prepared, .starting, .running, .running, .stopping, .ended, .removing,
     ]
