@@ -28,7 +28,7 @@ public struct HostReadings: Hashable, Sendable {
     public var hasLegacyRules = false
     public var nameservers = 1
 
-    // MARK: The rest
+    // MARK: Other readings
 
     /// Expiry of the cluster's root certificate; nil if the node is in no cluster, or the certificate is unreadable.
     public var rootEnd: Timestamp?

@@ -1,86 +1,88 @@
-/// Every bound of this module.
+/// All limits of this module.
 enum CommandLimits {
-    /// A whole answer that is not a stream.
+    /// Size of a response that is not a stream.
     static let answerBytes = 64 << 20
     static let connectSeconds: Int64 = 10
-    /// Without a word, before a command says what it waits for.
+    /// Time without output before a command says what it is waiting for.
     static let silenceSeconds = 3
-    /// The same of a registry, which is asked for ``imageAnswerSeconds`` at the most.
+    /// The same delay for a registry lookup, which times out after ``imageAnswerSeconds``.
     static let imageSilenceSeconds = 1
-    /// How often a service is asked about while a command waits for it.
+    /// Poll interval while a command waits for a service.
     static let pollMilliseconds = 200
     /// How long a new service must keep running before the command calls it done.
     static let settleMilliseconds = 1000
     /// How long a command waits unless `--timeout` says otherwise.
     static let waitSeconds = 300
-    /// For a service to start that others only want to have started before them; then these are deployed all the same.
+    /// Timeout for a `service_started` dependency. Its dependents are then deployed anyway.
     static let startWaitSeconds = 60
-    /// How often a change is made anew because somebody else's came between.
+    /// Attempts of an update that conflicts with concurrent changes.
     static let writeAttempts = 10
-    /// Of the log of an x-pre-deploy that fails.
+    /// Log lines shown for a failed x-pre-deploy.
     static let hookLines = 20
-    /// Of the log of a task that has failed.
+    /// Log lines shown for a failed task.
     static let failureLines = 10
-    /// For a deployment to remove the job of its x-pre-deploy once that has ended, before another one does.
+    /// Time a deployment has to remove its finished x-pre-deploy job before another deployment does.
     static let jobRemovalSeconds = 3
-    /// Tasks with the same fault that a message names.
+    /// Tasks with the same error that a message names.
     static let namedTasks = 3
-    /// A column is not cut below this.
+    /// Minimum width of a truncated column.
     static let columnCharacters = 8
     static let shortIDCharacters = 12
-    /// A piece of an uploaded file.
+    /// Chunk size of uploads.
     static let uploadPieceBytes = 1 << 18
-    /// What is read or written at once of a program's streams.
+    /// Chunk size for a program's streams.
     static let streamPieceBytes = 1 << 16
-    /// The head of an answer that hands its connection over.
+    /// Size of the response head of a hijacked connection.
     static let answerHeadBytes = 1 << 16
-    /// For a client of a forwarded port to end its side once the program has.
+    /// Time for the client of a forwarded port to close its side after the program has.
     static let lastInputSeconds = 10
     /// How many containers of one command line are stopped, removed and so on at the same time.
     static let containersAtOnce = 50
-    /// To the daemon, at the same time: also for requests beside those of ``containersAtOnce`` and ``nodesAtOnce``.
+    /// Concurrent connections to the daemon. Leaves room for requests besides those of ``containersAtOnce`` and
+    /// ``nodesAtOnce``.
     static let connections = 60
-    /// How often somebody may ask this process to end before it does although its program goes on.
+    /// Interrupts after which this process exits although the attached program keeps running.
     static let interruptsMax = 3
-    /// Between two prints of `stats`.
+    /// Refresh interval of `stats`.
     static let statsMilliseconds = 1000
-    /// Of them `top` shows so many above services and tasks, however small the terminal is.
+    /// Nodes that `top` shows above services and tasks, however small the terminal is.
     static let topNodes = 4
-    /// How many nodes are asked at the same time, and in a second for what their tasks use.
+    /// Nodes queried concurrently; also the nodes queried for usage per second.
     static let nodesAtOnce = 50
-    /// For a node to say what its tasks use, or what runs in one of them. It takes a second to see how busy they are.
+    /// Timeout for a node to report its tasks' usage or a task's processes. Measuring CPU usage takes a second.
     static let nodeAnswerSeconds: Int64 = 5
-    /// For a node to compare its network with what it should be. Its network process may take 5 s of them.
+    /// Timeout for a node to compare its network with the desired state. Its network process may take 5 s of this.
     static let networkCheckSeconds: Int64 = 15
-    /// For a registry to say what an image's tag means now.
+    /// Timeout for a registry to resolve an image's tag.
     static let imageAnswerSeconds: Int64 = 5
-    /// How many images registries are asked for at the same time.
+    /// Concurrent image lookups at registries.
     static let imagesAtOnce = 20
-    /// A list in an archive of images, or an image's configuration.
+    /// Size of a manifest or image configuration in an image archive.
     static let archiveDocumentBytes: Int64 = 8 << 20
-    /// Of a request of the dashboard's page, and until it has come.
+    /// Size of a dashboard request, and the timeout for receiving it.
     static let dashboardRequestBytes = 16 << 10
     static let dashboardRequestSeconds: Int64 = 10
-    /// Lines of a service's log that it begins with, and that it is told after a break.
+    /// Log lines that the dashboard shows initially, and that it catches up on after an interruption.
     static let dashboardLines = 100
     static let dashboardMissedLines = 2_000
-    /// What waits for a browser that reads slowly: more than ``dashboardMissedLines``, which come at once.
+    /// Chunks buffered for a slow browser. Must exceed ``dashboardMissedLines``, which arrive at once.
     static let dashboardPieces = 4_096
-    /// Browsers that are logged in at the same time: another one takes the place of the oldest.
+    /// Concurrent sessions. A new one evicts the oldest.
     static let dashboardSessions = 100
     static let dashboardSessionSeconds: Int64 = 24 * 3600
-    /// Whoever guesses it controls the cluster.
+    /// Minimum password length: the password gives control of the cluster.
     static let dashboardPasswordCharacters = 12
-    /// Wrong passwords of one client: so many at once, then one in so many seconds. The same of all clients together.
+    /// Rate limit for wrong passwords: the burst, then the seconds per attempt. First per client, then for all clients
+    /// together.
     static let dashboardGuesses: Int64 = 5
     static let dashboardGuessSeconds: Int64 = 10
     static let dashboardGuessesOfAll: Int64 = 50
     static let dashboardGuessOfAllSeconds: Int64 = 1
-    /// Between two looks at the files of its certificate.
+    /// Interval at which the dashboard's certificate files are checked.
     static let dashboardCertificateSeconds = 60
     static let dashboardCertificateBytes = 1 << 20
     /// The size of a file that is named on the command line.
     static let inputFileBytes = 256 << 20
-    /// Of the firewall, for `check`.
+    /// Size of the firewall ruleset that `check` reads.
     static let rulesetBytes = 16 << 20
 }

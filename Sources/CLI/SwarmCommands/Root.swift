@@ -39,7 +39,7 @@ public struct Swarmctl: AsyncParsableCommand {
             """,
         groupedSubcommands: groups)
 
-    /// As `--help` lists them.
+    /// In the order of `--help`.
     private static let groups = [
         CommandGroup(
             name: "Cluster",
@@ -80,14 +80,15 @@ public struct Swarmctl: AsyncParsableCommand {
 
     public init() {}
 
-    /// What Docker's users type for the commands of `image`.
+    /// Docker's top-level aliases for the `image` commands.
     private static let shortNames = [
         "history": "history", "images": "ls", "import": "import", "load": "load", "pull": "pull", "push": "push",
         "rmi": "rm", "save": "save",
         "tag": "tag",
     ]
 
-    /// Options of the connection may come first, as with `docker`: they are put behind the command, which takes them.
+    /// Normalizes the arguments. As with `docker`, connection options may come first; they are moved after the command,
+    /// which parses them.
     static func placed(_ arguments: [String]) throws -> [String] {
         let names = ["-H", "--host", "--tlscacert", "--tlscert", "--tlskey"]
         var options: [String] = []
@@ -118,13 +119,13 @@ public struct Swarmctl: AsyncParsableCommand {
             let (given, words) = try spelling.arranged(rest)
             return given.contains("--help") ? ["help"] + command : command + options + given + words
         } catch var failure as CommandFailure where type is any ProgramCommand.Type {
-            // Other numbers are the program's.
+            // Lower exit codes are reserved for the program.
             failure.status = .notStarted
             throw failure
         }
     }
 
-    /// The command that a line begins with, and its names.
+    /// Returns the names and the type of the command at the start of the arguments.
     private static func command(in arguments: ArraySlice<String>) -> ([String], (any ParsableCommand.Type)?) {
         var names: [String] = []
         var type: (any ParsableCommand.Type)?
@@ -141,13 +142,13 @@ public struct Swarmctl: AsyncParsableCommand {
     /// Runs what the process's arguments ask for, and exits.
     public static func launch() async -> Never {
         var type: (any ParsableCommand.Type)?
-        // Swift reads them there. Without it, a command would be taken for a question for help.
+        // Swift reads the arguments from /proc. Without it, every command would look like a request for help.
         guard !CommandLine.arguments.isEmpty else {
             Console.error("swarmctl: cannot read the command line: /proc is not mounted (`mount -t proc proc /proc`)")
             Foundation.exit(CommandFailure.Status.refused.rawValue)
         }
         let given = Array(CommandLine.arguments.dropFirst())
-        // Not our parser's own: that would find it behind a program's name, too.
+        // Not ArgumentParser's `--version`, which would also match in a program's arguments.
         if [["-v"], ["--version"]].contains(given) {
             Console.line("swarmctl version \(VersionCommand.client)")
             Foundation.exit(0)
@@ -175,14 +176,14 @@ public struct Swarmctl: AsyncParsableCommand {
                 exit(withError: ValidationError(fault))
             }
             guard isWrong, type is any ProgramCommand.Type else { exit(withError: error) }
-            // Other numbers are the program's.
+            // Lower exit codes are reserved for the program.
             Console.error(fullMessage(for: error))
             Foundation.exit(CommandFailure.Status.notStarted.rawValue)
         }
     }
 }
 
-/// Why a command did not do what was asked.
+/// The error of a failed command.
 struct CommandFailure: Error, Hashable, CustomStringConvertible {
     enum Status: Int32, Hashable {
         case refused = 1
@@ -190,20 +191,20 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
         case timedOut = 3
         case unreachable = 4
         case wrongUsage = 64
-        /// As of `docker run`, whose other ones are the program's.
+        /// As in `docker run`, where the other exit codes are the program's.
         case notStarted = 125
         case notExecutable = 126
         case programMissing = 127
     }
 
     var status: Status
-    /// One line for each thing that is wrong; steps to take stand beneath it.
+    /// One line per problem, followed by any steps to take.
     var message: String
-    /// Also what the parser of arguments prints of one.
+    /// ArgumentParser also prints this.
     var description: String { message }
-    /// The answer's, where the daemon refused.
+    /// The HTTP status, if the daemon rejected the request.
     var httpStatus: Int?
-    /// Another command has changed what this one asked for. To undo it would undo the other's work.
+    /// Whether another command has overwritten this one's change, so that a rollback would undo the other's work.
     var isOvertaken = false
 
     init(_ message: String, status: Status = .refused) {
@@ -212,7 +213,7 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
     }
 }
 
-/// Where the daemon is.
+/// The options for connecting to the daemon.
 struct ConnectionOptions: ParsableArguments {
     @Option(
         name: [.customShort("H"), .long],

@@ -1,16 +1,16 @@
 import ArgumentParser
 import Primitives
 
-/// Names of commands that people know from Docker, and what is meant by those that there are not.
+/// Translates Docker's command names, and suggests alternatives for unknown commands.
 enum CommandNames {
-    /// What Docker has below `swarm`.
+    /// The subcommands of `docker swarm`, and their names here.
     private static let swarm = [
         "ca": "ca", "init": "init", "join": "join", "join-token": "token", "leave": "leave", "unlock": "unlock",
         "unlock-key": "unlock-key", "update": "update",
     ]
     private static let synonyms = ["list": "ls", "remove": "rm", "up": "deploy"]
 
-    /// `swarm init` as `init`, `service list` as `service ls`, `stack up` as `stack deploy`.
+    /// Translates `swarm init` to `init`, `service list` to `service ls`, `stack up` to `stack deploy`.
     static func translated(_ arguments: ArraySlice<String>) -> ArraySlice<String> {
         var words = arguments
         if words.first == "swarm", let name = words.dropFirst().first.flatMap({ swarm[$0] }) {
@@ -30,7 +30,7 @@ enum CommandNames {
         return words
     }
 
-    /// `join --token TOKEN HOST:PORT` as `join TOKEN --manager HOST:PORT`.
+    /// Translates `join --token TOKEN HOST:PORT` to `join TOKEN --manager HOST:PORT`.
     private static func join(_ arguments: ArraySlice<String>) -> ArraySlice<String> {
         var words = Array(arguments)
         var token: String?
@@ -54,10 +54,11 @@ enum CommandNames {
         commands.first { $0._commandName == name || $0.configuration.aliases.contains(name) }
     }
 
-    /// Why there is no such command, with what may be meant; nil where the word is an option, or the command takes it.
+    /// Returns the error for an unknown command, with suggestions; nil if the word is an option or an argument of the
+    /// command.
     ///
     /// - Parameters:
-    ///   - word: behind the command's names.
+    ///   - word: the argument after the command names.
     ///   - type: nil for the program itself.
     static func fault(
         of word: String?, behind names: [String], _ type: (any ParsableCommand.Type)?
@@ -70,7 +71,7 @@ enum CommandNames {
         let place = (["swarmctl"] + names).joined(separator: " ")
         var meant = Misspelling.near(word, among: known).map { "\(place) \($0)" }
         if meant.isEmpty, type == nil {
-            // `scale`, `deploy`: a command of one group.
+            // A subcommand without its group, such as `scale` or `deploy`.
             let groups = commands.filter { find(word, in: $0.configuration.subcommands) != nil }
             meant = groups.map { "swarmctl \($0._commandName) \(word)" }
         }
@@ -81,7 +82,7 @@ enum CommandNames {
         return "unknown command `\(place) \(word)`: \(hint)"
     }
 
-    /// Options of `service create` that `update` has as a pair, to add and to remove.
+    /// Returns an error for an option of `service create` that `service update` only has as an `-add` and `-rm` pair.
     static func fault(ofOptions arguments: [String], for type: (any ParsableCommand.Type)?) -> String? {
         guard type is ServiceUpdate.Type else { return nil }
         let help = Swarmctl.helpMessage(for: ServiceUpdate.self)

@@ -2,9 +2,9 @@ import ArgumentParser
 import DockerSchema
 
 extension OptionSpelling {
-    /// As our parser describes the command, so that no option can be forgotten.
+    /// Derives the switches from ArgumentParser's description of the command, so that none can be forgotten.
     ///
-    /// - Parameter command: one without commands below it.
+    /// - Parameter command: a command without subcommands.
     init(of command: any ParsableCommand.Type) throws {
         let known = try DockerJSON.decode(Description.self, from: command._dumpHelp().utf8).command.arguments ?? []
         let flags = known.filter { $0.kind == "flag" }

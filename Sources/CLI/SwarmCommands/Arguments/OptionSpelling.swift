@@ -1,11 +1,12 @@
-/// Reads options as `docker` does where our parser reads them otherwise: `-itp 80:80`, `-p80:80`, `--rm=false`, `--entrypoint=`.
+/// Rewrites option syntax that `docker` accepts but ArgumentParser reads differently: `-itp 80:80`, `-p80:80`,
+/// `--rm=false`, `--entrypoint=`.
 struct OptionSpelling: Hashable, Sendable {
     /// An option without a value.
     struct Switch: Hashable, Sendable {
-        /// Without the dashes; our parser gets the first.
+        /// The long names without dashes. The first is passed to ArgumentParser.
         var names: [String]
         var letter: Character?
-        /// There is a `--no-…` that says the opposite; elsewhere `false` is as if the option were not there.
+        /// Whether a `--no-…` form exists. Without one, `false` is the same as omitting the option.
         var hasOpposite: Bool
 
         init(_ names: [String], _ letter: Character? = nil, hasOpposite: Bool = false) {
@@ -14,7 +15,7 @@ struct OptionSpelling: Hashable, Sendable {
             self.hasOpposite = hasOpposite
         }
 
-        /// Nil where our parser needs none.
+        /// The argument for ArgumentParser; nil if none is needed.
         fileprivate func option(isOn: Bool) -> String? {
             let name = names.first ?? letter.map(String.init) ?? ""
             return isOn ? (names.isEmpty ? "-" : "--") + name : hasOpposite ? "--no-" + name : nil
@@ -29,14 +30,14 @@ struct OptionSpelling: Hashable, Sendable {
         }
     }
 
-    /// Whatever is not here has a value.
+    /// All other options take a value.
     var switches: [Switch]
-    /// The first word that is no option ends them; what follows is a program's own.
+    /// Whether the first non-option ends the options, so that the remaining arguments belong to a program.
     var endAtWord = false
 
-    /// Of a command that ends with a program's command line.
+    /// Rewrites the arguments of a command that ends with a program's command line.
     ///
-    /// - Returns: the options in our parser's spelling, then the words.
+    /// - Returns: the options in ArgumentParser's syntax, and the remaining words.
     /// - Throws: ``CommandFailure`` for a switch that is neither true nor false.
     func arranged(_ arguments: some Collection<String>) throws -> (options: [String], words: [String]) {
         var options: [String] = []
@@ -57,7 +58,8 @@ struct OptionSpelling: Hashable, Sendable {
         return (options + states.compactMap { option, isOn in option.option(isOn: isOn) }, Array(rest))
     }
 
-    /// Of other commands, where options may stand anywhere: `--name=true` is `--name`, and the last one counts. The rest stays as it is.
+    /// Rewrites the arguments of other commands, whose options may appear anywhere: `--name=true` becomes `--name`, and
+    /// the last occurrence wins. Other arguments are unchanged.
     func withoutValues(_ arguments: some Collection<String>) -> [String] {
         let end = arguments.firstIndex(of: "--") ?? arguments.endIndex
         var options: [String] = []
@@ -115,7 +117,7 @@ struct OptionSpelling: Hashable, Sendable {
         return ([], states)
     }
 
-    /// A value that looks like an option must hang on its name, an empty one must not.
+    /// A value that looks like an option must be joined to its name with `=`; an empty value must not.
     private static func option(_ name: String, _ value: String?) -> [String] {
         guard let value else { return [name] }
         return value.hasPrefix("-") ? [name + "=" + value] : [name, value]
@@ -128,7 +130,7 @@ struct OptionSpelling: Hashable, Sendable {
         return isOn
     }
 
-    /// As Go reads it; nil for anything else.
+    /// Parses a boolean as Go does; nil if invalid.
     private static func truth(_ text: String) -> Bool? {
         if ["1", "t", "T", "true", "TRUE", "True"].contains(text) { return true }
         return ["0", "f", "F", "false", "FALSE", "False"].contains(text) ? false : nil

@@ -1,17 +1,17 @@
 import ArgumentParser
 
-/// A command for containers that ends with a program's own command line.
+/// A container command whose arguments end with a program's command line.
 protocol ProgramCommand: EngineCommand {
-    /// What stands behind the options.
+    /// The arguments after the options.
     var words: [String] { get }
-    /// Where there are so many options that our parser takes 10 ms to describe them.
+    /// A predefined spelling, for commands with so many options that ArgumentParser takes 10 ms to describe them.
     static var spelling: OptionSpelling? { get }
 }
 
 extension ProgramCommand {
     static var spelling: OptionSpelling? { nil }
 
-    /// What our parser does not know as an option begins the words.
+    /// ArgumentParser treats an unknown option as the first word, so reject it here.
     mutating func validate() throws {
         if let first = words.first, first.hasPrefix("-") { throw ValidationError("Unknown option '\(first)'") }
     }

@@ -37,7 +37,7 @@ struct BuildCommand: EngineCommand {
     @Option(help: "Write the image's names and digests to this file (JSON)") var metadataFile: String?
     @Flag(help: "Check the Dockerfile for likely mistakes, without building") var check = false
     @OptionGroup var credentials: CredentialOptions
-    /// These are how it is: images go to the node's store, and nothing is left of steps.
+    /// Accepted without effect: images always go to the node's store, and steps leave no containers.
     @Flag(help: .hidden) var load = false
     @Flag(help: .hidden) var rm = false
     @Flag(help: .hidden) var forceRm = false
@@ -76,7 +76,7 @@ struct BuildCommand: EngineCommand {
             }
         }
         for output in outputs { try await output.write(id, job.options.names, engine) }
-        // Whoever asks for files wants no image, but somebody may have given the same one a name.
+        // An export of files should leave no image, unless the same image already has a name.
         if job.options.names.isEmpty, !outputs.isEmpty, outputs.allSatisfy(\.isFiles),
             let image = try? await engine.get(["images", id, "json"], as: Docker.Image.self), image.RepoTags.isEmpty
         {
@@ -89,13 +89,13 @@ struct BuildCommand: EngineCommand {
         if quiet, !outputs.contains(where: \.takesStandardOutput) { Console.line(id) }
     }
 
-    /// A build that fails must not leave the id of an earlier one. Devices and pipes stay.
+    /// A failed build must not leave the ID of an earlier one. Devices and pipes are not removed.
     private static func removeOldID(_ path: String) {
         var status = stat()
         if lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG { unlink(path) }
     }
 
-    // MARK: What is built
+    // MARK: Build input
 
     private func job(_ engine: EngineClient) throws -> BuildJob {
         var job = BuildJob(context: try place())
@@ -107,7 +107,7 @@ struct BuildCommand: EngineCommand {
         job.options.contextNames = Set(job.contexts.keys)
         try addAccounts(to: &job)
         job.hosts = content.addHost.map { text in
-            // Docker takes both.
+            // Docker accepts both `=` and `:`.
             text.firstIndex(of: "=").map { text[..<$0] + ":" + text[text.index(after: $0)...] } ?? text
         }
         job.sharedMemoryBytes = try content.shmSize.map { try FlagValue.bytes($0) }
@@ -122,7 +122,8 @@ struct BuildCommand: EngineCommand {
         return job
     }
 
-    /// The one that is named is for where the build goes, or else for its caches: no other registry is to learn of it.
+    /// The account of `--username` applies to the registries of the image names, or else to those of the caches. No
+    /// other registry may receive it.
     private func addAccounts(to job: inout BuildJob) throws {
         guard credentials.username != nil else { return }
         let environment = ProcessInfo.processInfo.environment
@@ -147,7 +148,7 @@ struct BuildCommand: EngineCommand {
 
     private func input() throws -> [UInt8] { [UInt8](try FileHandle.standardInput.readToEnd() ?? Data()) }
 
-    /// An archive, or a Dockerfile alone: its first bytes tell.
+    /// Reads standard input, whose first bytes tell whether it is an archive or a plain Dockerfile.
     private func readInput(_ job: inout BuildJob) throws {
         var start = Data()
         while start.count < 512,
@@ -182,7 +183,7 @@ struct BuildCommand: EngineCommand {
             let plan = try BuildPlan(parsed, job.options, platform: BuildJob.platform)
             var environments: [String: [String]] = [:]
             for name in plan.baseImages.subtracting(job.contexts.keys) {
-                // What the node does not have is not pulled for a check, nor does a check need a node.
+                // A check pulls no images, and works without a node.
                 let image = try? await engine.get(["images", name, "json"], as: Docker.Image.self)
                 environments[name] = image?.Config.Env
             }
@@ -198,7 +199,7 @@ struct BuildCommand: EngineCommand {
 }
 
 extension ImagePush {
-    /// Also what builds and deployments have made.
+    /// Also used by builds and deployments.
     static func push(
         _ image: String, _ engine: EngineClient, _ credentials: CredentialOptions, isQuiet: Bool
     ) async throws {
@@ -209,7 +210,7 @@ extension ImagePush {
         try await ProgressLines.print(body, isQuiet: isQuiet, toError: true)
     }
 
-    /// What has no registry in its name, also where Docker Hub knows somebody here.
+    /// Pushes an image without a registry in its name to the cluster, even if the user is logged in to Docker Hub.
     static func pushToCluster(_ image: String, _ engine: EngineClient) async throws {
         let (repository, tag) = ImageList.split(image)
         let query = [("tag", tag == "<none>" ? "latest" : tag), ("registry", "cluster")]
@@ -217,7 +218,7 @@ extension ImagePush {
         do { try await ProgressLines.print(body, isQuiet: true, toError: true) } catch let failure as CommandFailure
             where failure.message.contains("no other manager has room for a copy")
         {
-            // Tasks get it from this node.
+            // Tasks can still pull it from this node.
             Console.error("WARNING: \(failure.message)")
         }
     }

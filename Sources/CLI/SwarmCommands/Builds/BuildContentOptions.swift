@@ -4,7 +4,7 @@ import DockerSchema
 import Dockerfile
 import Foundation
 
-/// What an image is made of, beside the Dockerfile.
+/// The inputs of a build other than the Dockerfile.
 struct BuildContentOptions: ParsableArguments {
     @Option(help: "Set a build argument (ARG): NAME=VALUE, or NAME for its value in the environment; repeatable")
     var buildArg: [String] = []
@@ -52,7 +52,7 @@ struct BuildContentOptions: ParsableArguments {
         return options
     }
 
-    /// `id=npm,src=.npmrc`; without either the variable or the file that has the id's name.
+    /// Parses `id=npm,src=.npmrc`. Without `src` or `env`, the ID names an environment variable, or else a file.
     func secrets() throws -> [String: [UInt8]] {
         let environment = ProcessInfo.processInfo.environment
         var secrets: [String: [UInt8]] = [:]
@@ -85,7 +85,7 @@ struct BuildContentOptions: ParsableArguments {
         return secrets
     }
 
-    /// The daemon mounts the agent's socket: it has to be on the same machine.
+    /// The daemon mounts the agent's socket, so it must run on the same machine.
     func agents(_ engine: EngineClient) throws -> [String: String] {
         guard !ssh.isEmpty else { return [:] }
         guard case .socket = engine.endpoint else {

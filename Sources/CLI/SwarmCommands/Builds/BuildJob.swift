@@ -4,7 +4,7 @@ import Dockerfile
 import Foundation
 import NIOCore
 
-/// Everything that an image is built of and for, as this machine has it.
+/// The inputs and options of a build, on the client side.
 struct BuildJob {
     enum Context: Hashable {
         case folder(String)
@@ -17,26 +17,26 @@ struct BuildJob {
     }
 
     var context: Context
-    /// Absolute, or relative to the current folder; nil: the context's own.
+    /// Absolute, or relative to the working directory; nil for the context's Dockerfile.
     var dockerfile: String?
-    /// The Dockerfile itself, where it is in no file.
+    /// The Dockerfile's content, if it does not come from a file.
     var text: String?
     var options = BuildOptions()
     /// By id.
     var secrets: [String: [UInt8]] = [:]
     var agents: [String: String] = [:]
-    /// By name: folders, git repositories, or images behind `docker-image://`.
+    /// Named contexts: directories, git repositories, or `docker-image://` references.
     var contexts: [String: String] = [:]
     /// `NAME:ADDRESS`
     var hosts: [String] = []
     var sharedMemoryBytes: Int64?
     var ulimits: [Docker.Ulimit] = []
-    /// Accounts that were named, by registry.
+    /// Explicitly given accounts, by registry.
     var accounts: [String: RegistryAccount] = [:]
-    /// What has been read of standard input already.
+    /// The bytes already read from standard input.
     var readInput: [UInt8] = []
 
-    /// Builds it on the daemon's node.
+    /// Builds the image on the daemon's node.
     ///
     /// - Returns: the image's id.
     func run(_ engine: EngineClient, _ view: BuildView) async throws -> String {
@@ -69,7 +69,7 @@ struct BuildJob {
         return id
     }
 
-    /// This machine's: what a Dockerfile is checked for.
+    /// This machine's platform, for which a Dockerfile is checked.
     static var platform: BuildPlatform {
         #if arch(arm64)
             BuildPlatform(os: "linux", architecture: "arm64")
@@ -78,7 +78,7 @@ struct BuildJob {
         #endif
     }
 
-    // MARK: What is sent
+    // MARK: Request
 
     private func query() throws -> [(String, String)] {
         var query = [("steps", "1")]
@@ -138,7 +138,7 @@ struct BuildJob {
         !address.contains("://") && GitAddress(address, allowsShort: true) == nil
     }
 
-    /// Nil where the daemon finds it in the context.
+    /// Returns nil if the daemon reads the Dockerfile from the context.
     func dockerfileText() throws -> (text: String, name: String, path: String?)? {
         if let text { return (text, dockerfile ?? "Dockerfile", nil) }
         guard case .folder(let folder) = context else { return nil }
@@ -155,7 +155,7 @@ struct BuildJob {
         return !manager.fileExists(atPath: usual) && manager.fileExists(atPath: small) ? small : usual
     }
 
-    /// Those beside the Dockerfile, else the context's.
+    /// Reads the Dockerfile's own `.dockerignore` file, or else the context's.
     private func ignoreRules(_ dockerfile: String?, in folder: String) throws -> IgnoreRules {
         for path in [dockerfile.map { $0 + ".dockerignore" }, "\(folder)/.dockerignore"].compactMap(\.self) {
             guard let bytes = FileManager.default.contents(atPath: path) else { continue }

@@ -1,7 +1,7 @@
 import DockerSchema
 import Foundation
 
-/// `--metadata-file`: what programs that build want to know of the image, under Docker's names.
+/// Writes `--metadata-file`: details of the built image for scripts, with Docker's keys.
 enum BuildMetadata {
     private struct Document: Encodable {
         var config: String
@@ -18,7 +18,7 @@ enum BuildMetadata {
     }
 
     static func write(_ id: String, _ names: [String], to path: String, _ engine: EngineClient) async throws {
-        // Of files alone no image is left.
+        // A build that only exports files leaves no image.
         let image = try? await engine.get(["images", id, "json"], as: Docker.Image.self)
         let document = Document(
             config: id, digest: image?.Descriptor?.digest, descriptor: image?.Descriptor,

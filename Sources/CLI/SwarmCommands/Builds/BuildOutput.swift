@@ -3,16 +3,16 @@ import AsyncHTTPClient
 import DockerSchema
 import Foundation
 
-/// `--output`: where a build's result goes beside the node's images.
+/// `--output`: an additional destination for a build's result.
 struct BuildOutput: Hashable {
     enum Kind: Hashable {
-        /// Its files into a folder.
+        /// The image's files in a directory.
         case local
-        /// Its files as an archive.
+        /// The image's files as a tar archive.
         case tar
         /// An archive that `load` reads.
         case archive
-        /// The node's images, where it is anyway.
+        /// The node's image store, which always receives the image.
         case image
     }
 
@@ -23,7 +23,7 @@ struct BuildOutput: Hashable {
     var pushes = false
 
     var isFiles: Bool { kind == .local || kind == .tar }
-    /// Nothing else may be written there then.
+    /// If true, nothing else may be written to standard output.
     var takesStandardOutput: Bool { destination == nil && (kind == .tar || kind == .archive) }
 
     init(_ text: String) throws {
@@ -82,7 +82,7 @@ struct BuildOutput: Hashable {
         }
     }
 
-    /// An image's files are those of a container that is never started.
+    /// Exports an image's files through a container that is never started.
     private func withFiles(
         of id: String, _ engine: EngineClient, _ body: (HTTPClientResponse.Body) async throws -> Void
     ) async throws {
@@ -95,7 +95,7 @@ struct BuildOutput: Hashable {
             try await body(try await engine.stream("GET", container.path + ["export"]))
         } catch {
             _ = try? await container.remove()
-            // Whoever reads the archive has seen enough (`| head`).
+            // The reader closed the pipe (`| head`).
             if error is OutputWriter.Unread { return }
             throw error
         }

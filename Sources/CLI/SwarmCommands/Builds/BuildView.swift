@@ -1,14 +1,14 @@
 import ArgumentParser
 import DockerSchema
 
-/// Shows a build on standard error: its output may be an archive.
+/// Shows a build's progress on standard error, because standard output may carry an archive.
 struct BuildView {
     enum Mode: String, ExpressibleByArgument, CaseIterable {
         /// `tty` on a terminal, else `plain`.
         case auto
-        /// All that commands write.
+        /// The full output of all commands.
         case plain
-        /// A line for each step that has ended, and one for what goes on.
+        /// One line per finished step, and a status line for a running one.
         case tty
         /// Nothing but errors.
         case quiet
@@ -42,7 +42,7 @@ struct BuildView {
             titles[step.number] = nil
             end()
             Console.error("\(BuildView.cut(title))  \(step.text)")
-            // What else goes on.
+            // Show another running step.
             if let other = titles.min(by: { $0.key < $1.key }) { status(other.value) }
         case .warning:
             end()
@@ -55,14 +55,14 @@ struct BuildView {
         hasStatus = true
     }
 
-    /// A line that is longer than the terminal would stay.
+    /// Truncates to the terminal's width, because a wrapped status line could not be erased.
     private static func cut(_ text: String) -> String {
         let room = max(20, (Terminal.size.map { Int($0.columns) } ?? 80) - 12)
         let line = text.prefix { !$0.isNewline }
         return line.count > room ? line.prefix(room - 1) + "…" : String(line)
     }
 
-    /// Takes the line for what goes on away.
+    /// Clears the status line.
     mutating func end() {
         if hasStatus { Console.status("", toError: true) }
         hasStatus = false

@@ -3,7 +3,7 @@ import Dockerfile
 import Foundation
 import NIOCore
 
-/// The folders that an image is built from as one tar archive, made while it is read, without what is to be ignored.
+/// The build contexts as one tar archive, generated on demand, without ignored files.
 struct ContextArchive: Sendable {
     static let mainName = "context"
     static let othersName = "contexts"
@@ -15,9 +15,9 @@ struct ContextArchive: Sendable {
     }
 
     fileprivate var roots: [Root] = []
-    /// What the daemon is told of contexts with names.
+    /// The addresses of the named contexts, as sent to the daemon.
     var contexts: [String: String] = [:]
-    /// The beginning of an archive on standard input, which is sent in place of folders.
+    /// The first bytes of an archive on standard input, which is sent instead of directories.
     var input: [UInt8]?
 
     mutating func add(_ path: String, as name: String, _ rules: IgnoreRules) {
@@ -25,7 +25,7 @@ struct ContextArchive: Sendable {
     }
 }
 
-/// A line, and behind it an archive.
+/// A request body of one line followed by an archive.
 struct PrefacedArchive: AsyncSequence, Sendable {
     typealias Element = ByteBuffer
 
@@ -38,16 +38,16 @@ struct PrefacedArchive: AsyncSequence, Sendable {
         private struct Entry {
             var path: String
             var name: String
-            /// Below its context; empty for that itself.
+            /// The path relative to the context; empty for its root.
             var place: String
             var rules: IgnoreRules
         }
 
-        /// What is said of a file that has become shorter.
+        /// The end of the error message for a file that shrank.
         private static let loss = "sent: build again"
 
         private var waiting: [[UInt8]]
-        /// What is still to be written, the next one last.
+        /// Stack of entries still to be written.
         private var pending: [Entry]
         private var file: TarContent?
         private var readsInput: Bool
@@ -69,7 +69,7 @@ struct PrefacedArchive: AsyncSequence, Sendable {
                 return data.isEmpty ? nil : ByteBuffer(bytes: data)
             }
             if let piece = try TarContent.next(of: &file, loss: Iterator.loss) { return piece }
-            // Small files go together.
+            // Batch small files into one buffer.
             var buffer = ByteBuffer()
             while file == nil, buffer.readableBytes < CommandLimits.uploadPieceBytes {
                 guard let entry = pending.popLast() else {
@@ -87,7 +87,7 @@ struct PrefacedArchive: AsyncSequence, Sendable {
             guard lstat(item.path, &status) == 0 else { throw TreeArchive.failure("read", item.path) }
             var isFolder = status.st_mode & S_IFMT == S_IFDIR
             if item.place.isEmpty, !isFolder {
-                // The context itself may be behind a link.
+                // The context itself may be a symbolic link.
                 guard stat(item.path, &status) == 0, status.st_mode & S_IFMT == S_IFDIR else {
                     throw CommandFailure("the build context \(item.path) is not a folder")
                 }
@@ -109,14 +109,14 @@ struct PrefacedArchive: AsyncSequence, Sendable {
                         path: item.path + "/" + name, name: item.name + "/" + name,
                         place: item.place.isEmpty ? name : item.place + "/" + name, rules: item.rules)
                 }
-                // It is there for what may be kept in it, which brings it along.
+                // The directory is only walked for entries that are included again; those imply it.
                 if isExcluded { return }
             case S_IFLNK: entry.kind = .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: item.path))
             case S_IFREG:
                 entry.sizeBytes = Int64(status.st_size)
                 entry.attributes = try TreeArchive.attributes(of: item.path)
             case S_IFIFO: entry.kind = .pipe
-            // Sockets, which no archive has, and devices.
+            // Skip devices, and sockets, which tar cannot hold.
             default: return
             }
             entry.mode = status.st_mode & 0o7777
@@ -129,7 +129,7 @@ struct PrefacedArchive: AsyncSequence, Sendable {
             file = try TarContent(of: entry, at: item.path)
         }
 
-        /// A small file goes with others: of most contexts they are most.
+        /// Appends a small file to the current buffer. Most files in a context are small.
         private func addContent(of path: String, _ size: Int, to buffer: inout ByteBuffer) throws {
             let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
             guard file != -1 else { throw TreeArchive.failure("read", path) }

@@ -1,25 +1,25 @@
 import DockerSchema
 import Foundation
 
-/// A container that a command makes for itself, and removes: also where a signal ends the command before.
+/// A temporary container of a command. It is also removed if a signal terminates the command.
 struct OwnContainer {
-    /// In the API.
+    /// The container's API path.
     let path: [String]
     private let engine: EngineClient
 
     init(_ definition: Docker.ContainerCreate, _ engine: EngineClient) async throws {
-        // Caught from here on, so that none comes between the making and the removal.
+        // Catch signals first, so that none can terminate the process between creation and removal.
         let signals = await ProcessSignals([SIGHUP, SIGINT, SIGTERM])
         let created = try await engine.post(
             ["containers", "create"], [], definition, as: Docker.ContainerCreated.self)
         let path = ["containers", created.Id]
         self.path = path
         self.engine = engine
-        // To the end of the process: nobody else hears these signals any more.
+        // Runs until the process exits, because nothing else handles these signals from now on.
         Task {
             var isLeaving = false
             for await number in signals.numbers {
-                // Whoever asks twice does not wait for the daemon.
+                // A second signal exits without waiting for the daemon.
                 if isLeaving { exit(128 + number) }
                 isLeaving = true
                 Task<Void, Never> {

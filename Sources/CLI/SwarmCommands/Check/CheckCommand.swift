@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import HostCheck
 
-/// Needs no daemon: it is for before there is one, too.
+/// Needs no daemon, so that it also works before one is installed.
 struct CheckCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check", abstract: "Find problems of this machine and show how to solve them",

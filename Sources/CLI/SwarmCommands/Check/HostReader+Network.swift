@@ -15,18 +15,19 @@ extension HostReader {
         host.ruleset = nil
         guard host.isRoot else { return }
         host.ruleset = HostReader.output(of: ["nft", "list", "ruleset"])
-        // Listing them would load the modules for them.
+        // Listing the rules would load the iptables modules, so check for tables first.
         if !HostReader.text("/proc/net/ip_tables_names").isEmpty {
             host.hasLegacyRules = HostReader.output(of: ["iptables-legacy-save"])?.contains("\n-A") == true
         }
     }
 
-    /// Those of containers and virtual machines: no other machine is reached by them.
+    /// Name prefixes of container and VM interfaces, which do not lead to other machines.
     private static let inner = [
         "cali", "cni", "docker", "flannel", "lxcbr", "lxdbr", "podman", "swarm", "veth", "virbr", "vnet",
     ]
 
-    /// Docker's bridges have 12 digits of an id behind `br-`; others have their machine's address on a `br-lan`.
+    /// Docker's bridges are named `br-` plus 12 digits of an ID. Other bridges, such as `br-lan`, may carry the
+    /// machine's address.
     static func isInner(_ link: String) -> Bool {
         inner.contains { link.hasPrefix($0) }
             || link.hasPrefix("br-") && link.count == 15 && link.dropFirst(3).allSatisfy(\.isHexDigit)
@@ -38,7 +39,7 @@ extension HostReader {
         let table = text("/proc/net/if_inet6").split(separator: "\n").map { $0.split(separator: " ") }
         return links.filter { $0.name != "lo" && !isInner($0.name) }.map { link in
             let ipv4 = known.filter { $0.link == link.index && $0.address.value >> 16 != 0xa9fe }
-            // "ADDRESS LINK PREFIX SCOPE FLAGS NAME", in hexadecimal; a scope of 0 is everywhere.
+            // "ADDRESS LINK PREFIX SCOPE FLAGS NAME", in hexadecimal; scope 0 is global.
             let ipv6 = table.filter { $0.count > 5 && $0[5] == link.name && Int($0[3], radix: 16) == 0 }
                 .compactMap { UInt128($0[0], radix: 16) }
             return HostReadings.Interface(
@@ -61,7 +62,7 @@ extension HostReader {
         return found.map { .init($0.kind, $0.port, program: owners["socket:[\($0.inode)]"]) }
     }
 
-    /// Of proc_net_tcp.txt's table those that wait for others.
+    /// Returns the listening sockets of a table in the format of proc_net_tcp.txt.
     static func listeners(_ table: String, _ kind: HostReadings.Listener.Kind) -> [(port: UInt16, inode: String)] {
         table.split(separator: "\n").dropFirst().compactMap { line in
             let fields = line.split(separator: " ")
@@ -72,7 +73,7 @@ extension HostReader {
         }
     }
 
-    /// The names of the programs that have these open.
+    /// Returns the name of the program that has each socket open.
     private static func owners(of sockets: Set<String>) -> [String: String] {
         var owners: [String: String] = [:]
         for process in ((try? File.names(in: "/proc")) ?? []) where Int32(process) != nil {
@@ -85,7 +86,7 @@ extension HostReader {
         return owners
     }
 
-    /// What a program prints; nil where it is not there or fails.
+    /// Returns a program's output; nil if it is missing or fails.
     private static func output(of arguments: [String]) -> String? {
         let places = ["/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"].map { $0 + arguments[0] }
         guard let path = places.first(where: File.exists), let program = try? File.open(path, File.pathOnly),

@@ -5,7 +5,8 @@ import LinuxSystem
 import NIOSSL
 import Primitives
 
-/// Reads what a machine is like. What cannot be read counts as well: who is not root is to see the rest.
+/// Collects the readings of this host. Unreadable values count as healthy, so that a non-root user still gets the other
+/// results.
 struct HostReader {
     let stateFolder: String
 
@@ -36,7 +37,7 @@ struct HostReader {
         host.kernel = KernelVersion(release: release) ?? host.kernel
         host.hostname = HostReader.text("/proc/sys/kernel/hostname").trimmingCharacters(in: .whitespacesAndNewlines)
         let folder = "/lib/modules/\(release)"
-        // A kernel that loads none has all that it is to have.
+        // A kernel without module support is assumed to have everything built in.
         if File.exists("/proc/modules") {
             host.hasLostModules = !File.exists(folder)
             let known = Set(
@@ -56,7 +57,8 @@ struct HostReader {
         host.entropyBits = Int(HostReader.setting("kernel.random.entropy_avail") ?? 256)
     }
 
-    /// The names in `modules.dep` and `modules.builtin`: `kernel/net/bridge/bridge.ko: …`. A hyphen is as good as an underscore.
+    /// The names in `modules.dep` and `modules.builtin`: `kernel/net/bridge/bridge.ko: …`. Hyphens are normalized to
+    /// underscores.
     static func modules(_ text: String) -> [String] {
         text.split(separator: "\n").compactMap { line in
             let path = line.prefix { $0 != ":" }
@@ -82,15 +84,16 @@ struct HostReader {
         text("/proc/sys/" + name.replacing(".", with: "/")).words.first.flatMap { Int64($0) }
     }
 
-    // MARK: The rest
+    // MARK: Other readings
 
-    /// The names of all processes' programs, 15 characters of each.
+    /// The program names of all processes, truncated to 15 characters.
     private static func programs() -> Set<String> {
         let processes = ((try? File.names(in: "/proc")) ?? []).filter { Int32($0) != nil }
         return Set(processes.compactMap { text("/proc/\($0)/comm").split(separator: "\n").first.map(String.init) })
     }
 
-    /// Of the programs that run. systemd's notes in a file that it has reached a server.
+    /// Derives the synchronization state from the running programs. systemd-timesyncd creates a file once it has
+    /// reached a server.
     private static func keeper(ofClock programs: Set<String>) -> HostReadings.Clock.Keeper {
         let isKept =
             !programs.isDisjoint(with: ["chronyd", "ntpd", "ntp-daemon"])
@@ -99,13 +102,13 @@ struct HostReader {
         return programs.contains("systemd-timesyn") ? .silent("systemd-timesyncd") : .nobody
     }
 
-    /// While one is replaced by another, there are several: the last one counts.
+    /// Returns the latest expiry, because there are several roots during a rotation.
     static func end(ofRoots text: String) -> Timestamp? {
         let roots = (try? NIOSSLCertificate.fromPEMBytes(Array(text.utf8))) ?? []
         return roots.map { Timestamp(nanoseconds: 0) + .seconds(Int64($0.notValidAfter)) }.max()
     }
 
-    /// That the state is on, or would be.
+    /// The file system that holds the state directory, or would hold it.
     private func disk() -> HostReadings.Disk? {
         var folder = stateFolder
         while !File.isDirectory(folder), folder.count > 1 { folder = (folder as NSString).deletingLastPathComponent }
@@ -114,7 +117,7 @@ struct HostReader {
         let mounts = ((try? MountInfo.ofProcess("self")) ?? []).filter { mount in
             folder == mount.mountPoint || folder.hasPrefix(mount.mountPoint == "/" ? "/" : mount.mountPoint + "/")
         }
-        // Of several at one place the last one counts.
+        // If several mounts share a mount point, the last one is visible.
         let mount = mounts.enumerated().max { ($0.1.mountPoint.count, $0.0) < ($1.1.mountPoint.count, $1.0) }?.element
         let block = UInt64(room.f_frsize)
         return HostReadings.Disk(
@@ -127,7 +130,7 @@ struct HostReader {
     private static func namesFileTypes(_ folder: String) -> Bool {
         guard let open = opendir(folder) else { return true }
         defer { closedir(open) }
-        // At least the folder itself.
+        // There is always at least the `.` entry.
         return readdir(open).map { Int($0.pointee.d_type) != DT_UNKNOWN } ?? true
     }
 }

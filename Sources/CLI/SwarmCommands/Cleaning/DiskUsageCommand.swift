@@ -30,7 +30,7 @@ struct DiskUsageCommand: EngineCommand {
     static func rows(_ usage: Docker.DiskUsage) -> [[String: String]] {
         let images = usage.Images ?? []
         let usedImages = images.filter { $0.Containers > 0 }
-        // What an image shares with others stays as long as one of them does.
+        // Shared layers remain as long as one image uses them.
         let needed = usedImages.reduce(0) { $0 + $1.Size - max(0, $1.SharedSize) }
         let containers = usage.Containers ?? []
         let active = containers.filter { ["running", "paused", "restarting"].contains($0.State) }
@@ -41,7 +41,7 @@ struct DiskUsageCommand: EngineCommand {
         let volumes = (usage.Volumes ?? []).compactMap(\.UsageData)
         let usedVolumes = volumes.filter { $0.RefCount > 0 }
         func size(_ list: [Docker.VolumeUsage]) -> Int64 { list.reduce(0) { $0 + max(0, $1.Size) } }
-        // What images have is theirs.
+        // Cache records shared with images are counted under the images.
         let cache = (usage.BuildCache ?? []).filter { !$0.Shared }
         let usedCache = cache.filter(\.InUse)
         func size(_ list: [Docker.BuildCacheRecord]) -> Int64 { list.reduce(0) { $0 + $1.Size } }

@@ -2,7 +2,7 @@ import DockerSchema
 import Foundation
 import Primitives
 
-/// What each thing takes on the disk, in the tables of Docker's client.
+/// Disk usage per object, in the tables of Docker's client.
 struct DiskUsageDetails {
     private let usage: Docker.DiskUsage
     private let now = Int64(Date().timeIntervalSince1970)
@@ -43,7 +43,7 @@ struct DiskUsageDetails {
     private var containers: Listing {
         let rows = (usage.Containers ?? []).map { container in
             var container = container
-            // What it has of its image is the image's.
+            // The image's layers are counted under the image.
             container.SizeRootFs = nil
             return container.fields(now: now, isWhole: false).merging(
                 ["LogSize": Humanize.size(container.SizeLog ?? 0)]) { $1 }

@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// Of every `prune`.
+/// Options common to all `prune` commands.
 struct PruneOptions: ParsableArguments {
     @OptionGroup var connection: ConnectionOptions
     @Flag(name: [.customShort("f"), .customLong("force"), .customLong("yes")], help: "Do not ask for confirmation")
@@ -76,7 +76,7 @@ struct SystemPrune: EngineCommand {
     @OptionGroup var options: PruneOptions
     var connection: ConnectionOptions { options.connection }
 
-    /// What builds have left has no labels.
+    /// The build cache has no labels, so a label filter excludes it.
     private var prunesBuilds: Bool { options.filter.allSatisfy { $0.hasPrefix("until=") } }
 
     private var warning: String {
@@ -93,7 +93,7 @@ struct SystemPrune: EngineCommand {
             throw CommandFailure("the \"until\" filter is not supported with \"--volumes\"")
         }
         guard try options.isWanted(warning) else { return }
-        // What goes first may have held what comes next.
+        // The order matters: objects removed earlier may have used the later ones.
         var pruning = Pruning(engine, filter: options.filter)
         try await pruning.containers()
         try await pruning.networks()

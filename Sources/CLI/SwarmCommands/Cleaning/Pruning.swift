@@ -1,6 +1,6 @@
 import DockerSchema
 
-/// Removes what nobody uses, and lists it as Docker does.
+/// Removes unused objects, and lists them as Docker does.
 struct Pruning {
     private let engine: EngineClient
     private let filter: [String]
@@ -28,7 +28,7 @@ struct Pruning {
         list(answer.NetworksDeleted ?? [], "Networks")
     }
 
-    /// Of volumes those without a name of their own.
+    /// Removes only anonymous volumes.
     mutating func volumes() async throws {
         let query = try EngineClient.filters(parsing: filter)
         let answer = try await engine.post(["volumes", "prune"], query, as: Docker.VolumesPruned.self)
@@ -36,7 +36,7 @@ struct Pruning {
         bytes += answer.SpaceReclaimed
     }
 
-    /// - Parameter all: those with a name, too.
+    /// - Parameter all: whether to remove tagged images too.
     mutating func images(all: Bool) async throws {
         let query = try EngineClient.filters(parsing: filter, adding: [("dangling", all ? "false" : "true")])
         let answer = try await engine.post(["images", "prune"], query, as: Docker.ImagesPruned.self)
@@ -48,8 +48,8 @@ struct Pruning {
     }
 
     /// - Parameters:
-    ///   - all: steps whose layers images have, too.
-    ///   - keeping: bytes of what was used last.
+    ///   - all: whether to remove steps whose layers belong to images too.
+    ///   - keeping: bytes of the most recently used cache to keep.
     mutating func builds(all: Bool, keeping: Int64? = nil) async throws {
         var query = try EngineClient.filters(parsing: filter)
         if all { query.append(("all", "1")) }

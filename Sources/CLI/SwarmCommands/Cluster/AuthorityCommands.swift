@@ -19,7 +19,7 @@ struct AuthorityCommand: AsyncParsableCommand {
         subcommands: [AuthorityShow.self, AuthorityRotate.self], defaultSubcommand: AuthorityShow.self)
 }
 
-/// What a rotation may be given.
+/// The options of a root rotation.
 struct RotationOptions: ParsableArguments {
     @Option(help: ArgumentHelp("Use this root certificate instead of a new one (PEM)", valueName: "file")) var caCert:
         String?
@@ -72,7 +72,7 @@ struct AuthorityRotate: EngineCommand {
     }
 }
 
-/// Asks for a new root and waits until it is in use everywhere.
+/// Requests a new root certificate and waits until all nodes use it.
 struct AuthorityRotation {
     var engine: EngineClient
     var options: RotationOptions
@@ -124,10 +124,10 @@ struct AuthorityRotation {
     }
 }
 
-/// How far a rotation is: pure, from one look.
+/// The progress of a rotation, computed from one poll.
 struct RotationProgress: Hashable {
     var total: Int
-    /// Nodes that present a certificate of an earlier root, or have not told of theirs; names, ordered.
+    /// Sorted names of the nodes that present a certificate of an earlier root, or have not reported theirs.
     var waitsFor: [String]
     var isInProgress: Bool
     /// Nodes that still trust an earlier root.

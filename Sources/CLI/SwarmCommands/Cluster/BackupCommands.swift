@@ -109,9 +109,10 @@ struct RestoreCommand: EngineCommand {
         if let notice = RestoreCommand.oldContainers(plan) { Console.line(notice) }
     }
 
-    /// An old manager without `swarmd` cannot be asked whether containers still run there. Its tasks do not wait: most are gone with it.
+    /// Returns a notice about containers that may still run on old managers, which cannot be queried without `swarmd`.
+    /// Their tasks are rescheduled at once, because the containers are usually lost with the machine.
     ///
-    /// - Returns: nil where this machine was the only manager.
+    /// - Returns: nil if this machine was the only manager.
     static func oldContainers(_ plan: Docker.RecoveryPlan) -> String? {
         func host(_ address: String) -> Substring { address[..<(address.lastIndex(of: ":") ?? address.endIndex)] }
         let others = plan.LostManagers.filter { host($0.Addr) != host(plan.Addr) }
@@ -123,28 +124,28 @@ struct RestoreCommand: EngineCommand {
     }
 }
 
-/// A file that one key stands in.
+/// Reads and writes the key file of backups.
 enum BackupKey {
     static let header = "X-Swarm-Backup-Key"
-    /// In the place of a key: a fresh one is to be made, also where managers are locked.
+    /// Sent instead of a key to request a new one, even if managers are locked.
     static let new = "new"
 
-    /// Nil where there is no such file.
+    /// Returns nil if the file is missing or empty.
     static func read(_ path: String) throws -> String? {
         guard FileManager.default.fileExists(atPath: path) else { return nil }
         do {
             let text = try String(contentsOfFile: path, encoding: .utf8).trimmingCharacters(in: .whitespacesAndNewlines)
-            // Made ahead of its key, or where the disk was full.
+            // The file was created in advance, or the disk was full.
             return text.isEmpty ? nil : text
         } catch { throw CommandFailure("cannot read the key in \(path): \(error.localizedDescription)") }
     }
 
-    /// For its owner alone; never over another key.
+    /// Writes the key readable only by its owner. Never overwrites another key.
     static func write(_ key: String, to path: String) throws {
         let file = try AtomicFile(path: path)
         do {
             try file.write(ByteBuffer(string: key + "\n"))
-            // Made ahead of it.
+            // Remove an empty file that was created in advance.
             if FileManager.default.fileExists(atPath: path), try read(path) == nil { unlink(path) }
             try file.commitNew()
         } catch {
@@ -154,15 +155,15 @@ enum BackupKey {
     }
 }
 
-/// What a backup is written to.
+/// The destination of a backup.
 protocol BackupTarget {
     func write(_ buffer: ByteBuffer) throws
-    /// It is whole.
+    /// Called once the backup is complete.
     func commit() throws
     func abandon()
 }
 
-/// For another program.
+/// Writes the backup to standard output, for another program.
 struct StandardOutput: BackupTarget {
     init() throws {
         if Console.isTerminal {
@@ -178,14 +179,14 @@ struct StandardOutput: BackupTarget {
     func abandon() {}
 }
 
-/// A file for its owner alone, which has its name only once it is whole and on the disk.
+/// A file readable only by its owner, which gets its name only once it is complete and synced.
 struct AtomicFile: BackupTarget {
     let path: String
     private let aside: String
     private let handle: FileHandle
 
-    /// - Parameter path: a symbolic link stays one: what it leads to is replaced.
-    /// - Throws: ``CommandFailure`` where there is something else than a file, or none can be made.
+    /// - Parameter path: if it is a symbolic link, the link's target is replaced.
+    /// - Throws: ``CommandFailure`` if the path is not a regular file, or the file cannot be created.
     init(path: String) throws {
         let resolved = URL(fileURLWithPath: path).resolvingSymlinksInPath().path
         var status = stat()
@@ -216,7 +217,7 @@ struct AtomicFile: BackupTarget {
         try DurableName.keep(path)
     }
 
-    /// As ``commit()``, but never in the place of another file.
+    /// Like ``commit()``, but never replaces an existing file.
     func commitNew() throws {
         try handle.synchronize()
         guard link(aside, path) == 0 else {
@@ -229,14 +230,14 @@ struct AtomicFile: BackupTarget {
     func abandon() { unlink(aside) }
 }
 
-/// The name of a file that is on the disk.
+/// Persists a file's directory entry.
 private enum DurableName {
-    /// A backup without its key is worth nothing.
+    /// Syncs the parent directory: a backup is useless if its key file is lost.
     static func keep(_ path: String) throws {
         do throws(Errno) {
             try File.synchronizeFolder(of: path)
         } catch {
-            // Some file systems know no such thing (fsync(2)).
+            // Some file systems cannot sync directories (fsync(2)).
             if error == .invalidArgument { return }
             throw CommandFailure(
                 "\(path) is written, but may be lost in a power failure, as its folder cannot be synced: \(error)")

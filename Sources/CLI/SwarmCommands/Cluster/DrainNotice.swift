@@ -1,19 +1,20 @@
 import ClusterModel
 import DockerSchema
 
-/// Services that nobody serves for a moment while a node is drained: all their tasks stop there before the next ones start.
+/// Warns about services that a drain interrupts, because all their tasks stop on the node before the replacements
+/// start.
 enum DrainNotice {
-    /// Before the tasks move.
+    /// Must be called before the tasks move.
     static func show(of node: String, _ engine: EngineClient) async {
         do {
             if let notice = try await text(of: node, engine) { Console.error(notice) }
         } catch {
-            // The node may have to be drained because little answers any more.
+            // Not fatal: the node may need draining because the cluster barely responds.
             Console.error("cannot tell which services the drain interrupts: \(error)")
         }
     }
 
-    /// To be asked for before the tasks move; nil where there is no such service.
+    /// Must be called before the tasks move. Returns nil if no service is affected.
     static func text(of node: String, _ engine: EngineClient) async throws -> String? {
         let name = try await engine.nodeName(node)
         let filters = try EngineClient.filters([("node", name), ("desired-state", "running")])
@@ -22,7 +23,7 @@ enum DrainNotice {
         return text(tasks, services, try await engine.servicesWithVolumes())
     }
 
-    /// - Parameter keepers: ids of services that have volumes without a name.
+    /// - Parameter keepers: IDs of services with anonymous volumes.
     static func text(
         _ tasks: [Docker.Task], _ services: [Docker.Service], _ keepers: Set<String> = []
     ) -> String? {

@@ -57,7 +57,7 @@ struct EventsCommand: EngineCommand {
         }
     }
 
-    /// With the names that Docker's client has for what its API writes in lower case.
+    /// Adds the field names that Docker's client uses for the API's lower-case keys.
     static func withFields(_ event: JSONValue) -> JSONValue {
         guard case .object(var fields) = event else { return event }
         let names = [
@@ -75,7 +75,7 @@ struct EventsCommand: EngineCommand {
     }
 }
 
-/// Bytes in pieces, out in lines.
+/// Splits a stream of byte chunks into lines.
 struct JSONLines {
     private var rest: [UInt8] = []
 

@@ -62,8 +62,8 @@ struct UnlockKeyCommand: EngineCommand {
         try await engine.get(["swarm", "unlockkey"], as: Docker.UnlockKey.self).UnlockKey
     }
 
-    /// Locks managers with a new key, which is printed before they hear of it: where the only one is killed at this moment, somebody has
-    /// it.
+    /// Locks managers with a new key. The key is printed before it is sent, so that the user has it even if the only
+    /// manager is killed at this moment.
     ///
     /// - Parameter onDone: called once they are locked.
     static func lock(
@@ -72,7 +72,7 @@ struct UnlockKeyCommand: EngineCommand {
         func show(_ key: String) { if isQuiet { Console.line(key) } else { explain(key) } }
         let former = try await present(engine)
         let new = try await engine.get(["swarm", "unlockkey"], [("fresh", "true")], as: Docker.UnlockKey.self).UnlockKey
-        // An earlier daemon, or Docker's own, makes the key as it locks.
+        // An older daemon, or Docker's, only generates the key when it locks.
         let isKnown = new != former
         if isKnown { show(new) }
         do {

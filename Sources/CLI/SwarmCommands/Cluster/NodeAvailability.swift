@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// As `node update --availability drain`, in fewer words.
+/// Short for `node update --availability drain`.
 struct NodeDrain: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "drain", abstract: "Move the tasks of nodes to other nodes, and give them no new ones",
@@ -23,7 +23,7 @@ struct NodeDrain: EngineCommand {
     }
 }
 
-/// As `node update --availability active`.
+/// Short for `node update --availability active`.
 struct NodeActivate: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "activate", abstract: "Let drained or paused nodes take tasks again",

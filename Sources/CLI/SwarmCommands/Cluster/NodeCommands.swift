@@ -39,7 +39,7 @@ struct NodeList: EngineCommand {
         ).print(output)
     }
 
-    /// - Parameter tls: the issuer of the certificates that nodes get now.
+    /// - Parameter tls: the current issuer of node certificates.
     static func row(
         _ node: Docker.Node, own: String, tls: Docker.TLSInfo?, forQuiet: Bool
     ) -> [String: String] {
@@ -56,7 +56,7 @@ struct NodeList: EngineCommand {
 }
 
 extension NodeList {
-    /// As Docker's client words it.
+    /// Uses the wording of Docker's client.
     private static func tlsStatus(_ node: Docker.Node, _ desired: Docker.TLSInfo?) -> String {
         guard let desired, node.Description?.TLSInfo?.CertIssuerPublicKey != nil else { return "Unknown" }
         return RotationProgress.isCurrent(node, desired) ? "Ready" : "Needs Rotation"
@@ -147,7 +147,7 @@ struct NodeUpdate: EngineCommand {
         }
     }
 
-    /// - Returns: whether the node was to be something else until now.
+    /// - Returns: whether the desired role changed.
     static func give(_ role: String, to name: String, _ engine: EngineClient) async throws -> Bool {
         var former: String?
         try await change(name, engine) { spec in
@@ -201,13 +201,13 @@ struct NodeRemove: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         for node in nodes {
-            // The notice is no condition: a node can be removed also where tasks cannot be listed.
+            // The notice is optional: a node can be removed even if tasks cannot be listed.
             let notice = try? await RemovalNotice.text(of: node, engine)
             do {
                 if let notice { Console.error(notice) }
                 try await engine.remove("nodes", [node], force ? [("force", "true")] : [])
             } catch var failure as CommandFailure where failure.message.hasSuffix("is not down and can't be removed") {
-                // The daemon's words are Docker's, with the node's id.
+                // The daemon uses Docker's message, which has the node's ID.
                 failure.message =
                     "node \(node) is not down and can't be removed: run `swarmctl leave` there first, "
                     + "or remove it with --force"

@@ -39,7 +39,7 @@ struct RecoverCommand: EngineCommand {
         Console.line(RecoverCommand.strandedWorkers)
     }
 
-    /// What brings those back that look for managers where none is any more.
+    /// Explains how to reconnect workers that only know the addresses of lost managers.
     static let strandedWorkers =
         "Workers that do not know this manager's address keep their containers for an hour. Within that time, run `swarmctl join "
         + "--renew TOKEN` on each, with the token of `swarmctl token worker`. If one is lost for good, `swarmctl node rm` starts "

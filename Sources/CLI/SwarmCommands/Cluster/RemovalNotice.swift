@@ -1,8 +1,9 @@
 import DockerSchema
 
-/// Services that wait for a node because their volumes are there, and start elsewhere on empty ones once it is removed.
+/// Warns about services that wait for a node because their volumes are there. Once it is removed, they start elsewhere
+/// with empty volumes.
 enum RemovalNotice {
-    /// To be asked for before the node is removed; nil where there is no such service.
+    /// Must be called before the node is removed. Returns nil if no service is affected.
     static func text(of node: String, _ engine: EngineClient) async throws -> String? {
         let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
@@ -11,7 +12,7 @@ enum RemovalNotice {
     }
 
     static func text(_ node: String, _ tasks: [Docker.Task], _ services: [Docker.Service]) -> String? {
-        // The daemon's words for a task that waits.
+        // The daemon's message for a waiting task.
         let start = "its volumes are on node \(node), "
         let waiting = Set(tasks.filter { $0.Status.Err?.hasPrefix(start) == true }.compactMap(\.ServiceID))
         let names = services.filter { waiting.contains($0.ID) }.map { $0.Spec.Name ?? $0.ID }.sorted()

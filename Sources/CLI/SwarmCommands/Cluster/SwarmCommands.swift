@@ -101,7 +101,7 @@ struct JoinCommand: EngineCommand {
         request.Availability = availability
         if !labels.isEmpty { request.NodeLabels = try FlagValue.pairs(labels) }
         let answer = try await engine.send("POST", ["swarm", "join"], [], request)
-        // Docker's own daemon has nothing to say here.
+        // Docker's daemon returns an empty body.
         if !answer.isEmpty {
             Console.error("WARNING: \(try DockerJSON.decode(Docker.JoinAnswer.self, answer: answer).Warning)")
         }
@@ -124,7 +124,7 @@ struct LeaveCommand: EngineCommand {
             "Waiting for the managers. The node leaves after at most 20 seconds, even if you interrupt this command."
         ) { try await engine.send("POST", ["swarm", "leave"], force ? [("force", "true")] : []) }
         Console.line("Node left the swarm.")
-        // Docker's own daemon has nothing to say here.
+        // Docker's daemon returns an empty body.
         if bytes.isEmpty { return }
         Console.error("WARNING: \(try DockerJSON.decode(Docker.LeaveAnswer.self, answer: bytes).Warning)")
     }
@@ -168,7 +168,7 @@ struct TokenCommand: EngineCommand {
     static func printJoinLine(_ engine: EngineClient, role: Role) async throws {
         let token = try await token(engine, role)
         Console.line("To add a \(role.rawValue) to this swarm, run the following command:\n")
-        // Some shells look for files where there are brackets, which an address of IPv6 has.
+        // Some shells treat the brackets of an IPv6 address as a glob.
         Console.line("    swarmctl join \(token.contains("[") ? "'\(token)'" : token)\n")
     }
 
@@ -180,7 +180,8 @@ struct TokenCommand: EngineCommand {
     }
 }
 
-/// Durations of the cluster's settings. To the daemon 0 is the default, as Docker's CLI writes it.
+/// Rejects a duration of 0 in the cluster's settings. The daemon reads it as the default, because Docker's CLI sends it
+/// that way.
 enum ClusterDurations {
     static func check(certExpiry: String?, heartbeat: String?) throws {
         for (flag, text) in [("--cert-expiry", certExpiry), ("--dispatcher-heartbeat", heartbeat)] {

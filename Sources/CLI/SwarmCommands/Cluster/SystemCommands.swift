@@ -66,7 +66,7 @@ struct VersionCommand: EngineCommand {
     @Option(name: .shortAndLong, help: "Output format: json or a Go template, with .Client and .Server") var format:
         String?
 
-    /// This program's own.
+    /// The version of swarmctl.
     static let client = EngineVersion.current.description
 
     func run(_ engine: EngineClient) async throws {

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// What systemd runs at a machine's shutdown: `deploy/systemd/swarm-containers.service`.
+/// Run by systemd at shutdown, see `deploy/systemd/swarm-containers.service`.
 struct SystemStop: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "stop", abstract: "Stop all containers of this node before a shutdown",

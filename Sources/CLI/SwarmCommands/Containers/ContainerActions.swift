@@ -1,9 +1,9 @@
 import ArgumentParser
 import DockerSchema
 
-/// A command that asks the same of each of its containers, and prints the names of those that did it.
+/// A command that sends the same request for each container, and prints the names of those that succeeded.
 protocol ContainerAction: EngineCommand {
-    /// As the API calls it: `POST /containers/{id}/{action}`.
+    /// The last part of `POST /containers/{id}/{action}`.
     static var action: String { get }
     var target: ContainerArguments { get }
     var query: [(String, String)] { get }
@@ -27,7 +27,7 @@ extension ContainerAction {
     }
 }
 
-/// Of `stop`, and of `restart`, which starts again.
+/// The options of `stop` and `restart`.
 struct StopOptions: ParsableArguments {
     @Option(name: [.customShort("s"), .long], help: "Signal to send (default: the container's stop signal)") var signal:
         String?
@@ -139,7 +139,7 @@ struct RemoveCommand: EngineCommand {
             do {
                 try await engine.send("DELETE", name.path(), query)
             } catch let failure as CommandFailure where force && failure.httpStatus == 404 {
-                // That is what was wanted; Docker says so and ends well, too.
+                // The container is already gone. Docker also prints the message and succeeds.
                 Console.error(failure.message)
                 return nil
             }

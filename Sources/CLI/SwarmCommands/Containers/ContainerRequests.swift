@@ -3,8 +3,8 @@ import AsyncHTTPClient
 import DockerSchema
 import NIOCore
 
-/// How a container is named on the command line: by its id, the beginning of one, or its name. Here alone is said where the daemon
-/// knows it.
+/// A container on the command line: its ID, an ID prefix, or its name. The only place that builds a container's API
+/// paths.
 struct ContainerName: ExpressibleByArgument, Hashable, Sendable {
     let text: String
 
@@ -15,29 +15,30 @@ struct ContainerName: ExpressibleByArgument, Hashable, Sendable {
         text = argument
     }
 
-    /// The path of a request about it.
+    /// The API path of an action on the container.
     func path(_ action: String...) -> [String] { ["containers", text] + action }
 }
 
 extension EngineClient {
     func container(_ name: ContainerName) async throws -> Docker.Container { try await get(name.path("json")) }
 
-    /// Asks to be told when a container has ended (`not-running`, `next-exit`) or is gone (`removed`). Once this returns, no end is
-    /// missed.
+    /// Starts waiting for a container to exit (`not-running`, `next-exit`) or be removed (`removed`). Once this
+    /// returns, no exit is missed.
     func waiting(for name: ContainerName, _ condition: String) async throws -> HTTPClientResponse {
         try await answer("POST", name.path("wait"), [("condition", condition)])
     }
 
-    /// - Returns: the exit code of what was waited for.
+    /// - Returns: the container's exit code.
     func end(_ waiting: HTTPClientResponse) async throws -> Int32 {
         let end = try await decoded(waiting, as: Docker.ContainerWait.self)
         if let message = end.Error?.Message, !message.isEmpty { throw CommandFailure(message) }
         return Int32(truncatingIfNeeded: end.StatusCode)
     }
 
-    /// Does the same to all containers at once, and prints their names in order. A refusal holds up no other.
+    /// Runs the action on all containers concurrently, and prints the results in order. A failure does not stop the
+    /// others.
     ///
-    /// - Throws: ``CommandFailure`` with all refusals, a line each.
+    /// - Throws: ``CommandFailure`` with one line per failure.
     func forEach(
         _ names: [ContainerName], _ action: @escaping @Sendable (ContainerName) async throws -> String?
     ) async throws {
@@ -50,7 +51,8 @@ extension EngineClient {
                     results[done] = result
                 }
                 group.addTask {
-                    // Not within the pair: an optimized build (Swift 6.3.1) loses what stands there before an `await`, here the place.
+                    // Do not await inside the tuple: an optimized build (Swift 6.3.1) loses the elements before an
+                    // `await`, here the index.
                     let result: Result<String?, any Error>
                     do { result = .success(try await action(name)) } catch { result = .failure(error) }
                     return (index, result)

@@ -1,9 +1,9 @@
 import DockerSchema
 
-/// Services whose names stand where a container's is expected.
+/// Handles service names given in place of a container name.
 extension EngineClient {
-    /// - Returns: the names of the running tasks, as `web.2`, which containers' commands take; nil where there is no such service, or this
-    ///   node does not know.
+    /// - Returns: the names of the running tasks, such as `web.2`, which container commands accept; nil if there is no
+    ///   such service or this node cannot look it up.
     func runningTasks(ofService name: String) async -> [(name: String, node: String)]? {
         guard let service = try? await get(["services", name], as: Docker.Service.self), service.Spec.Name == name,
             let filters = try? EngineClient.filters([("service", service.ID), ("desired-state", "running")]),
@@ -15,7 +15,7 @@ extension EngineClient {
             .map { (TaskListing.place($0), $0.NodeID.map { nodes[$0] ?? $0 } ?? "") }
     }
 
-    /// What to type where the container that is missing is a service; nil where it is none.
+    /// Returns a message that suggests task names if the missing container is a service; otherwise nil.
     func tasks(insteadOf failure: CommandFailure) async -> String? {
         guard let start = failure.message.firstRange(of: "No such container: ")?.upperBound else { return nil }
         let name = String(failure.message[start...].prefix { !$0.isWhitespace })

@@ -2,11 +2,11 @@ import DockerSchema
 import NIOCore
 import NIOHTTP1
 
-/// What a request is answered with. The connection ends with it.
+/// An HTTP response. The connection is closed after it.
 struct DashboardAnswer: Sendable {
     enum Body: Sendable {
         case whole([UInt8])
-        /// As it comes, until the other end has enough.
+        /// Streamed until the client disconnects.
         case stream(AsyncThrowingStream<[UInt8], any Error>)
     }
 
@@ -14,7 +14,7 @@ struct DashboardAnswer: Sendable {
     var type = "application/json"
     var fields: [(String, String)] = []
     var body: Body
-    /// Whether more of a stream may be sent: who gets it may have logged out.
+    /// Whether the stream may continue: the client may have logged out.
     var goesOn: @Sendable () -> Bool = { true }
 
     static func json(_ value: some Encodable, _ status: HTTPResponseStatus = .ok) throws -> DashboardAnswer {
@@ -25,7 +25,7 @@ struct DashboardAnswer: Sendable {
         DashboardAnswer(status: status, type: "text/plain; charset=utf-8", body: .whole(Array((text + "\n").utf8)))
     }
 
-    /// Its head as HTTP/1.1 sends it (RFC 9112 §2.1).
+    /// The response head in HTTP/1.1 (RFC 9112 §2.1).
     var head: ByteBuffer {
         var text = "HTTP/1.1 \(status.code) \(status.reasonPhrase)\r\nContent-Type: \(type)\r\n"
         if case .whole(let bytes) = body { text += "Content-Length: \(bytes.count)\r\n" }
@@ -33,7 +33,7 @@ struct DashboardAnswer: Sendable {
         return ByteBuffer(string: text + "\r\n")
     }
 
-    /// The page's own files alone run, nobody shows it inside another page, and nothing is kept.
+    /// Headers that allow only the page's own resources, and forbid framing and caching.
     private static let common = [
         ("Connection", "close"), ("Cache-Control", "no-store"), ("X-Content-Type-Options", "nosniff"),
         ("Referrer-Policy", "no-referrer"), ("Cross-Origin-Resource-Policy", "same-origin"),

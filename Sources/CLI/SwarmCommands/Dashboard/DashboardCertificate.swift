@@ -2,10 +2,10 @@ import LinuxSystem
 import NIOSSL
 import Synchronization
 
-/// The certificate that browsers are shown, as its files are now: whoever renews it restarts nothing.
+/// The dashboard's TLS certificate. It is reloaded from its files, so that a renewal needs no restart.
 final class DashboardCertificate: Sendable {
     private struct State {
-        /// What the files held when they were read last, whether it could be used or not.
+        /// The file contents at the last read, even if they were unusable.
         var files: [[UInt8]]
         var context: NIOSSLContext
     }
@@ -15,7 +15,7 @@ final class DashboardCertificate: Sendable {
     private let state: Mutex<State>
 
     /// - Parameters:
-    ///   - certificate: PEM file of the certificate, its chain behind it.
+    ///   - certificate: PEM file of the certificate, followed by its chain.
     ///   - key: PEM file of the certificate's key.
     /// - Throws: ``CommandFailure`` naming the file that cannot be used.
     init(certificate: String, key: String) throws {
@@ -26,7 +26,7 @@ final class DashboardCertificate: Sendable {
 
     var context: NIOSSLContext { state.withLock { $0.context } }
 
-    /// Until the task is cancelled.
+    /// Reloads the files periodically until the task is cancelled.
     func follow() async {
         var problem: String?
         while (try? await Task.sleep(for: .seconds(CommandLimits.dashboardCertificateSeconds))) != nil {
@@ -35,7 +35,7 @@ final class DashboardCertificate: Sendable {
                 problem = nil
             } catch {
                 let text = "the former certificate stays in use: \(CommandFailure.text(of: error))"
-                // Once: a missing file may be missing for long.
+                // Report each problem once: a file may stay missing for a long time.
                 if text != problem { Console.error(text) }
                 problem = text
             }
@@ -43,8 +43,8 @@ final class DashboardCertificate: Sendable {
     }
 
     /// - Returns: whether there is a new certificate.
-    /// - Throws: ``CommandFailure`` for files that cannot be read, and once for those that cannot be used: both may not have been
-    ///   written yet.
+    /// - Throws: ``CommandFailure`` for unreadable files, and once for unusable ones. One of the two files may not have
+    ///   been written yet.
     func readAgain() throws -> Bool {
         let files = try DashboardCertificate.read(certificate, key)
         let isNew = state.withLock { state in

@@ -61,14 +61,14 @@ struct DashboardCommand: EngineCommand {
         }
         let server: DashboardServer
         if let passwordFile {
-            // Others on this machine may have a free port, too.
+            // Other dashboards on this machine may also use port 0, so the cookie name must be random.
             let name = place.port == 0 ? String(DashboardGuard.secret().prefix(8)) : "\(place.port)"
-            // Where the daemon does not answer yet, the page says so.
+            // If the daemon is not up yet, the page reports it.
             server = DashboardServer(
                 engine, name: name, password: try DashboardPassword(file: passwordFile), hostNames: hostNames,
                 certificate: security)
         } else {
-            // Says at once what is wrong, and not in the browser.
+            // Report an error here at once, rather than in the browser.
             _ = try await engine.get(["nodes"], as: [Docker.Node].self)
             server = DashboardServer(engine, hostNames: hostNames, certificate: security)
         }
@@ -88,7 +88,7 @@ struct DashboardCommand: EngineCommand {
     }
 }
 
-/// Where the dashboard answers.
+/// The address that the dashboard listens on.
 struct ListenAddress: Hashable {
     var host: String
     var port: Int
@@ -106,11 +106,11 @@ struct ListenAddress: Hashable {
     }
 
     var isLocal: Bool { ListenAddress.isLocal(host) }
-    /// All of this machine's.
+    /// Whether it is the wildcard address.
     var isAny: Bool { ["0.0.0.0", "::"].contains(host) }
-    /// One that a browser on this machine finds.
+    /// An address that a browser on this machine can open.
     var shownHost: String { ["0.0.0.0": "127.0.0.1", "::": "::1"][host] ?? host }
 
-    /// Of one that only this machine reaches.
+    /// Whether it is a loopback address.
     static func isLocal(_ address: String) -> Bool { address == "::1" || address.hasPrefix("127.") }
 }

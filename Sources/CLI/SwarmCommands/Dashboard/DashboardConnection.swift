@@ -5,11 +5,11 @@ import NIOHTTP1
 struct DashboardRequest: Sendable {
     var head: HTTPRequestHead
     var body: [UInt8] = []
-    /// The IP address that it comes from.
+    /// The client's IP address.
     var address = ""
 }
 
-/// One request of the page's, and its answer: then the connection ends. Whoever goes away ends what is done for it.
+/// Serves one request, then closes the connection. A disconnect cancels the work for the request.
 final class DashboardConnection: ChannelInboundHandler {
     typealias InboundIn = HTTPServerRequestPart
 
@@ -35,7 +35,7 @@ final class DashboardConnection: ChannelInboundHandler {
             request = DashboardRequest(head: head, address: context.remoteAddress?.ipAddress ?? "")
         case .body(let bytes):
             request?.body += bytes.readableBytesView
-            // The page's own are shorter.
+            // The page never sends a request this large.
             if request?.body.count ?? 0 > CommandLimits.dashboardRequestBytes {
                 request = nil
                 context.close(promise: nil)
@@ -45,14 +45,14 @@ final class DashboardConnection: ChannelInboundHandler {
             let channel = context.channel
             let hasBody = request.head.method != .HEAD
             work = Task { [answer] in
-                // Browsers close connections in the middle as they like.
+                // Browsers may close a connection at any time.
                 try? await DashboardConnection.send(await answer(request), on: channel, hasBody: hasBody)
                 channel.close(promise: nil)
             }
         }
     }
 
-    /// No faster than the other end reads.
+    /// Writes with backpressure.
     private static func send(_ answer: DashboardAnswer, on channel: any Channel, hasBody: Bool) async throws {
         try await channel.writeAndFlush(answer.head).get()
         guard hasBody else { return }
@@ -79,19 +79,19 @@ final class DashboardConnection: ChannelInboundHandler {
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
 }
 
-/// Sends browsers that begin without TLS to `https://`: some do so where people type only a name and a port.
+/// Redirects plain HTTP to `https://`. Some browsers use HTTP if the user types only a host and port.
 final class DashboardRedirect: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// The first byte of what speaks TLS (RFC 8446 §5.1).
+    /// The first byte of a TLS handshake (RFC 8446 §5.1).
     private static let handshake: UInt8 = 22
-    /// Nil until the other end has said something.
+    /// Nil until the first bytes arrive.
     private var isSecure: Bool?
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         if let isSecure {
-            // The rest of what has been answered is nobody's.
+            // Discard the rest of a request that was already redirected.
             if isSecure { context.fireChannelRead(data) }
             return
         }
@@ -102,12 +102,12 @@ final class DashboardRedirect: ChannelInboundHandler {
         }
         isSecure = false
         let answer = ByteBuffer(string: DashboardRedirect.answer(to: String(buffer: bytes)))
-        // The channel's own end would begin with that of TLS, which has not begun.
+        // Close from this handler: closing the channel would start the shutdown of TLS, which never began.
         let here = NIOLoopBound(context, eventLoop: context.eventLoop)
         context.writeAndFlush(wrapOutboundOut(answer)).whenComplete { _ in here.value.close(promise: nil) }
     }
 
-    /// - Parameter request: its first lines, one of which says what the browser calls this machine.
+    /// - Parameter request: the first lines of the request, including the `Host` header.
     static func answer(to request: String) -> String {
         let line = request.split(whereSeparator: \.isNewline).first { $0.lowercased().hasPrefix("host:") }
         let host = (line?.dropFirst("host:".count) ?? "").trimmingCharacters(in: .whitespaces)

@@ -1,74 +1,75 @@
 import Foundation
 import Primitives
 
-/// What of a request says who sends it.
+/// The parts of a request that identify its sender.
 struct DashboardCaller: Hashable {
-    /// What is asked for, as far as it decides who may.
+    /// The kind of resource requested, as far as it matters for authorization.
     enum Wish: Hashable {
-        /// One of the page's own, which say nothing of the cluster.
+        /// A static file of the page, which reveals nothing about the cluster.
         case file
         case login
         case cluster
     }
 
-    /// `POST` and the like change something.
+    /// Whether the method changes state, like `POST`.
     var isChange: Bool
     /// The header `Host`; nil where there is none, or more than one.
     var host: String?
     var origin: String?
-    /// What browsers say of the page that asks (`Sec-Fetch-Site`).
+    /// The header `Sec-Fetch-Site`, in which browsers describe the requesting page.
     var site: String?
-    /// Of the header `Cookie`, by name.
+    /// The cookies by name.
     var cookies: [String: String] = [:]
-    /// Of the link that the command printed.
+    /// The token of the link that the command printed.
     var token: String?
     var wish = Wish.cluster
-    /// Its IP address.
+    /// The client's IP address.
     var address = ""
 }
 
-/// Who may use the dashboard, which can do whatever the API can: pure. Times are from any moment on.
+/// Access control for the dashboard, which has the full power of the API. Pure; times are relative to an arbitrary
+/// origin.
 ///
-/// A page of somebody else's in the same browser must not reach it, not even by a name that leads to this machine.
+/// Other pages in the same browser must not reach the dashboard, not even through a name that resolves to this machine.
 struct DashboardGuard {
     enum Verdict: Hashable {
         case admitted
-        /// By a link: from now on the browser shows this cookie.
+        /// Admitted through the link; the browser presents this cookie from now on.
         case enters(cookie: String)
         case refused(String)
-        /// Nobody has logged in there, or too long ago.
+        /// The browser is not logged in, or its session has expired.
         case isOut
     }
 
-    /// What a password leads to.
+    /// The result of a login attempt.
     enum Login: Hashable {
         case enters(cookie: String)
         case isWrong
-        /// It was not looked at: there were too many wrong ones.
+        /// The password was not checked, because there were too many failed attempts.
         case wait(seconds: Int64)
     }
 
-    /// How people get in.
+    /// The authentication method.
     private enum Door {
-        /// The token is there until somebody has shown it; the session is what that browser shows from then on.
+        /// The token is valid until its first use. From then on, that browser presents the session.
         case link(token: String?, session: String)
         case password(DashboardPassword)
     }
 
-    /// Browsers send the cookies of one port of a host to all others.
+    /// The cookie's name. It is unique per dashboard, because browsers share cookies between all ports of a host.
     private let cookie: String
     private let hostNames: [String]
-    /// Whether browsers speak TLS with the dashboard itself.
+    /// Whether the dashboard itself terminates TLS.
     private let isSecure: Bool
     private var door: Door
     private var sessions = DashboardSessions()
     private var pace = DashboardPace()
 
     /// - Parameters:
-    ///   - name: another one for each dashboard of a machine.
-    ///   - token: whoever shows it first gets in, and nobody after that.
-    ///   - session: what that browser shows from then on. Nobody can guess these two.
-    ///   - hostNames: what browsers may call the dashboard, beside IP addresses and `localhost`.
+    ///   - name: unique among the dashboards of a machine.
+    ///   - token: admits only the first browser that presents it.
+    ///   - session: the cookie value of that browser. Both must be unguessable.
+    ///   - hostNames: the allowed host names, besides IP addresses and `localhost`.
     init(name: String, token: String, session: String, hostNames: [String] = [], isSecure: Bool = false) {
         cookie = "swarm-" + name
         door = .link(token: token, session: session)
@@ -76,7 +77,7 @@ struct DashboardGuard {
         self.isSecure = isSecure
     }
 
-    /// Whoever knows the password gets in.
+    /// Admits any browser that logs in with the password.
     init(name: String, password: DashboardPassword, hostNames: [String] = [], isSecure: Bool = false) {
         cookie = "swarm-" + name
         door = .password(password)
@@ -94,7 +95,7 @@ struct DashboardGuard {
         }
         // Links on other pages may lead here.
         if hasLogin, caller.wish == .file { return .admitted }
-        // `same-site` are other ports of this machine.
+        // `same-site` is rejected too, because it includes other ports of this machine.
         guard caller.site.map({ ["same-origin", "none"].contains($0) }) ?? true,
             caller.origin.map({ isOwn(origin: $0, host: host, name: name) }) ?? !caller.isChange
         else { return .refused("requests from other web pages are refused") }
@@ -111,14 +112,14 @@ struct DashboardGuard {
 
     // MARK: Sessions
 
-    /// Whether its browser may go on.
+    /// Whether the caller has a valid session.
     func isIn(_ caller: DashboardCaller, at now: Duration) -> Bool {
         shown(by: caller).contains { shown in
             if case .link(nil, let session) = door { shown == session } else { sessions.has(shown, at: now) }
         }
     }
 
-    /// - Parameter session: what the browser shows from then on; nobody can guess it, and no browser brings it along.
+    /// - Parameter session: the new session ID. It must be unguessable, and never come from the browser.
     mutating func logIn(
         _ given: String, _ caller: DashboardCaller, session: String, at now: Duration
     ) -> Login {
@@ -153,26 +154,26 @@ struct DashboardGuard {
 
     // MARK: Names
 
-    /// Whether no name has to be looked up for it, or nobody else controls that name.
+    /// Whether the name needs no DNS lookup, or is one that the operator allowed.
     private func isOwn(_ name: String) -> Bool {
         name == "localhost" || AddressText.isValid(name) || hostNames.contains(name.lowercased())
     }
 
-    /// Whether it is the dashboard's own page that asks.
+    /// Whether the request comes from the dashboard's own page.
     private func isOwn(origin: String, host: String, name: String) -> Bool {
         if origin == (isSecure ? "https://" : "http://") + host { return true }
-        // A reverse proxy speaks TLS with browsers. It passes on what they call it, or calls the dashboard something else.
+        // A reverse proxy terminates TLS. It either passes on the browser's `Host` or replaces it.
         return hostNames.contains(name.lowercased()) && origin == "https://" + host
             || hostNames.contains { origin == "https://" + $0 }
     }
 
-    /// Whether browsers could call a machine that: an address, or a name without a port.
+    /// Whether the text is an IP address or a host name without a port.
     static func isName(_ text: String) -> Bool {
         if AddressText.isValid(text) { return true }
         return !text.isEmpty && text.utf8.allSatisfy { $0.isLetterOrDigit || "-._".utf8.contains($0) }
     }
 
-    /// Without the port; nil for what is none.
+    /// Returns a `Host` header without its port; nil if it is malformed.
     static func name(in host: String) -> String? {
         var name = host[...]
         if let colon = name.lastIndex(of: ":"), !name.hasSuffix("]") {

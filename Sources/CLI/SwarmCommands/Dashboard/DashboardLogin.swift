@@ -1,11 +1,11 @@
 import Foundation
 import LinuxSystem
 
-/// What people log in with.
+/// The dashboard's login password.
 struct DashboardPassword: Hashable {
     private let bytes: [UInt8]
 
-    /// - Throws: ``CommandFailure`` for one that is soon guessed.
+    /// - Throws: ``CommandFailure`` if the password is too short.
     init(_ text: String) throws {
         let text = text.trimmingCharacters(in: .newlines)
         guard text.count >= CommandLimits.dashboardPasswordCharacters else {
@@ -16,14 +16,14 @@ struct DashboardPassword: Hashable {
         bytes = Array(text.utf8)
     }
 
-    /// - Throws: ``CommandFailure`` where others of this machine can read the file, too.
+    /// - Throws: ``CommandFailure`` if other users can read the file.
     init(file path: String) throws {
         let text: String
         do {
             let file = try File.open(path, O_RDONLY)
             var status = stat()
             guard fstat(file.number, &status) == 0 else { throw Errno.current }
-            // Root's group has nobody else, and systemd gives services their credentials that way.
+            // Group root is allowed: it has no other members, and systemd passes credentials to services that way.
             guard status.st_mode & 0o004 == 0, status.st_mode & 0o040 == 0 || status.st_gid == 0 else {
                 throw CommandFailure("others can read the password in \(path): chmod 600 \(path)")
             }
@@ -37,7 +37,7 @@ struct DashboardPassword: Hashable {
         } catch let failure as CommandFailure { throw CommandFailure("\(path): \(failure.message)") }
     }
 
-    /// Takes as long for one that is nearly right as for any other of its length.
+    /// Compares in a time that depends only on the length of `text`.
     func isSame(as text: String) -> Bool {
         let given = Array(text.utf8)
         var difference = given.count ^ bytes.count
@@ -46,7 +46,7 @@ struct DashboardPassword: Hashable {
     }
 }
 
-/// Browsers in which somebody has logged in. Pure.
+/// The sessions of logged-in browsers. Pure.
 struct DashboardSessions {
     /// The oldest first.
     private var entries: [(session: String, end: Duration)] = []
@@ -62,15 +62,16 @@ struct DashboardSessions {
     mutating func close(_ session: String) { entries.removeAll { $0.session == session } }
 }
 
-/// Slows down those who guess passwords. Pure.
+/// Rate limiter for password guesses. Pure.
 ///
-/// Each wrong password costs its client some time, and all clients together a shorter one. Some may be wrong at once.
+/// Each wrong password adds a delay for its client, and a shorter one for all clients together. A limited burst is
+/// allowed.
 struct DashboardPace {
     private struct Rate {
         var atOnce: Int64
         var seconds: Int64
 
-        /// - Parameter end: until when wrong passwords cost time.
+        /// - Parameter end: the time at which the accumulated delay runs out.
         func wait(until end: Duration, at now: Duration) -> Duration {
             let allowed = Duration.seconds((atOnce - 1) * seconds)
             return end - now - allowed
@@ -82,11 +83,11 @@ struct DashboardPace {
     private static let ofAll = Rate(
         atOnce: CommandLimits.dashboardGuessesOfAll, seconds: CommandLimits.dashboardGuessOfAllSeconds)
 
-    /// Until when each client's wrong passwords cost time. Few: what all together may try bounds them.
+    /// When each client's accumulated delay runs out. The global limit bounds the number of entries.
     private var clients: [String: Duration] = [:]
     private var all = Duration.zero
 
-    /// How many seconds a client has to wait before it may try again; nil: none.
+    /// Seconds until the client may try again; nil if it may try now.
     func wait(of client: String, at now: Duration) -> Int64? {
         let own = DashboardPace.ofOne.wait(until: clients[client] ?? .zero, at: now)
         let longest = max(own, DashboardPace.ofAll.wait(until: all, at: now))
@@ -101,7 +102,7 @@ struct DashboardPace {
         all = max(all, now) + .seconds(DashboardPace.ofAll.seconds)
     }
 
-    /// A network of IPv6 is one client: everybody has many addresses there.
+    /// Treats an IPv6 /64 as one client, because a host can use many addresses in it.
     static func client(at address: String) -> String {
         var bytes = in6_addr()
         guard !address.hasPrefix("::ffff:"), inet_pton(AF_INET6, address, &bytes) == 1 else { return address }

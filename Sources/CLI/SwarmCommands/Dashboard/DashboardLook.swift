@@ -2,7 +2,7 @@ import DockerSchema
 import Foundation
 import Primitives
 
-/// Looks at the cluster for the page, through the API. Those who ask at the same time are told the same.
+/// Queries the cluster through the API for the page. Concurrent requests share one result.
 actor DashboardLook {
     private let engine: EngineClient
     private var usage = ClusterUsage()
@@ -12,7 +12,7 @@ actor DashboardLook {
 
     func picture() async throws -> DashboardPicture {
         if let underWay { return try await underWay.value }
-        // Ends by itself: nodes have a time limit.
+        // Needs no cancellation, because requests to nodes have a timeout.
         let task = Task { try await look() }
         underWay = task
         defer { underWay = nil }
@@ -26,7 +26,7 @@ actor DashboardLook {
         let asked = usage.next(limit: CommandLimits.nodesAtOnce)
         await withTaskGroup(of: (String, Result<[Docker.ContainerStats], CommandFailure>).self) { group in
             for node in asked {
-                // Nobody waits for a comparison, not even the first time: the next look has one.
+                // Never wait for a second sample, not even the first time: the next poll provides it.
                 group.addTask { [engine] in
                     let usage = await engine.usage(of: node, [("one-shot", "1")])
                     return (node, usage)
@@ -39,11 +39,11 @@ actor DashboardLook {
             nodes: nodes, services: found, ended: try await endedTasks(of: found), usage: usage)
     }
 
-    /// How many tasks of each service have done their work for good, where tasks that end are not started again.
+    /// Counts the completed tasks of each service that does not restart them.
     private func endedTasks(of services: [Docker.Service]) async throws -> [String: Int] {
         let asked = services.filter { $0.isShortOfTasks && $0.isDoneOnce }
         guard !asked.isEmpty else { return [:] }
-        // Those before the last change do not count.
+        // Tasks from before the last update do not count.
         let filters = try EngineClient.filters(asked.map { ("service", $0.ID) } + [("_up-to-date", "true")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
         return Dictionary(grouping: tasks.filter { $0.Status.State == "complete" }) { $0.ServiceID ?? "" }
@@ -79,7 +79,7 @@ actor DashboardLook {
         case .rollBack(let id):
             var known: Docker.ServiceSpec?
             return try await changeService(id) { service in
-                // It would take back what somebody else has just done.
+                // A retry would undo the concurrent change.
                 guard known == nil || known == service.Spec else {
                     throw CommandFailure("somebody else has just changed the service: look at it before you roll back")
                 }
@@ -93,7 +93,7 @@ actor DashboardLook {
         return []
     }
 
-    /// Once more where another change came between.
+    /// Retries after a concurrent change.
     private nonisolated func changeService(
         _ id: String, _ attempt: (Docker.Service) async throws -> [String]
     ) async throws -> [String] {

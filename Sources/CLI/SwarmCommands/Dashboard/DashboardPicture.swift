@@ -1,16 +1,16 @@
 import DockerSchema
 import Primitives
 
-/// The cluster as the page shows it: rows of text by the names that listings have for them. Pure.
+/// The cluster as the page shows it: rows of text, keyed by the field names of the listings. Pure.
 struct DashboardPicture: Codable, Hashable {
     var nodes: [[String: String]]
     var services: [[String: String]]
-    /// Whose figures are missing, and why.
+    /// The nodes whose usage figures are missing, and why.
     var gaps: [String]
-    /// Whether people can log out.
+    /// Whether the dashboard has a login, so that users can log out.
     var hasLogin = false
 
-    /// - Parameter ended: how many tasks of a service, by its id, have done their work for good.
+    /// - Parameter ended: the number of completed tasks by service ID.
     init(
         nodes: [Docker.Node], services: [Docker.Service], ended: [String: Int] = [:], usage: ClusterUsage
     ) throws {
@@ -56,10 +56,10 @@ extension Docker.Service {
 
     var isShortOfTasks: Bool { JobStatus == nil && missingTasks > 0 }
 
-    /// Whether it is a job that has failed for good: the API calls it a paused update.
+    /// Whether it is a job that failed permanently, which the API reports as a paused update.
     fileprivate var isFailedJob: Bool { JobStatus != nil && UpdateStatus?.State == "paused" }
 
-    /// Whether its tasks may end: nothing takes the place of one that has done its work.
+    /// Whether completed tasks are not restarted.
     var isDoneOnce: Bool { Spec.TaskTemplate?.RestartPolicy?.Condition ?? "any" != "any" }
 }
 
@@ -70,7 +70,7 @@ struct DashboardService: Codable, Hashable {
     var problems: [String]
     var tasks: [[String: String]]
 
-    /// - Parameter current: ids of the tasks that are made for its newest spec.
+    /// - Parameter current: IDs of the tasks created from the newest spec.
     init(
         _ service: Docker.Service, tasks: [Docker.Task], current: Set<String>, nodes: [String: String], now: Timestamp
     ) throws {

@@ -1,11 +1,11 @@
 import DockerSchema
 import Primitives
 
-/// All that the dashboard answers: what its page needs, and nothing else of the API.
+/// The dashboard's routes. They expose only the parts of the API that the page needs.
 enum DashboardRoute: Hashable {
     case file(DashboardFile)
     case cluster, events
-    /// By its id.
+    /// By service ID.
     case service(String), logs(String)
     case change(DashboardChange)
     case logIn(password: String), logOut
@@ -14,12 +14,12 @@ enum DashboardRoute: Hashable {
         var password: String
     }
 
-    /// Nil for anything else.
+    /// Returns nil for an unknown route or an invalid body.
     ///
     /// - Parameter path: without a query.
     init?(_ method: String, _ path: String, _ body: [UInt8]) {
         let words = path.split(separator: "/", omittingEmptySubsequences: false).dropFirst().map(String.init)
-        // Ids are letters and digits, as the page got them.
+        // The IDs that the page receives are alphanumeric.
         guard !words.isEmpty, words.dropFirst().allSatisfy({ !$0.isEmpty && $0.utf8.allSatisfy(\.isLetterOrDigit) })
         else {
             return nil
@@ -52,12 +52,12 @@ enum DashboardRoute: Hashable {
     }
 }
 
-/// What people can do there.
+/// The changes that users can make in the dashboard.
 enum DashboardChange: Hashable {
     case scale(String, to: UInt64)
     case image(String, String)
     case rollBack(String)
-    /// A node's: `active`, `pause` or `drain`.
+    /// Sets a node to `active`, `pause` or `drain`.
     case availability(String, String)
 
     private struct Wish: Codable {

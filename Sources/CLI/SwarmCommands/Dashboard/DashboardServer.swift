@@ -5,17 +5,17 @@ import NIOPosix
 import NIOSSL
 import Synchronization
 
-/// Answers the dashboard's page.
+/// The dashboard's HTTP server.
 final class DashboardServer: Sendable {
     private let engine: EngineClient
     private let look: DashboardLook
     private let access: Mutex<DashboardGuard>
     private let certificate: DashboardCertificate?
     private let start = ContinuousClock.now
-    /// What opens the dashboard, behind its address.
+    /// The path and query of the URL that opens the dashboard.
     let link: String
 
-    /// By a link that works once, in one browser.
+    /// Creates a server that is opened by a one-time link, in one browser.
     init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
         self.engine = engine
         self.certificate = certificate
@@ -28,9 +28,9 @@ final class DashboardServer: Sendable {
                 hostNames: hostNames, isSecure: certificate != nil))
     }
 
-    /// With a login, for any number of browsers.
+    /// Creates a server with a password login, for any number of browsers.
     ///
-    /// - Parameter name: the same each time that this dashboard starts, so that browsers do not collect its cookies.
+    /// - Parameter name: must be stable across restarts, so that browsers do not accumulate cookies.
     init(
         _ engine: EngineClient, name: String, password: DashboardPassword, hostNames: [String] = [],
         certificate: DashboardCertificate? = nil
@@ -43,9 +43,9 @@ final class DashboardServer: Sendable {
             DashboardGuard(name: name, password: password, hostNames: hostNames, isSecure: certificate != nil))
     }
 
-    /// Until the task is cancelled.
+    /// Serves until the task is cancelled.
     ///
-    /// - Parameter onListening: hears the port.
+    /// - Parameter onListening: called with the bound port.
     func run(_ host: String, port: Int, onListening: (Int) -> Void) async throws {
         let server: any Channel
         do {
@@ -87,7 +87,7 @@ final class DashboardServer: Sendable {
         case .refused(let reason): return .text(reason, .forbidden)
         case .isOut: return .text("log in first", .unauthorized)
         case .enters(let cookie):
-            // Without the token in the browser's address.
+            // Redirect to remove the token from the address bar.
             var answer = DashboardAnswer.text("", .seeOther)
             answer.fields = [("Set-Cookie", cookie), ("Location", "/")]
             return answer
@@ -100,7 +100,7 @@ final class DashboardServer: Sendable {
             return answer
         } catch {
             let status = (error as? CommandFailure)?.httpStatus ?? 502
-            // A registry's refusal, not the dashboard's.
+            // A 401 comes from a registry, and must not look like the dashboard's own.
             return .text(CommandFailure.text(of: error), .init(statusCode: status == 401 ? 502 : status))
         }
     }
@@ -152,13 +152,13 @@ extension DashboardAnswer {
     }
 }
 
-/// What stands behind a path's question mark, as the page writes it: without escapes.
+/// A query string. It is not percent-decoded, because the page uses no escapes.
 private struct DashboardQuery {
     private let pairs: [String]
 
     init(_ text: String) { pairs = text.split(separator: "&").map(String.init) }
 
-    /// Nil for an empty one, too.
+    /// Nil if the parameter is missing or empty.
     subscript(name: String) -> String? {
         pairs.first { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
             .flatMap { $0.isEmpty ? nil : $0 }
@@ -180,7 +180,7 @@ extension DashboardCaller {
         self.token = token
         self.wish = wish
         address = request.address
-        // A reverse proxy on this machine adds at the end whom it has seen itself.
+        // A reverse proxy on this machine appends the address of its own client last.
         if ListenAddress.isLocal(address), let client = head.headers[canonicalForm: "x-forwarded-for"].last,
             AddressText.isValid(String(client))
         {

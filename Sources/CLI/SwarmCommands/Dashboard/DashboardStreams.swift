@@ -4,20 +4,20 @@ import Foundation
 import NIOCore
 import Primitives
 
-/// A line of a stream to the page. In JSON, so that no container's text can look like anything else.
+/// A line of a stream to the page. It is JSON, so that container output cannot imitate other content.
 struct DashboardLine: Codable, Hashable {
-    /// In RFC 3339: the next stream goes on there. Nil for the daemon's own words.
+    /// The RFC 3339 time at which the next stream resumes. Nil for the daemon's own messages.
     var time: String?
     var text: String?
     /// Why the stream ends.
     var problem: String?
 
-    /// With its newline.
+    /// The encoded line, including the newline.
     var bytes: [UInt8] { get throws { try DockerJSON.encode(self) + [UInt8(ascii: "\n")] } }
 }
 
 extension EngineClient {
-    /// What happens from a moment on, or from now on.
+    /// Streams events from `since`, or from now on.
     func eventLines(since: String?) async throws -> AsyncThrowingStream<[UInt8], any Error> {
         let body = try await stream("GET", ["events"], since.map { [("since", $0)] } ?? [])
         return EngineClient.converted(body) { () in
@@ -34,21 +34,21 @@ extension EngineClient {
     }
 
     private static func event(in line: [UInt8]) throws -> Docker.Event {
-        // First: every field of an event may be missing.
+        // Check for an error first: it would also decode as an event, whose fields are all optional.
         if case .string(let message)? = try DockerJSON.decode(JSONValue.self, from: line)["error"] {
             throw CommandFailure(message)
         }
         return try DockerJSON.decode(Docker.Event.self, answer: line)
     }
 
-    /// Kind, action and name. Empty for a step on a task's way, which its service's list of tasks shows.
+    /// Formats type, action and name. Empty for a task's intermediate steps, which the service's task list shows.
     static func text(of event: Docker.Event) -> String {
         let attributes = event.Actor.Attributes
         if event.`Type` == "container", attributes["com.docker.swarm.task.id"] != nil { return "" }
         if event.`Type` == "task" {
             let state = attributes["state.new"] ?? ""
             guard ["running", "complete", "failed", "rejected", "orphaned"].contains(state) else { return "" }
-            // Without its id behind the last point.
+            // Strip the task ID after the last dot.
             let place = (attributes["name"] ?? "").split(separator: ".").dropLast().joined(separator: ".")
             return "task \(place) on \(attributes["node"] ?? "no node"): \(state)"
         }
@@ -62,7 +62,7 @@ extension EngineClient {
         return "\(event.`Type`) \(event.Action) \(name)\(state)\(changes.joined())"
     }
 
-    /// What a service's tasks write, as `swarmctl service logs -f` shows it: the last lines, or those since a moment.
+    /// Streams a service's log like `swarmctl service logs -f`, starting with the last lines or at `since`.
     func logLines(ofService id: String, since: String?) async throws -> AsyncThrowingStream<[UInt8], any Error> {
         let service = try await get(["services", id], as: Docker.Service.self)
         let isTerminal = service.Spec.TaskTemplate?.ContainerSpec?.TTY == true
@@ -88,7 +88,7 @@ extension EngineClient {
                     ? plain.add(bytes).map { LogFrames.Frame(stream: 1, bytes: $0 + [UInt8(ascii: "\n")]) }
                     : frames.add(bytes)
                 for frame in new {
-                    // A task that has come since.
+                    // A task that was created after the names were fetched.
                     if let task = printer.unknownTask(of: frame), asked.insert(task).inserted {
                         printer.names = try await logNames(ofService: service.ID)
                     }
@@ -99,7 +99,7 @@ extension EngineClient {
         }
     }
 
-    /// Of nodes and the service's tasks, by id.
+    /// The names of the nodes and of the service's tasks, by ID.
     private func logNames(ofService id: String) async throws -> [String: String] {
         try await nodeNames().merging(
             try await get(["tasks"], try EngineClient.filters([("service", id)]), as: [Docker.Task].self)
@@ -107,13 +107,13 @@ extension EngineClient {
         ) { first, _ in first }
     }
 
-    /// - Parameter makeConversion: makes what turns the pieces of one stream into others.
+    /// - Parameter makeConversion: creates the function that converts each chunk of this stream.
     private static func converted(
         _ body: HTTPClientResponse.Body,
         _ makeConversion: @escaping @Sendable () -> (ByteBuffer) async throws -> [UInt8]
     ) -> AsyncThrowingStream<[UInt8], any Error> {
         AsyncThrowingStream(bufferingPolicy: .bufferingOldest(CommandLimits.dashboardPieces)) { continuation in
-            // Ends with the stream, or its reader.
+            // Ends with the stream, or when the consumer stops.
             let work = Task {
                 let convert = makeConversion()
                 do {
@@ -133,7 +133,7 @@ extension EngineClient {
 }
 
 extension DashboardLine {
-    /// - Parameter bytes: a line of a log, its time before the first blank.
+    /// - Parameter bytes: a log line, with its timestamp before the first space.
     fileprivate init(_ bytes: [UInt8], isDaemons: Bool) {
         let words =
             isDaemons ? [] : bytes.split(separator: UInt8(ascii: " "), maxSplits: 1, omittingEmptySubsequences: false)
@@ -146,7 +146,7 @@ extension DashboardLine {
 }
 
 extension CommandFailure {
-    /// For the page, whatever went wrong.
+    /// Formats any error for the page.
     static func text(of error: any Error) -> String {
         (error as? CommandFailure ?? CommandFailure(ofConnection: error))?.message ?? "\(error)"
     }

@@ -4,13 +4,13 @@ import NIOCore
 import NIOSSL
 import Synchronization
 
-/// The PEM files that a client proves itself with to a daemon that answers over TLS, and knows that daemon by.
+/// The PEM files for mutual TLS with a daemon.
 struct ClientCertificates: Hashable, Sendable {
     var authority: String
     var certificate: String
     var key: String
 
-    /// As `docker` finds them: the three options, or a folder with ca.pem, cert.pem and key.pem.
+    /// Finds the files as `docker` does: from the three options, or in a directory with ca.pem, cert.pem and key.pem.
     ///
     /// - Returns: nil where neither is given.
     static func find(
@@ -66,7 +66,7 @@ enum HTTPClients {
         var configuration = HTTPClient.Configuration()
         configuration.tlsConfiguration = try certificates?.tls()
         configuration.timeout.connect = .seconds(CommandLimits.connectSeconds)
-        // A daemon that does not listen is an answer; waiting for it is up to the user.
+        // Fail at once if the daemon is not listening; retrying is up to the user.
         configuration.connectionPool.retryConnectionEstablishment = false
         configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = CommandLimits.connections
         let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)

@@ -1,8 +1,8 @@
 import DockerSchema
 
-/// Changes that are made of what an object is now: where somebody else has changed it in between, they are made of what it is then.
+/// Read-modify-write updates, which are retried with the current object after a concurrent change.
 extension EngineClient {
-    /// - Parameter attempt: writes what it makes of the service that it is given.
+    /// - Parameter attempt: computes and writes the update from the given service.
     @discardableResult
     func changeService<Value>(
         _ service: Docker.Service, _ attempt: (Docker.Service) async throws -> Value
@@ -21,6 +21,6 @@ extension EngineClient {
 }
 
 extension CommandFailure {
-    /// Another change came between the look at an object and this one.
+    /// Whether the object changed between the read and the update.
     var isStale: Bool { httpStatus == 409 && message.contains("update out of sequence") }
 }

@@ -3,11 +3,11 @@
 import DockerSchema
 import Foundation
 
-/// A program that keeps accounts for Docker's clients: `docker-credential-NAME get` reads a registry's name and answers with JSON, as does
-/// `list`.
+/// A Docker credential helper. `docker-credential-NAME get` reads a registry name and prints JSON; `list` also prints
+/// JSON.
 struct CredentialHelper {
     var name: String
-    /// As programs are found.
+    /// The search path, in the format of `PATH`.
     var path: String
 
     private struct Answer: Decodable {
@@ -21,16 +21,16 @@ struct CredentialHelper {
         path.split(separator: ":").map { $0 + "/" + program }.first { access($0, X_OK) == 0 }
     }
 
-    /// Where it knows accounts, as Docker's clients name these registries; none where it is not there or fails.
+    /// The registries it has accounts for, as Docker's clients name them; empty if the helper is missing or fails.
     func servers() throws -> [String] {
         guard let place else { return [] }
         let (status, output) = try CredentialHelper.run([place, "list"], input: "")
         return status == 0 ? Array(try DockerJSON.decode([String: String].self, from: output.utf8).keys) : []
     }
 
-    /// Nil where it knows none.
+    /// Returns nil if the helper has no account for the registry.
     ///
-    /// - Throws: ``CommandFailure`` where it is not there, or fails.
+    /// - Throws: ``CommandFailure`` if the helper is missing or fails.
     func account(at registry: String) throws -> RegistryAccount? {
         guard let place else {
             throw CommandFailure(
@@ -38,14 +38,14 @@ struct CredentialHelper {
                     + "SWARM_REGISTRY_PASSWORD")
         }
         let (status, output) = try CredentialHelper.run([place, "get"], input: registry)
-        // The same words in all of them (docker-credential-helpers, credentials/error.go).
+        // All helpers use this message (docker-credential-helpers, credentials/error.go).
         if output.contains("credentials not found") { return nil }
         guard status == 0 else {
             throw CommandFailure(
                 "\(program) failed to return the account at \(registry): \(output.trimmingCharacters(in: .whitespacesAndNewlines))"
             )
         }
-        // What it says may have a password in it.
+        // The error omits the output, which may contain a password.
         guard let answer = try? DockerJSON.decode(Answer.self, from: output.utf8) else {
             throw CommandFailure(
                 "\(program) failed to return the account at \(registry): its answer lacks Username or Secret")
@@ -53,7 +53,7 @@ struct CredentialHelper {
         return RegistryAccount(username: answer.Username, password: answer.Secret)
     }
 
-    /// Its errors go where ours do.
+    /// The helper inherits standard error.
     private static func run(_ arguments: [String], input: String) throws -> (status: Int32, output: String) {
         var (toProgram, fromProgram): ([Int32], [Int32]) = ([0, 0], [0, 0])
         guard pipe(&toProgram) == 0 else { throw CommandFailure("no pipe for \(arguments[0])") }
@@ -63,7 +63,7 @@ struct CredentialHelper {
             throw CommandFailure("no pipe for \(arguments[0])")
         }
         defer { close(fromProgram[0]) }
-        // It would wait for the end of what it holds itself.
+        // If the helper inherited the write end of its input, it would never see EOF.
         for end in toProgram + fromProgram { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
@@ -75,7 +75,7 @@ struct CredentialHelper {
         var process: pid_t = 0
         let result = posix_spawn(&process, arguments[0], &actions, nil, words, environ)
         close(fromProgram[1])
-        // A name is shorter than what a pipe holds.
+        // A registry name fits into the pipe's buffer, so this cannot block.
         if result == 0 { _ = input.withCString { write(toProgram[1], $0, strlen($0)) } }
         close(toProgram[1])
         guard result == 0 else {

@@ -10,7 +10,7 @@ struct SystemCommand: AsyncParsableCommand {
         ])
 }
 
-/// `docker -H ssh://HOST` runs `docker system dial-stdio` there: a link of that name to this program answers it.
+/// `docker -H ssh://HOST` runs `docker system dial-stdio` on the host. A link named `docker` to this program serves it.
 struct DialCommand: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "dial-stdio", abstract: "Proxy standard input and output to the daemon",

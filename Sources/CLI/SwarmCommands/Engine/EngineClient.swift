@@ -6,11 +6,11 @@ import NIOHTTP1
 import NIOSSL
 import Primitives
 
-/// Asks the daemon in Docker's API.
+/// A client for the daemon's Docker API.
 struct EngineClient: Sendable {
     /// `unix:///run/swarm/swarm.sock`, for messages.
     let address: String
-    /// The same for connections of our own.
+    /// The parsed address, for raw connections.
     let endpoint: Endpoint
     private let base: String
     private let http: HTTPClient
@@ -25,7 +25,7 @@ struct EngineClient: Sendable {
 
     /// - Parameters:
     ///   - host: the `--host` option, preferred to the environment.
-    ///   - certificates: what a daemon that answers over TLS is asked with.
+    ///   - certificates: for a daemon that uses TLS.
     init(host: String?, certificates: ClientCertificates? = nil, environment: [String: String]) throws {
         let named = [host, environment["SWARM_HOST"], environment["DOCKER_HOST"]].compactMap { $0 }
         address = named.first { !$0.isEmpty } ?? EngineClient.defaultAddress
@@ -86,7 +86,7 @@ struct EngineClient: Sendable {
         return try await EngineClient.collect(response)
     }
 
-    /// Removes the named objects of a kind, as the API has it in paths, and says so of each.
+    /// Removes the named objects and prints each name. `kind` is the first part of their API path.
     func remove(_ kind: String, _ names: [String], _ query: [(String, String)] = []) async throws {
         for name in names {
             try await send("DELETE", [kind, name], query)
@@ -94,7 +94,7 @@ struct EngineClient: Sendable {
         }
     }
 
-    /// The answer's pieces as they arrive.
+    /// Returns the response body as a stream.
     func stream(
         _ method: String, _ path: [String], _ query: [(String, String)] = [], headers: [(String, String)] = [],
         body: HTTPClientRequest.Body? = nil
@@ -102,9 +102,9 @@ struct EngineClient: Sendable {
         try await answer(method, path, query, headers: headers, body: body).body
     }
 
-    /// The answer as it is once its head is there.
+    /// Returns the response as soon as its head has arrived.
     ///
-    /// - Parameter seconds: how long to wait for it; nil: for ever.
+    /// - Parameter seconds: the timeout; nil for none.
     /// - Throws: ``CommandFailure`` with the daemon's message for a status of 400 and above.
     func answer(
         _ method: String, _ path: [String], _ query: [(String, String)] = [], headers: [(String, String)] = [],
@@ -122,7 +122,7 @@ struct EngineClient: Sendable {
         } catch let error as HTTPClientError where error == .deadlineExceeded {
             throw CommandFailure("the daemon did not answer within \(seconds ?? 0) s", status: .timedOut)
         } catch let failure as CommandFailure {
-            // Of what was to be sent: a file that cannot be read.
+            // Thrown by the request body, as for an unreadable file.
             throw failure
         } catch {
             throw unreachable(error)
@@ -151,7 +151,7 @@ struct EngineClient: Sendable {
         return "/v\(Docker.commonAPIVersion)/" + segments.joined(separator: "/") + (pairs.isEmpty ? "" : "?" + pairs)
     }
 
-    /// Reads an answer to its end.
+    /// Reads and decodes the whole response body.
     func decoded<Value: Decodable>(_ response: HTTPClientResponse, as type: Value.Type) async throws -> Value {
         try EngineClient.decode(try await EngineClient.collect(response))
     }
@@ -179,7 +179,7 @@ struct EngineClient: Sendable {
 }
 
 extension CommandFailure {
-    /// Of an answer that did not come to its end; nil for an error that is not the connection's.
+    /// Wraps the error of an interrupted response; nil if it is not a connection error.
     init?(ofConnection error: any Error) {
         guard error is HTTPParserError || error is HTTPClientError || error is IOError || error is ChannelError else {
             return nil
@@ -187,9 +187,9 @@ extension CommandFailure {
         self.init("the connection to the daemon was lost: \(EngineClient.reason(error))")
     }
 
-    /// What the daemon says instead of doing it.
+    /// Wraps an error response of the daemon.
     static func refusal(_ httpStatus: Int, _ body: [UInt8]) -> CommandFailure {
-        // What is not the daemon's, as a proxy's page, has no message; the status is told then.
+        // A response that is not the daemon's, such as a proxy's error page, has no message; report the status instead.
         let message = try? DockerJSON.decode(Docker.ErrorBody.self, from: body).message
         var failure = CommandFailure(message ?? "the daemon answered with HTTP status \(httpStatus)")
         failure.httpStatus = httpStatus
@@ -222,13 +222,13 @@ extension EngineClient {
         return Dictionary(nodes.map { ($0.ID, $0.Description?.Hostname ?? $0.ID) }) { first, _ in first }
     }
 
-    /// Ids of services that have volumes without a name on some node.
+    /// IDs of services with anonymous volumes on some node.
     func servicesWithVolumes() async throws -> Set<String> {
         let nodes = try await get(["nodes"], as: [Docker.Node].self)
         return Set(nodes.flatMap { $0.Description?.ServicesWithVolumes ?? [] })
     }
 
-    /// Whether this node is in a cluster that others manage; false where it does not say.
+    /// Whether this node is a worker in a cluster; false if the request fails.
     var isWorker: Bool {
         get async {
             guard let swarm = try? await get(["info"], as: Docker.Info.self).Swarm else { return false }
@@ -236,7 +236,7 @@ extension EngineClient {
         }
     }
 
-    /// This node's id where the name is `self`.
+    /// Resolves `self` to this node's ID; other names are unchanged.
     func nodeName(_ name: String) async throws -> String {
         guard name == "self" else { return name }
         let id = try await get(["info"], as: Docker.Info.self).Swarm.NodeID

@@ -5,23 +5,23 @@ import NIOPosix
 import NIOSSL
 import Primitives
 
-/// A connection of its own to the daemon, beside the HTTP client's: bytes both ways, each end closed for itself.
+/// A raw connection to the daemon, outside the HTTP client: a bidirectional byte stream with half-close.
 struct EngineConnection {
     private var received: NIOAsyncChannelInboundStream<ByteBuffer>.AsyncIterator
-    /// What came with the answer's head.
+    /// Bytes received together with the response head.
     private var rest: ByteBuffer?
     let sender: Sender
 
-    /// The way to the daemon.
+    /// The sending half.
     struct Sender: Sendable {
         fileprivate let writer: NIOAsyncChannelOutboundWriter<ByteBuffer>
         fileprivate let channel: any Channel
 
         /// Returns once there is room for more.
         func send(_ bytes: ByteBuffer) async throws { try await writer.write(bytes) }
-        /// Nothing more will be sent; what the daemon sends still comes.
+        /// Closes the sending half; receiving continues.
         func finish() { writer.finish() }
-        /// Ends both ways: who reads gets no more.
+        /// Closes both directions, which also ends the reads.
         func close() { channel.close(promise: nil) }
     }
 
@@ -33,7 +33,7 @@ struct EngineConnection {
         sender = Sender(writer: outbound, channel: channel)
     }
 
-    /// What the daemon sent next; nil once it will send no more.
+    /// Returns the next bytes from the daemon; nil at EOF.
     mutating func next() async throws -> ByteBuffer? {
         if let rest, rest.readableBytes > 0 {
             self.rest = nil
@@ -42,9 +42,9 @@ struct EngineConnection {
         return try await received.next(isolation: #isolation)
     }
 
-    /// Sends a request that asks for the connection itself, and reads the answer's head.
+    /// Sends a request that upgrades the connection to a raw stream, and reads the response head.
     ///
-    /// - Throws: ``CommandFailure`` with the daemon's message where it refuses.
+    /// - Throws: ``CommandFailure`` with the daemon's message if it rejects the request.
     fileprivate mutating func hijack(_ method: String, _ target: String, _ content: [UInt8]?) async throws {
         var request = "\(method) \(target) HTTP/1.1\r\nHost: daemon\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
         if content != nil { request += "Content-Type: application/json\r\n" }
@@ -72,15 +72,15 @@ struct EngineConnection {
     }
 }
 
-/// The first lines of an answer.
+/// The head of an HTTP response.
 struct AnswerHead: Hashable {
     var status: Int
-    /// nil: until the connection ends.
+    /// nil if the body lasts until the connection closes.
     var bodyLength: Int?
-    /// Its own bytes.
+    /// The length of the head in bytes.
     var length: Int
 
-    /// nil until it is complete.
+    /// Returns nil while the head is incomplete.
     init?(_ bytes: [UInt8]) {
         let end = Array("\r\n\r\n".utf8)
         guard let range = bytes.firstRange(of: end) else { return nil }
@@ -95,7 +95,7 @@ struct AnswerHead: Hashable {
 }
 
 extension EngineClient {
-    /// Asks for a program's streams; they are closed once `body` returns.
+    /// Opens a program's streams, and closes them when `body` returns.
     func hijack<Result>(
         _ method: String, _ path: [String], _ query: [(String, String)] = [], _ content: (any Encodable)? = nil,
         _ body: (inout EngineConnection) async throws -> Result
@@ -107,7 +107,7 @@ extension EngineClient {
         }
     }
 
-    /// Connects to the daemon, without a word of HTTP.
+    /// Opens a raw connection to the daemon, without sending HTTP.
     func connect<Result>(_ body: (inout EngineConnection) async throws -> Result) async throws -> Result {
         let channel: NIOAsyncChannel<ByteBuffer, ByteBuffer>
         do {
@@ -136,7 +136,8 @@ extension EngineClient {
             }
         case .host(let host, let port, let isSecure):
             let context = isSecure ? try NIOSSLContext(configuration: try tls()) : nil
-            // A certificate names an address in another field than a name; NIOSSL looks there without one.
+            // Certificates list IP addresses in a different field than names. NIOSSL checks that field if no host name
+            // is given.
             let name = AddressText.isValid(host) ? nil : host
             return try await bootstrap.connect(host: host, port: port) { channel in
                 channel.eventLoop.makeCompletedFuture {

@@ -4,7 +4,7 @@ import DockerSchema
 import Foundation
 import Primitives
 
-/// A registry's account.
+/// The options that select a registry account.
 struct CredentialOptions: ParsableArguments {
     @Option(
         help: """
@@ -29,7 +29,7 @@ struct CredentialOptions: ParsableArguments {
     }
 }
 
-/// Whether nodes get the account too.
+/// The option that passes the account on to the nodes.
 struct RegistryAuthOptions: ParsableArguments {
     @Flag(help: "Send your account at the registry to the nodes that pull the image") var withRegistryAuth = false
     @OptionGroup var credentials: CredentialOptions
@@ -48,15 +48,15 @@ struct RegistryAuthOptions: ParsableArguments {
     }
 }
 
-/// Who to be at a registry.
+/// The credentials for a registry.
 struct RegistryAccount: Hashable {
     var username: String
     var password: String
 
-    /// What stands in place of a name where the password is a token that the registry knows the account by.
+    /// The user name that marks the password as an identity token.
     static let tokenUser = "<token>"
 
-    /// As the API takes them.
+    /// The credentials in the API's format.
     private var fields: [String: String] {
         username == RegistryAccount.tokenUser
             ? ["identitytoken": password] : ["username": username, "password": password]
@@ -68,9 +68,9 @@ struct RegistryAccount: Hashable {
 
     static func registry(of image: String) -> String { RegistryLogin.registry(ofImage: image) }
 
-    /// All accounts that `docker login` left: which ones a build needs says its Dockerfile.
+    /// Sends all accounts stored by `docker login`, because only the Dockerfile determines which ones a build needs.
     ///
-    /// - Parameter given: those that were named, by registry.
+    /// - Parameter given: explicitly given accounts, by registry.
     static func headersForBuilds(
         _ given: [String: RegistryAccount] = [:], environment: [String: String] = ProcessInfo.processInfo.environment
     ) throws -> [(String, String)] {
@@ -79,9 +79,9 @@ struct RegistryAccount: Hashable {
         return accounts.isEmpty ? [] : [("X-Registry-Config", DockerJSON.base64(try DockerJSON.encode(accounts)))]
     }
 
-    /// What `docker login` left; nil where nobody knows an account at the image's registry.
+    /// Returns the account that `docker login` stored for the image's registry, or nil.
     ///
-    /// - Throws: ``CommandFailure`` for a `config.json` that cannot be read, and where a helper program that keeps the account fails.
+    /// - Throws: ``CommandFailure`` if `config.json` cannot be read or the credential helper fails.
     static func find(for image: String, environment: [String: String]) throws -> RegistryAccount? {
         try KnownAccounts(environment: environment)?.account(at: registry(of: image))
     }

@@ -2,14 +2,14 @@ import ArgumentParser
 import DockerSchema
 import Primitives
 
-/// What a service's containers have of their nodes, by the names that `run` has for it: the same in `create` and `update`.
+/// Options for the host access of a service's containers, named as in `run`. Shared by `create` and `update`.
 struct HostOptions: ParsableArguments {
     @Flag(inversion: .prefixedNo, help: "Give containers extended privileges: they can do everything that root can")
     var privileged: Bool?
     @Option(help: "PID namespace: host or private") var pid: String?
     @Option(help: "IPC namespace: host, private or none") var ipc: String?
     @Option(help: "UTS namespace: host, or '' for their own") var uts: String?
-    /// The managers refuse by name what is hidden, unless it is how things are.
+    /// The managers reject these hidden options with a specific error, unless the value matches the actual behavior.
     @Option(help: .hidden) var userns: String?
     @Option(help: .hidden) var cgroupns: String?
     @Option(help: "Parent cgroup of the containers on each node, such as /batch or batch.slice") var cgroupParent:
@@ -42,7 +42,7 @@ struct HostOptions: ParsableArguments {
     @Option(help: "Limit writes to a device: DEVICE:NUMBER per second; replaces earlier values; repeatable")
     var deviceWriteIops: [String] = []
 
-    /// Writes what was given, and nothing else.
+    /// Applies only the options that were given.
     func apply(to task: inout Docker.TaskSpec) throws {
         var container = task.ContainerSpec ?? Docker.ContainerSpec()
         try container.changeHost { host in
@@ -120,7 +120,7 @@ struct DeviceOptions: ParsableArguments {
     }
 }
 
-/// Those of one that there is.
+/// Changes to the devices of an existing service.
 struct DeviceChanges: ParsableArguments {
     @Option(
         name: [.customLong("device-add"), .customLong("device")],
@@ -147,7 +147,7 @@ struct DeviceChanges: ParsableArguments {
 }
 
 extension Docker.ContainerSpec {
-    /// One that says nothing afterwards either stays away.
+    /// Leaves `HostConfig` nil if the change sets nothing.
     fileprivate mutating func changeHost(_ change: (inout Docker.HostConfig) throws -> Void) rethrows {
         var host = HostConfig ?? Docker.HostConfig()
         try change(&host)
@@ -156,7 +156,7 @@ extension Docker.ContainerSpec {
 }
 
 extension DeviceFlag {
-    /// For machines whose devices are not known here.
+    /// Parses a device of the nodes. Patterns are rejected, because the nodes' devices cannot be listed here.
     fileprivate static func ofNodes(_ text: String) throws -> Docker.DeviceMapping {
         guard !isQualifiedName(text) else {
             throw CommandFailure("device \"\(text)\": CDI devices are not supported: use the device's path")

@@ -1,7 +1,7 @@
 import Compose
 import LinuxSystem
 
-/// A file that somebody names on the command line. It may be a pipe, as in `-c <(envsubst <stack.yml)`.
+/// Reads a file named on the command line. It may be a pipe, as in `-c <(envsubst <stack.yml)`.
 enum InputFile {
     static func bytes(_ path: String) throws(UnreadableFile) -> [UInt8] {
         do throws(Errno) {

@@ -22,7 +22,7 @@ enum MountFlag {
                 }
                 mount.BindOptions = bind(mount) {
                     $0.set(recursion)
-                    // The API wants it to be said.
+                    // The API requires an explicit propagation here.
                     if recursion == .readonly, $0.Propagation == nil { $0.Propagation = "rprivate" }
                 }
             case "bind-create-src":

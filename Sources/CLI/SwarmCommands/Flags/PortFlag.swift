@@ -25,10 +25,10 @@ enum PortFlag {
         return port
     }
 
-    /// Where the ports are that `--publish-rm` means: `8080:80` is one port, `80` all that lead to port 80 or, without any, the one that is
-    /// published as 80.
+    /// Returns the indexes of the ports that `--publish-rm` selects. `8080:80` is one port. `80` is all ports with
+    /// target 80 or, if there are none, the one published as 80.
     ///
-    /// - Parameter ports: a service's, with the numbers that were chosen.
+    /// - Parameter ports: the service's ports, including the allocated numbers.
     /// - Throws: ``CommandFailure`` for a port that the service does not publish.
     static func places(of text: String, in ports: [Docker.PortConfig]) throws -> [Int] {
         try parse(text).flatMap { removed in
@@ -56,7 +56,7 @@ enum PortFlag {
         let targets = try range(parts.popLast() ?? "", text)
         let host = parts.popLast() ?? ""
         let published = host.isEmpty ? [] : try range(host, text)
-        // One of IPv6 has colons of its own.
+        // An IPv6 address contains colons itself.
         let address = parts.isEmpty ? nil : try PublishFlag.address(parts.joined(separator: ":"), text)
         guard published.isEmpty || published.count == targets.count else {
             throw CommandFailure("publish \"\(text)\": the ranges differ in length")
@@ -66,7 +66,7 @@ enum PortFlag {
                 TargetPort: target, PublishedPort: published.isEmpty ? nil : published[index],
                 portProtocol: halves.count > 1 ? halves[1] : "tcp", PublishMode: "ingress")
             if let address {
-                // An address of one machine can only be bound on it.
+                // A specific address can only be bound on the machine that has it.
                 port.HostIP = address
                 port.PublishMode = "host"
             }
@@ -74,7 +74,7 @@ enum PortFlag {
         }
     }
 
-    /// - Parameter option: what the port was given to, for messages.
+    /// - Parameter option: the option's name, for messages.
     static func range(_ text: String, _ whole: String, of option: String = "publish") throws -> [UInt16] {
         let ends = try text.split(separator: "-", maxSplits: 1).map { try number(String($0), whole, of: option) }
         guard let first = ends.first, let last = ends.last, first <= last else {
@@ -92,7 +92,7 @@ enum PortFlag {
 }
 
 extension Docker.PortConfig {
-    /// Whether the other one cannot stay when this one is added: both are published as one number, and at a common address.
+    /// Whether adding this port replaces the other: same published number and protocol, on overlapping addresses.
     func replaces(_ other: Docker.PortConfig) -> Bool {
         guard let number = PublishedPort, number == other.PublishedPort, portProtocol == other.portProtocol else {
             return false

@@ -1,7 +1,7 @@
 import ArgumentParser
 import ClusterModel
 
-/// How it is known that a service's tasks take clients; kept in its labels.
+/// The options of a service's readiness probe, which is stored in its labels.
 struct ReadinessOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
@@ -41,7 +41,7 @@ struct ReadinessOptions: ParsableArguments {
         }
         if given.isEmpty { return current }
         var labels = current ?? [:]
-        // Another way of asking takes the place of the former one, with what belongs to that.
+        // A new kind of probe replaces the previous one and its settings.
         if Readiness.Label.probes.contains(where: { given[$0] != nil }) {
             for label in Readiness.Label.probes + [.headers, .statuses] { labels[label.rawValue] = nil }
         }

@@ -1,12 +1,12 @@
 import ArgumentParser
 import DockerSchema
 
-/// The options of ``ContainerSettings`` that are the same in `run`, `create`, `service create` and `service update`. Others, whose help or
-/// place in it differs, are in `ProgramOptions`, `ContainerNetworkOptions` and `SpecOptions`.
+/// The options of ``ContainerSettings`` that are identical in `run`, `create`, `service create` and `service update`.
+/// Options whose help text or position differs are in `ProgramOptions`, `ContainerNetworkOptions` and `SpecOptions`.
 struct SettingOptions: ParsableArguments {
     @Option(help: "Who is killed first when memory runs out: -1000 (last) to 1000 (first)") var oomScoreAdj: Int?
 
-    /// Writes what was given, and nothing else.
+    /// Applies only the options that were given.
     func apply(to container: inout Docker.ContainerSpec) {
         container.OomScoreAdj = oomScoreAdj ?? container.OomScoreAdj
     }

@@ -3,7 +3,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// The options of a service that hold one value: the same in `create` and `update`.
+/// The single-valued options of a service, shared by `create` and `update`.
 struct SpecOptions: ParsableArguments {
     @Option(help: "Number of tasks; for a job, number of tasks to complete (default: 1)") var replicas: UInt64?
     @Option(help: "Job tasks that run at the same time (default: all)") var maxConcurrent: UInt64?
@@ -49,7 +49,7 @@ struct SpecOptions: ParsableArguments {
     @OptionGroup(title: "Updates") var update: UpdateOptions
     @OptionGroup(title: "Rollbacks") var rollback: RollbackOptions
 
-    /// Writes what was given, and nothing else.
+    /// Applies only the options that were given.
     func apply(to spec: inout Docker.ServiceSpec) throws {
         try applyNumbers(to: &spec)
         spec.Labels = try readiness.applied(to: spec.Labels)
@@ -93,7 +93,8 @@ struct SpecOptions: ParsableArguments {
         spec.Mode?.ReplicatedJob?.MaxConcurrent = maxConcurrent
     }
 
-    /// Of a command in one text. Earlier versions split at each space: without quotes, or with one too many, it is the same still.
+    /// Splits a command line as a shell does. Text without quotes, or with an unclosed quote, is split at spaces for
+    /// compatibility.
     static func words(_ text: String) -> [String] {
         let hasQuotes = text.contains { "'\"\\".contains($0) }
         let words = hasQuotes ? ShellWords.split(text, hasComments: false) : nil
@@ -135,7 +136,7 @@ struct SpecOptions: ParsableArguments {
 }
 
 extension Docker.ServiceSpec {
-    /// As managers of earlier versions take it, too.
+    /// Sets the mode in a form that older managers also accept.
     mutating func setEndpointMode(_ mode: String) {
         let isStable = mode == StableNames.mode
         EndpointSpec = Docker.EndpointSpec(Mode: isStable ? "dnsrr" : mode, Ports: EndpointSpec?.Ports)
@@ -240,7 +241,7 @@ struct RollbackOptions: ParsableArguments {
     }
 }
 
-/// What update and rollback options say.
+/// The values of the update or rollback options.
 struct UpdateValues {
     var parallelism: UInt64?
     var delay: String?
@@ -253,7 +254,7 @@ struct UpdateValues {
         let isGiven =
             parallelism != nil || delay != nil || order != nil || action != nil || ratio != nil || monitor != nil
         guard isGiven else { return current }
-        // Without a number the API means: all at once; without the option we mean one by one.
+        // The API reads a missing parallelism as all at once, but the option's default is one at a time.
         var config = current ?? Docker.UpdateConfig(Parallelism: 1)
         config.Parallelism = parallelism ?? config.Parallelism
         config.Delay = try delay.map(FlagValue.duration) ?? config.Delay

@@ -46,16 +46,16 @@ enum FlagValue {
         try Dictionary(texts.map { try pair($0) }.map { ($0.key, $0.value) }) { $1 }
     }
 
-    /// `a=1,b=2`; a field alone has an empty value.
+    /// Parses `a=1,b=2`. A field without `=` has an empty value.
     ///
-    /// - Parameter first: what the first one is called where it has a value alone.
+    /// - Parameter first: the key of the first field if it is a bare value.
     static func fields(_ text: String, first: String? = nil) throws -> [(key: String, value: String)] {
         let fields = separated(text)
         guard let first, let value = fields.first, !value.contains("=") else { return try fields.map { try pair($0) } }
         return try [(first, value)] + fields.dropFirst().map { try pair($0) }
     }
 
-    /// What stands between commas; a field that begins with a quotation mark may have some: `a=1,"b=1,2"`.
+    /// Splits at commas. A quoted field may contain commas: `a=1,"b=1,2"`.
     static func separated(_ text: String) -> [String] {
         var fields: [String] = []
         var rest = text[...]
@@ -64,7 +64,7 @@ enum FlagValue {
             if rest.first == "\"" {
                 rest.removeFirst()
                 while let character = rest.popFirst() {
-                    // Two of them stand for one.
+                    // A doubled quote is a literal one.
                     if character == "\"", rest.popFirst() != "\"" { break }
                     field.append(character)
                 }
@@ -77,7 +77,8 @@ enum FlagValue {
         return fields.filter { !$0.isEmpty }
     }
 
-    /// `KEY=VALUE`, or `KEY` with the value that this process has; dropped where it has none, as in Docker.
+    /// Keeps `KEY=VALUE`, and completes a bare `KEY` from this process's environment. An unset one is dropped, as in
+    /// Docker.
     static func environment(_ texts: [String], own: [String: String]) -> [String] {
         texts.compactMap { text in
             text.contains("=") ? text : own[text].map { "\(text)=\($0)" }

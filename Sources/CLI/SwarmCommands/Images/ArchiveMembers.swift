@@ -4,7 +4,7 @@ import ImageContents
 import NIOCore
 import Primitives
 
-/// The members of a tar file, one after the other, with as much of their content as somebody wants.
+/// Iterates over the members of a tar file. The caller may read as much of each member's content as it needs.
 final class ArchiveMembers {
     private var reader = TarReader()
     private var parts: [TarReader.Part] = []
@@ -23,7 +23,7 @@ final class ArchiveMembers {
         }
     }
 
-    /// - Parameter pieces: gives the next piece; nil or an empty one at the end.
+    /// - Parameter pieces: returns the next chunk; nil or empty at the end.
     init(name: String, _ pieces: @escaping () throws -> [UInt8]?) throws {
         self.name = name
         var first = try pieces()
@@ -45,7 +45,7 @@ final class ArchiveMembers {
         }
     }
 
-    /// The next member; what was not read of the one before is passed over.
+    /// Returns the next member, skipping the unread content of the previous one.
     func next() throws -> TarEntry? {
         while let part = try part() {
             if case .entry(let entry) = part { return entry }
@@ -53,7 +53,7 @@ final class ArchiveMembers {
         return nil
     }
 
-    /// The next piece of the present member's content; nil at its end.
+    /// Returns the next chunk of the current member's content; nil at its end.
     func content() throws -> [UInt8]? {
         guard let part = try part() else { return nil }
         if case .content(let bytes) = part { return Array(bytes.readableBytesView) }
@@ -61,7 +61,7 @@ final class ArchiveMembers {
         return nil
     }
 
-    /// What comes next stands last.
+    /// Pops the next part; `parts` is in reverse order.
     private func part() throws -> TarReader.Part? {
         while parts.isEmpty, !reader.isComplete {
             do {
@@ -77,9 +77,9 @@ final class ArchiveMembers {
     }
 }
 
-/// A layer's own archive inside of another one.
+/// Reads a layer's tar archive nested in another archive.
 enum ArchivedLayer {
-    /// - Parameter outer: at the layer's beginning.
+    /// - Parameter outer: positioned at the start of the layer.
     static func files(in outer: ArchiveMembers, _ name: String) throws -> [LayerFile] {
         let members = try ArchiveMembers(name: name) { try outer.content() }
         var files: [LayerFile] = []
@@ -89,7 +89,7 @@ enum ArchivedLayer {
 }
 
 extension LayerFile {
-    /// Nil for what a layer has beside files (OCI image spec, layer.md, "Whiteouts").
+    /// Returns nil for a layer's metadata entries (OCI image spec, layer.md, "Whiteouts").
     init?(_ entry: TarEntry) {
         var parts = entry.path.split(separator: "/").filter { $0 != "." }
         var kind: Kind

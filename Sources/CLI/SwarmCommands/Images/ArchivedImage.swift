@@ -9,9 +9,9 @@ import Primitives
 
 /// The images in a file that `image save` or `docker save` wrote, or in an archive of the OCI layout; plain or compressed with gzip.
 ///
-/// The file is read twice: what says which layers there are may stand behind them.
+/// The file is read twice, because the manifests may come after the layers.
 struct ArchivedImage {
-    /// An image as the archive's lists have it: paths in it.
+    /// An image as listed in the archive's manifests, with paths inside the archive.
     private struct Entry {
         var names: [String]
         var config: String
@@ -53,7 +53,7 @@ struct ArchivedImage {
     }
 
     private let path: String
-    /// Small members, which may be lists, and where links lead.
+    /// Small JSON members, which may be manifests, and the targets of links.
     private var documents: [String: [UInt8]] = [:]
     private var links: [String: String] = [:]
 
@@ -78,12 +78,12 @@ struct ArchivedImage {
         }
     }
 
-    /// Without what says that it is here.
+    /// Normalizes a path by removing `./` and extra slashes.
     private static func name(_ path: String) -> String {
         path.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
     }
 
-    /// A symbolic link is relative to its folder; another name of a file is a path of the archive.
+    /// A symbolic link's target is relative to its directory; a hard link's is relative to the archive's root.
     private static func resolve(_ target: String, of name: String, _ kind: TarEntry.Kind) -> String {
         guard case .link = kind else { return ArchivedImage.name(target) }
         var parts = target.hasPrefix("/") ? [] : name.split(separator: "/").dropLast().map(String.init)
@@ -93,7 +93,7 @@ struct ArchivedImage {
         return parts.joined(separator: "/")
     }
 
-    // MARK: Which images there are
+    // MARK: Listing the images
 
     private func document<Value: Decodable>(_ type: Value.Type, _ name: String) throws -> Value? {
         guard let bytes = documents[links[name] ?? name] else { return nil }
@@ -118,7 +118,7 @@ struct ArchivedImage {
         let notes = descriptor.annotations ?? [:]
         let name = notes["io.containerd.image.name"] ?? notes["org.opencontainers.image.ref.name"]
         let names = names + [name].compactMap { $0 }
-        // Of an index for several platforms not all need be here.
+        // The archive need not contain all platforms of an index.
         guard let manifest = try document(Manifest.self, descriptor.path) else { return [] }
         if let inner = manifest.manifests { return try inner.flatMap { try entries(behind: $0, names: names) } }
         guard let config = manifest.config else { return [] }
@@ -150,10 +150,10 @@ struct ArchivedImage {
         return first
     }
 
-    // MARK: What is in one
+    // MARK: Contents of an image
 
     /// - Parameters:
-    ///   - name: needed where there are several.
+    ///   - name: required if the archive has several images.
     ///   - platform: `OS/ARCHITECTURE`.
     func contents(of name: String?, platform: String?) throws -> ImageContents {
         let entry = try choose(name, platform)

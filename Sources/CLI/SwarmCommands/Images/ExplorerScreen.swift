@@ -2,12 +2,12 @@ import Foundation
 import ImageContents
 import NIOCore
 
-/// The terminal's side of an ``Explorer``: keys go in, lines come out.
+/// Runs an ``Explorer`` in the terminal: reads keys and draws the screen.
 enum ExplorerScreen {
     private enum Event: Sendable {
         case keys([Key])
         case resized
-        /// Somebody wants this process to end, or nobody can press a key any more.
+        /// A termination signal arrived, or input ended.
         case ended
     }
 
@@ -16,7 +16,7 @@ enum ExplorerScreen {
         let signals = await ProcessSignals([SIGWINCH, SIGTERM, SIGHUP, SIGINT])
         let (events, source) = AsyncStream.makeStream(of: Event.self)
         try Terminal.makeRaw()
-        // A screen of its own, without a cursor, where long lines are cut.
+        // Switch to the alternate screen, hide the cursor, and disable line wrapping.
         Console.write(bytes: "\u{1b}[?1049h\u{1b}[?25l\u{1b}[?7l".utf8)
         defer {
             Console.write(bytes: "\u{1b}[?7h\u{1b}[?25h\u{1b}[?1049l".utf8)
@@ -54,7 +54,7 @@ enum ExplorerScreen {
         Console.write(bytes: ("\u{1b}[H" + text).utf8)
     }
 
-    /// The only place where anything but an image's own text reaches the terminal between two lines.
+    /// The only place that adds escape sequences to the image's text within a line.
     private static func styled(_ span: ScreenLine.Span) -> String {
         var codes: [String] = []
         switch span.style {

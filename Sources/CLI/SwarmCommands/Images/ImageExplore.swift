@@ -77,7 +77,7 @@ struct ImageExplore: EngineCommand {
         let thresholds = ImageThresholds(
             lowestEfficiency: part(lowestEfficiency, 0.9), highestWastedBytes: bytes,
             highestUserWaste: part(highestUserWastedPercent, 0.1))
-        // Beside JSON these lines are for people.
+        // With `--json`, these human-readable lines go to standard error.
         let print = json ? Console.error : Console.line
         for line in ImageReport.figureLines(figures) { print(line) }
         var failed = 0
@@ -116,7 +116,7 @@ struct ImageExplore: EngineCommand {
     }
 }
 
-/// A figure, or the word that turns a rule off.
+/// A threshold value, or `disabled`.
 enum Threshold: Hashable, ExpressibleByArgument {
     case value(String)
     case disabled

@@ -1,6 +1,6 @@
 import ImageContents
 
-/// An image's figures for programs, under the names that `dive` gives them.
+/// An image's figures as JSON, with the keys of `dive`.
 struct ImageReport: Encodable {
     struct Layer: Encodable {
         var index: Int
@@ -40,7 +40,7 @@ struct ImageReport: Encodable {
             fileReference: figures.waste.map { File(count: $0.layers, sizeBytes: $0.wastedBytes, file: $0.path.text) })
     }
 
-    /// For who reads it without a terminal.
+    /// The plain-text report, for output that is not a terminal.
     static func lines(_ image: ImageContents, _ figures: ImageFigures) -> [String] {
         let rows = image.layers.map { [PrintableText(bytes: $0.sizeBytes).text, $0.command.text] }
         return Table(rows: [["SIZE", "LAYER"]] + rows).lines(width: nil) + [""] + figureLines(figures)

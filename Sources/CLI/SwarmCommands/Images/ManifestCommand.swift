@@ -23,7 +23,7 @@ struct ManifestInspect: EngineCommand {
     }
 }
 
-/// Registries are not searched: the daemon says so, as it does to `docker search`.
+/// Searching registries is not supported. The daemon returns the same error as for `docker search`.
 struct SearchCommand: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "search", abstract: "Not supported: pull an image by its name",

@@ -36,7 +36,7 @@ struct ImageList: EngineCommand {
         let now = Int64(Date().timeIntervalSince1970)
         let rows = images.flatMap { image -> [[String: String]] in
             let id = image.Id.replacingOccurrences(of: "sha256:", with: "")
-            // Pulled by digest, as services' images are, it has a repository and no tag.
+            // An image pulled by digest, as for services, has a repository but no tag.
             let repositories = Set(image.RepoDigests.map { $0.prefix { $0 != "@" } }).sorted()
             let untagged = repositories.isEmpty ? ["<none>:<none>"] : repositories.map { "\($0):<none>" }
             let tags = image.RepoTags.isEmpty ? untagged : image.RepoTags
@@ -114,7 +114,7 @@ struct ImageInspect: EngineCommand {
                 found.append(try await engine.get(["images", image, "json"], platform.query))
             } catch let failure as CommandFailure where failure.httpStatus == 404 { missing.append(failure.message) }
         }
-        // Those that are there are shown, as with Docker.
+        // As in Docker, the images that exist are still shown.
         if !found.isEmpty || missing.isEmpty { try Inspection.print(found, format: format) }
         if !missing.isEmpty { throw CommandFailure(missing.joined(separator: "\n")) }
     }
@@ -301,7 +301,7 @@ struct ImageRemove: EngineCommand {
                     if let id = item.Deleted { Console.line("Deleted: \(id)") }
                 }
             } catch let failure as CommandFailure where failure.httpStatus != nil {
-                // The others are removed all the same, as with Docker; what is forced need not be there.
+                // As in Docker, continue with the other images. With `--force`, a missing image is not an error.
                 if !force || failure.httpStatus != 404 { failures.append(failure) }
             }
         }
@@ -310,13 +310,13 @@ struct ImageRemove: EngineCommand {
     }
 }
 
-/// Which image of those that one name stands for.
+/// Selects one platform of a multi-platform image.
 struct PlatformOption: ParsableArguments {
     @Option(help: "Platform of the image: OS/ARCHITECTURE[/VARIANT] (default: this node's)") var platform: String?
 
     var query: [(String, String)] { platform.map { [("platform", $0)] } ?? [] }
 
-    /// As an object, which is how removals take it.
+    /// The platform as a JSON object, as removal requests require.
     func object(_ name: String) throws -> [(String, String)] {
         guard let platform else { return [] }
         let parts = platform.split(separator: "/").map(String.init)
@@ -327,7 +327,7 @@ struct PlatformOption: ParsableArguments {
     }
 }
 
-/// A file as a request's body, read in pieces.
+/// Streams a file as a request body.
 enum Upload {
     static func body(of path: String) throws -> HTTPClientRequest.Body {
         let handle: FileHandle
@@ -353,7 +353,7 @@ enum Upload {
     }
 }
 
-/// Progress as lines of JSON.
+/// Prints a progress stream of JSON lines.
 enum ProgressLines {
     /// - Throws: ``CommandFailure`` with the error that a line carries.
     static func print(_ body: HTTPClientResponse.Body, isQuiet: Bool, toError: Bool = false) async throws {
@@ -377,7 +377,7 @@ enum ProgressLines {
         let isTerminal = toError ? Console.isErrorTerminal : Console.isTerminal
         if let text = progress.stream { print(text.trimmingCharacters(in: .newlines)) }
         guard let status = progress.status else { return }
-        // Every received byte is for terminals only.
+        // Byte-level progress is shown only on terminals.
         if let detail = progress.progressDetail, let current = detail.current {
             guard isTerminal else { return }
             let total = detail.total.map { "/" + Humanize.size($0) } ?? ""

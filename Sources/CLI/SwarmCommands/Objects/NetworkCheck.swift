@@ -37,7 +37,7 @@ struct NetworkCheck: EngineCommand {
         if let faults = NetworkReport.faults(in: reports) { throw CommandFailure(faults) }
     }
 
-    /// Scripts take each line about one node for a difference.
+    /// For a single node, print only the differences: scripts treat every line as one.
     private func show(_ report: NetworkReport) {
         for line in report.differences + (all ? report.history(now: Clock.wallTime) : []) {
             Console.line("\(report.hostname): \(line)")
@@ -45,10 +45,10 @@ struct NetworkCheck: EngineCommand {
     }
 }
 
-/// What a node has found in its network, or why it has not told.
+/// The result of a node's network check, or the reason why there is none.
 struct NetworkReport: Sendable {
     enum Answer: Sendable {
-        /// Also as it came, with what this program does not know.
+        /// Also keeps the raw JSON, which may have fields that this version does not know.
         case found(Docker.NetworkCheck, JSONValue)
         case none(String)
     }
@@ -67,13 +67,13 @@ struct NetworkReport: Sendable {
         self.answer = .found(check, answer)
     }
 
-    /// For people, one at least where the node has answered.
+    /// The lines to print; at least one if the node answered.
     var differences: [String] {
         guard case .found(let check, _) = answer else { return [] }
         return check.Differences.isEmpty ? ["no differences"] : check.Differences
     }
 
-    /// What was lost and repaired so far, for people.
+    /// Lines about the dropped packets and repairs so far.
     func history(now: Timestamp) -> [String] {
         guard case .found(let check, _) = answer else { return [] }
         var lines: [String] = []
@@ -91,7 +91,7 @@ struct NetworkReport: Sendable {
         return lines
     }
 
-    /// Nil where all nodes have answered and none has a difference.
+    /// Returns nil if all nodes answered without differences.
     static func faults(in reports: [NetworkReport]) -> String? {
         var (counts, missing): ([String], [String]) = ([], [])
         for report in reports {
@@ -111,7 +111,7 @@ struct NetworkReport: Sendable {
 }
 
 extension EngineClient {
-    /// Of all nodes, by name. Nobody waits for long for one that is slow.
+    /// Returns the reports of all nodes, sorted by name. Slow nodes time out.
     fileprivate func networkReports() async throws -> [NetworkReport] {
         let nodes = try await get(["nodes"], as: [Docker.Node].self)
         let reports = await withTaskGroup(of: NetworkReport.self) { group in

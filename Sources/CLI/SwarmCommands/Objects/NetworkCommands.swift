@@ -75,7 +75,7 @@ struct NetworkCreate: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         var request = Docker.NetworkCreate(Name: name)
-        // What is config-only is this node's and of no driver.
+        // A config-only network is local to this node and has no driver.
         request.Driver = configOnly ? nil : driver
         request.Scope = scope
         request.ConfigOnly = configOnly ? true : nil
@@ -87,7 +87,7 @@ struct NetworkCreate: EngineCommand {
         request.Options = try FlagValue.pairs(options)
         request.EnableIPv6 = ipv6 ? true : nil
         var configs = subnet.map { Docker.IPAMConfig(Subnet: $0) }
-        // What else is said of addresses is about those of IPv4.
+        // The other address options apply to the IPv4 subnet.
         let index = configs.firstIndex { $0.Subnet?.contains(":") != true }
         let config = Docker.IPAMConfig(
             Subnet: index.map { subnet[$0] }, IPRange: ipRange, Gateway: gateway,

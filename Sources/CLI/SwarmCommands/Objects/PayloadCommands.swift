@@ -15,7 +15,7 @@ struct ConfigCommand: AsyncParsableCommand {
         subcommands: [ConfigCreate.self, ConfigList.self, ConfigInspect.self, ConfigRemove.self])
 }
 
-/// What secrets and configs have in common.
+/// The shared implementation of the secret and config commands.
 enum Payloads {
     static func create(
         _ kind: String, _ name: String, file: String, labels: [String], templateDriver: String?, _ engine: EngineClient

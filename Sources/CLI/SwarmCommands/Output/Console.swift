@@ -5,7 +5,7 @@ enum Console {
     static var isTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
     static var isErrorTerminal: Bool { isatty(STDERR_FILENO) == 1 }
 
-    /// Characters in a line; nil where nobody looks.
+    /// The terminal's width; nil if standard output is not a terminal.
     static var width: Int? {
         guard isTerminal else { return nil }
         var size = winsize()
@@ -24,10 +24,10 @@ enum Console {
         write("\r\u{1b}[K" + text, to: toError ? .standardError : .standardOutput)
     }
 
-    /// On a terminal: the new lines take the places of the old ones. What it has no room for is counted.
+    /// Redraws the terminal with new lines. Lines that do not fit are replaced by their count.
     static func replaceScreen(with lines: [String]) {
         var lines = lines
-        // The last line is the cursor's.
+        // Leave the last row for the cursor.
         if let rows = Terminal.size.map({ Int($0.rows) - 1 }), rows > 1, lines.count > rows {
             lines = lines.prefix(rows - 1) + ["… \(lines.count - rows + 1) more"]
         }
@@ -35,7 +35,7 @@ enum Console {
         write(home + lines.map { $0 + endOfLine }.joined() + rest, to: .standardOutput)
     }
 
-    /// A line of standard input; on a terminal it is asked for and not shown.
+    /// Reads a line of standard input. On a terminal, prompts for it and disables echo.
     static func secret(_ prompt: String) throws -> String {
         guard isatty(STDIN_FILENO) == 1 else { return (readLine() ?? "").trimmingCharacters(in: .whitespaces) }
         var settings = termios()
@@ -52,9 +52,9 @@ enum Console {
         return (readLine() ?? "").trimmingCharacters(in: .whitespaces)
     }
 
-    /// Asks on the terminal.
+    /// Asks for confirmation on the terminal.
     ///
-    /// - Throws: ``CommandFailure`` where nobody can answer.
+    /// - Throws: ``CommandFailure`` if standard input is not a terminal.
     static func confirms(_ prompt: String) throws -> Bool {
         guard isatty(STDIN_FILENO) == 1 else {
             throw CommandFailure("cannot ask for confirmation, as standard input is not a terminal: add --yes")
@@ -63,7 +63,7 @@ enum Console {
         return ["y", "yes"].contains((readLine() ?? "").trimmingCharacters(in: .whitespaces).lowercased())
     }
 
-    /// Asks whoever writes to standard input, as `yes | …` does; an answer of nobody is an error.
+    /// Asks for confirmation on standard input, which may be a pipe (`yes | …`). EOF is an error.
     static func agrees(_ prompt: String) throws -> Bool {
         write(prompt, to: .standardError)
         guard let answer = readLine() else {
@@ -79,7 +79,7 @@ enum Console {
         do {
             try handle.write(contentsOf: data)
         } catch {
-            // The reader went away (`| head`): nothing is left to say.
+            // The reader closed the pipe (`| head`).
             exit(0)
         }
     }

@@ -1,6 +1,6 @@
 import Primitives
 
-/// Numbers as people read them, in Docker's words.
+/// Human-readable numbers, in Docker's wording.
 enum Humanize {
     /// `5 minutes`, `About an hour`.
     static func duration(_ duration: Duration) -> String { duration.inWords }

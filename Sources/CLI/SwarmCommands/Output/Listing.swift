@@ -17,7 +17,7 @@ struct OutputOptions: ParsableArguments {
 }
 
 extension OutputOptions {
-    /// For people; any other format may be read by programs.
+    /// Whether the output is a table for humans. Other formats may be read by programs.
     var isTable: Bool { format == nil || format?.hasPrefix("table") == true }
 
     /// For commands that have their own options.
@@ -33,13 +33,13 @@ extension OutputOptions {
 struct Listing {
     /// The columns of the table, in order.
     var columns: [(title: String, field: String)]
-    /// Fields beside the columns that a format may name are in the rows too.
+    /// Rows also hold fields that are not columns, for `--format`.
     var rows: [[String: String]]
-    /// What `-q` prints.
+    /// The field that `-q` prints.
     var key = "ID"
-    /// Of each row, for `{{.Label "KEY"}}`.
+    /// The labels of each row, for `{{.Label "KEY"}}`.
     var labels: [[String: String]] = []
-    /// The field of a column that is never cut: where it makes the table too wide, it stands in lines of its own.
+    /// The field of a column that is never truncated. If it makes the table too wide, it is printed on separate lines.
     var whole: String?
 
     func print(_ options: OutputOptions) throws {
@@ -71,7 +71,7 @@ struct Listing {
 }
 
 extension Listing {
-    /// Fields that people look for in a list.
+    /// Fields whose columns are truncated last.
     private static let important: Set<String> = [
         "Name", "Names", "Hostname", "Replicas", "Status", "StatusText", "CurrentState",
     ]
@@ -89,7 +89,7 @@ extension Listing {
             if isTooWide(), !rows.isEmpty {
                 columns.removeAll { column in rows.allSatisfy { ($0[column.field] ?? "").isEmpty } }
             }
-            // Names do wherever an id does.
+            // Names are accepted wherever IDs are.
             if isTooWide(), columns.contains(where: { ["Name", "Names"].contains($0.field) }) {
                 columns.removeAll { $0.field == "ID" }
             }
@@ -100,7 +100,7 @@ extension Listing {
         }
         var others = columns
         let column = others.remove(at: index)
-        // Programs find it in the task's line; as the last column it widens no other line.
+        // Scripts expect the value on the row's line. As the last column, it widens no other line.
         guard let width else { return lines(others + [column], width: nil) }
         let all = lines(columns, width: nil)
         if all.allSatisfy({ $0.count <= width }) { return all }
@@ -110,9 +110,9 @@ extension Listing {
     }
 }
 
-/// Prints what `inspect` found: a JSON list, or each object through a template.
+/// Prints the result of `inspect`: a JSON list, or each object through a template.
 enum Inspection {
-    /// All of the named objects of a kind, as the API has it in paths.
+    /// Fetches and prints the named objects. `kind` is the first part of their API path.
     static func show(
         _ kind: String, _ names: [String], _ query: [(String, String)] = [], format: String?, _ engine: EngineClient
     ) async throws {

@@ -2,7 +2,7 @@ import DockerSchema
 import Foundation
 import Primitives
 
-/// What `inspect --pretty` prints: a line for each setting.
+/// The output of `inspect --pretty`: one line per setting.
 enum PrettyInspection {
     static func show(services names: [String], _ engine: EngineClient) async throws {
         let networks = try await engine.get(
@@ -11,7 +11,7 @@ enum PrettyInspection {
         let output = try OutputOptions.with(isWhole: true)
         for name in names {
             let service = try await engine.get(["services", name], as: Docker.Service.self)
-            // Its status comes with lists alone.
+            // Only the list endpoint returns a service's status.
             let listed = try await engine.get(
                 ["services"], try EngineClient.filters([("id", service.ID)]) + [("status", "true")],
                 as: [Docker.Service].self

@@ -1,10 +1,10 @@
 /// Text in columns.
 struct Table {
     var rows: [[String]]
-    /// Columns that are cut last, by their places.
+    /// Indexes of the columns that are truncated last.
     var important: Set<Int> = []
 
-    /// - Parameter width: characters in a line; the widest columns are cut until it fits. nil cuts nothing.
+    /// - Parameter width: the line width. The widest columns are truncated to fit; nil truncates nothing.
     func lines(width: Int?) -> [String] {
         var widths: [Int] = []
         for row in rows {

@@ -1,13 +1,13 @@
 import DockerSchema
 
-/// The part of Go's templates that people use with Docker's commands: fields, variables, `range`, `if`, `with`, and the functions in
-/// ``TemplateFunctions``.
+/// The subset of Go templates commonly used with Docker's commands: fields, variables, `range`, `if`, `with`, and the
+/// functions in ``TemplateFunctions``.
 struct Template: Sendable {
     indirect enum Node: Hashable, Sendable {
         case literal(String)
         case value(Expression)
         case variable(String, Expression)
-        /// - names: of the element, or of its key and itself.
+        /// - names: the variable for the element, or those for the key and the element.
         case each(Expression, names: [String], [Node], otherwise: [Node])
         case condition(Expression, name: String?, [Node], otherwise: [Node])
         case with(Expression, name: String?, [Node], otherwise: [Node])
@@ -24,7 +24,7 @@ struct Template: Sendable {
         case function(String)
     }
 
-    /// What names mean at a place in the template.
+    /// The current value and the variables at a point in the template.
     private struct Scope {
         var current: JSONValue
         var variables: [String: JSONValue]
@@ -34,7 +34,7 @@ struct Template: Sendable {
 
     let nodes: [Node]
 
-    /// - Throws: ``CommandFailure`` naming what cannot be read.
+    /// - Throws: ``CommandFailure`` for a syntax error.
     init(_ text: String) throws {
         var parser = TemplateParser(TemplateParser.unescape(text))
         nodes = try parser.parseAll()
@@ -93,7 +93,7 @@ struct Template: Sendable {
             var inner = scope
             if let name { inner.variables[name] = value }
             let result = try render(value.isTrue ? then : otherwise, &inner)
-            // What is set in there to a variable from outside stays.
+            // Assignments to outer variables persist.
             for key in scope.variables.keys { scope.variables[key] = inner.variables[key] }
             return result
         case .with(let expression, let name, let then, let otherwise):
@@ -170,7 +170,7 @@ struct Template: Sendable {
 }
 
 extension JSONValue {
-    /// What Go's templates take for true: all but nothing.
+    /// Go's truthiness: everything except null, false, zero and empty values.
     var isTrue: Bool {
         switch self {
         case .null: false

@@ -1,7 +1,7 @@
 import DockerSchema
 import Foundation
 
-/// What a template can do with values: Go's own functions and those that Docker adds.
+/// The template functions: Go's built-in ones and those that Docker adds.
 enum TemplateFunctions {
     static func call(_ name: String, _ arguments: [JSONValue]) throws -> JSONValue {
         guard let first = arguments.first else {
@@ -59,7 +59,7 @@ enum TemplateFunctions {
             let separator = rest.first.map(Template.text) ?? ""
             return .array(text.components(separatedBy: separator).map(JSONValue.string))
         case "join":
-            // The list comes last where it was piped.
+            // In a pipeline, the list is the last argument.
             let lists = arguments.compactMap { value in if case .array(let items) = value { items } else { nil } }
             guard let items = lists.first else { return first }
             let separator = arguments.first { if case .array = $0 { false } else { true } }.map(Template.text) ?? ""

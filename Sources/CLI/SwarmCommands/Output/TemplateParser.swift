@@ -13,7 +13,7 @@ struct TemplateParser {
         return nodes
     }
 
-    /// `\t` and `\n` as shells leave them.
+    /// Expands the escapes for tab and newline, which shells pass on literally.
     static func unescape(_ text: String) -> String {
         text.replacing("\\t", with: "\t").replacing("\\n", with: "\n")
     }
@@ -41,7 +41,7 @@ struct TemplateParser {
         return (nodes, .input)
     }
 
-    /// What stands between the braces; nil for a comment.
+    /// Returns the tokens between the braces; nil for a comment.
     private mutating func takeAction() throws -> [TemplateLexer.Token]? {
         guard let close = rest.firstRange(of: "}}") else { throw CommandFailure("template: {{ without }}") }
         var text = rest[..<close.lowerBound]
@@ -54,7 +54,7 @@ struct TemplateParser {
         return try TemplateLexer.tokens(text)
     }
 
-    /// `range`, `if` or `with`, to its end.
+    /// Parses a `range`, `if` or `with` up to its `end`.
     private mutating func block(_ action: [TemplateLexer.Token]) throws -> Template.Node {
         let (names, tokens) = TemplateParser.variables(action.dropFirst())
         let expression = try TemplateParser.expression(tokens)
@@ -72,7 +72,7 @@ struct TemplateParser {
         switch ending {
         case .input: throw CommandFailure("template: {{end}} is missing")
         case .end: return (body, [])
-        // `{{else if …}}` ends with what it is in.
+        // `{{else if …}}` shares the `end` of the enclosing block.
         case .otherwise(let next) where !next.isEmpty: return (body, [try block(next)])
         case .otherwise: break
         }
@@ -87,7 +87,7 @@ struct TemplateParser {
         return names?.first.map { .variable($0, expression) } ?? .value(expression)
     }
 
-    /// `$key, $value := …`; nil where nothing is named.
+    /// Splits off `$key, $value :=`. The names are nil if there is no assignment.
     private static func variables(
         _ tokens: ArraySlice<TemplateLexer.Token>
     ) -> ([String]?, ArraySlice<TemplateLexer.Token>) {
@@ -118,7 +118,7 @@ struct TemplateParser {
             if case .function(let name) = head {
                 result = .call(name, arguments)
             } else {
-                // `.Label "KEY"`: a field that takes one out of itself.
+                // `.Label "KEY"`: a field with an argument is an index operation.
                 result = arguments.isEmpty ? head : .call("index", [head] + arguments)
             }
         }
@@ -126,7 +126,7 @@ struct TemplateParser {
         return result
     }
 
-    /// One value: a literal, a field, a variable, or something in parentheses, with fields behind it.
+    /// Parses one value: a literal, a field, a variable, or a parenthesized expression optionally followed by fields.
     private static func operand(_ tokens: inout ArraySlice<TemplateLexer.Token>) throws -> Template.Expression? {
         guard let token = tokens.popFirst() else { return nil }
         switch token {
@@ -168,12 +168,12 @@ struct TemplateParser {
     }
 }
 
-/// Words and signs of a template's action.
+/// Splits a template action into tokens.
 enum TemplateLexer {
     enum Token: Hashable {
         case word(String)
         case text(String)
-        /// `.A.B` behind a parenthesis.
+        /// `.A.B` after a closing parenthesis.
         case field([String])
         case pipe, open, close
     }

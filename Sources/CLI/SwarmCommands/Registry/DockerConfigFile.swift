@@ -3,20 +3,20 @@ import DockerSchema
 import Foundation
 import LinuxSystem
 
-/// `config.json` of Docker's client, where `docker login` keeps accounts. All else in it stays as it is.
+/// The `config.json` of Docker's client, where `docker login` stores accounts. Its other content is preserved.
 struct DockerConfigFile {
-    /// Docker's name of its own registry there.
+    /// The key of Docker Hub in the file.
     static let hubKey = "https://index.docker.io/v1/"
 
     let path: String
     private var content: [String: JSONValue] = [:]
 
-    /// - Throws: ``CommandFailure`` where there is no place for it, or for a file that is not Docker's.
+    /// - Throws: ``CommandFailure`` if the location is unknown or the file is not a JSON object.
     init(environment: [String: String]) throws {
         guard let folder = environment["DOCKER_CONFIG"] ?? environment["HOME"].map({ $0 + "/.docker" }) else {
             throw CommandFailure("cannot store the account: neither DOCKER_CONFIG nor HOME is set")
         }
-        // Some have a link there, which is to go on leading to the file.
+        // The file may be a symbolic link, which must not be replaced.
         path = URL(fileURLWithPath: folder + "/config.json").resolvingSymlinksInPath().path
         guard let data = FileManager.default.contents(atPath: path), !data.isEmpty else { return }
         guard case .object(let content) = try? DockerJSON.decode(JSONValue.self, from: data) else {
@@ -33,7 +33,7 @@ struct DockerConfigFile {
         content["auths"] = .object(accounts)
     }
 
-    /// - Returns: false where there was none.
+    /// - Returns: false if there was no account.
     mutating func forget(_ registry: String) throws -> Bool {
         try checkHelper(of: registry)
         var accounts = accounts
@@ -42,7 +42,7 @@ struct DockerConfigFile {
         return true
     }
 
-    /// For its owner's eyes alone.
+    /// Writes the file readable only by its owner.
     func save() throws {
         let text = try DockerJSON.encode(JSONValue.object(content), pretty: true)
         do throws(Errno) {
@@ -61,7 +61,7 @@ struct DockerConfigFile {
         return accounts.keys.sorted().first { RegistryLogin.registry(ofServer: $0) == registry } ?? registry
     }
 
-    /// Programs that keep accounts elsewhere are asked by Docker's client alone.
+    /// Fails if a credential helper stores the account; only Docker's client changes those.
     private func checkHelper(of registry: String) throws {
         var helper = content["credHelpers"]?[registry]
         if helper == nil { helper = content["credsStore"] }

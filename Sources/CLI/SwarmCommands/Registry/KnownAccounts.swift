@@ -4,8 +4,8 @@ import ClusterModel
 import DockerSchema
 import Foundation
 
-/// The accounts that Docker's client would use: those of `DOCKER_AUTH_CONFIG`, then those that `docker login` left with the helper programs
-/// that `config.json` names, or in the file itself.
+/// The accounts that Docker's client would use: first those in `DOCKER_AUTH_CONFIG`, then those that `docker login`
+/// stored in the credential helpers named in `config.json`, or in the file itself.
 struct KnownAccounts {
     private struct Entry: Decodable {
         var auth: String?
@@ -13,7 +13,7 @@ struct KnownAccounts {
         var password: String?
         var identitytoken: String?
 
-        /// Nil where a helper program has it.
+        /// Nil if a credential helper stores the account.
         var account: RegistryAccount? {
             if let identitytoken, !identitytoken.isEmpty {
                 return RegistryAccount(username: RegistryAccount.tokenUser, password: identitytoken)
@@ -30,24 +30,24 @@ struct KnownAccounts {
 
     private struct Content: Decodable {
         var auths: [String: Entry]?
-        /// Who keeps all accounts, and who those at single registries.
+        /// The default credential helper, and the helpers for specific registries.
         var credsStore: String?
         var credHelpers: [String: String]?
     }
 
     private var content = Content()
-    /// Of the variable `DOCKER_AUTH_CONFIG`, which has what stands in `config.json`. CI systems pass accounts in it.
+    /// The accounts in `DOCKER_AUTH_CONFIG`, which has the format of `config.json`. CI systems use it.
     private var given: [String: Entry] = [:]
-    /// Where programs are found.
+    /// The search path for credential helpers.
     private let path: String
 
-    /// Says so once. The text may have a password in it.
+    /// Warns once. The warning omits the value, which may contain a password.
     private static let unreadableVariable: Void = Console.error(
         "WARNING: the variable DOCKER_AUTH_CONFIG is ignored: it is not {\"auths\": {…}}")
 
-    /// Nil where there is neither `config.json` nor the variable.
+    /// Returns nil if neither `config.json` nor the variable exists.
     ///
-    /// - Throws: ``CommandFailure`` for one that cannot be read.
+    /// - Throws: ``CommandFailure`` if `config.json` is invalid.
     init?(environment: [String: String]) throws {
         path = environment["PATH"] ?? ""
         let variable = environment["DOCKER_AUTH_CONFIG"] ?? ""
@@ -70,7 +70,7 @@ struct KnownAccounts {
     }
 
     /// - Parameter registry: as ``RegistryLogin`` names it.
-    /// - Throws: ``CommandFailure`` where a helper program that is said to keep it is missing or fails.
+    /// - Throws: ``CommandFailure`` if the credential helper that should have the account is missing or fails.
     func account(at registry: String) throws -> RegistryAccount? {
         if let account = KnownAccounts.value(of: registry, in: given)?.account { return account }
         let entry = KnownAccounts.value(of: registry, in: content.auths)
@@ -79,16 +79,17 @@ struct KnownAccounts {
         let helper = CredentialHelper(name: name, path: path)
         let server = registry == RegistryLogin.hub ? DockerConfigFile.hubKey : registry
         do {
-            // Before the file's: helpers renew tokens, and the file may have one that has expired.
+            // The helper takes precedence: it renews tokens, while the file's may have expired.
             if let account = try helper.account(at: server) { return account }
         } catch {
-            // Without a word about this registry nobody has said that the store has it: most images are for everybody.
+            // Ignore the error unless the configuration mentions this registry, because most images are public.
             if own != nil || entry != nil, entry?.account == nil { throw error }
         }
         return entry?.account
     }
 
-    /// By registry. One that a helper program does not give is missed where it is needed.
+    /// Returns all accounts by registry. Helper errors are ignored; a missing account causes an error when it is
+    /// needed.
     func all() -> [String: RegistryAccount] {
         var servers = Array(given.keys) + (content.auths ?? [:]).keys + (content.credHelpers ?? [:]).keys
         if let name = content.credsStore, !name.isEmpty {

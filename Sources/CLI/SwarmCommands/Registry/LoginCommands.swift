@@ -63,7 +63,7 @@ struct LoginCommand: EngineCommand {
         }
         if passwordStdin {
             var text = String(decoding: FileHandle.standardInput.readDataToEndOfFile(), as: UTF8.self)
-            // What `echo` and editors put behind it.
+            // Strip the trailing newlines of `echo` and editors.
             while text.last?.isNewline == true { text.removeLast() }
             return try account(username, text)
         }
@@ -115,14 +115,14 @@ struct LogoutCommand: EngineCommand {
     }
 }
 
-/// For whom an account is.
+/// Selects whether an account is stored locally or in the cluster.
 struct LoginPlace: ParsableArguments {
     @Flag(
         help: "Store the account only for your own commands, in the config.json of Docker's client, like `docker login`"
     )
     var local = false
 
-    /// Whether it is not the cluster's business: there is none here, or that is asked for.
+    /// Whether to store the account locally: with `--local`, or on a node outside a cluster.
     func isLocal(_ engine: EngineClient) async throws -> Bool {
         if local { return true }
         let swarm = try await engine.get(["info"], as: Docker.Info.self).Swarm

@@ -3,7 +3,7 @@ import ClusterModel
 import DockerSchema
 import Primitives
 
-/// How many replicas a service has for what its tasks use. Kept in labels.
+/// The autoscaling options of a service, which are stored in its labels.
 struct AutoscaleOptions: ParsableArguments {
     @Option(help: "Minimum number of replicas (default: 1)") var autoscaleMin: String?
     @Option(help: "Turn on autoscaling with this maximum number of replicas; needs a CPU or memory target")
@@ -16,7 +16,7 @@ struct AutoscaleOptions: ParsableArguments {
     @Option(help: "Time for which there must be too many replicas before some are removed (default: 5m)")
     var autoscaleDownAfter: String?
 
-    /// Before the number of replicas is looked at. An empty value takes an option back.
+    /// Must be called before the replica count is evaluated. An empty value removes the setting.
     func apply(to spec: inout Docker.ServiceSpec) {
         let given: [(AutoscaleRule.Label, String?)] = [
             (.minimum, autoscaleMin), (.maximum, autoscaleMax), (.cpu, autoscaleCpu), (.memory, autoscaleMemory),
@@ -39,7 +39,7 @@ extension Docker.ServiceSpec {
 }
 
 extension Docker.AutoscaleStatus {
-    /// `web: from 2 to 4 replicas: its tasks use … (3 minutes ago)`; nil where nothing was done yet.
+    /// `web: from 2 to 4 replicas: its tasks use … (3 minutes ago)`; nil if the service was never autoscaled.
     func text(of service: String, now: Timestamp) -> String? {
         guard let message = Message, let changedAt = ChangedAt else { return nil }
         return "\(service): autoscaled \(message) (\(Humanize.ago(changedAt, now: now)))"

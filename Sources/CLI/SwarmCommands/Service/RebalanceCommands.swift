@@ -53,13 +53,13 @@ struct NodeRebalance: EngineCommand {
     }
 }
 
-/// Asks for rebalances, says what they do, and waits for their end.
+/// Requests rebalances, prints their moves, and waits for them to finish.
 struct Rebalancing {
     let engine: EngineClient
     let wait: WaitOptions
     let isTrial: Bool
 
-    /// - Parameter node: only what brings tasks to this one is done.
+    /// - Parameter node: if set, only rebalances that move tasks to this node are performed.
     func run(_ services: [String], toward node: String?) async throws {
         let names = try await engine.nodeNames()
         var begun: [String] = []
@@ -74,7 +74,7 @@ struct Rebalancing {
         for service in begun { try await waitForEnd(of: service) }
     }
 
-    /// `web: 2 tasks go elsewhere: web.2 from n1 to n4, web.5 from n2 to n4`.
+    /// `web: 2 tasks move: web.2 from n1 to n4, web.5 from n2 to n4`.
     static func summary(of answer: Docker.RebalanceAnswer, _ service: String, _ names: [String: String]) -> String {
         func text(_ move: Docker.TaskMove) -> String {
             "\(service).\(move.Slot) from \(names[move.From] ?? move.From) to \(names[move.To] ?? move.To)"

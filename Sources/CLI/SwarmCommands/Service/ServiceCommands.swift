@@ -56,7 +56,7 @@ enum ServiceListing {
 }
 
 extension ServiceListing {
-    /// As Docker's client writes both.
+    /// Mode and replicas use the wording of Docker's client.
     private static func mode(of service: Docker.Service) -> String {
         switch service.Spec.Mode?.chosen.first {
         case "Global": "global"
@@ -75,7 +75,7 @@ extension ServiceListing {
         }
         if service.Spec.Mode?.GlobalJob != nil { return text + " (\(complete)/\(wanted + complete) completed)" }
         var notes: [String] = []
-        // Earlier tasks count, too.
+        // The completed count includes earlier tasks, so cap it.
         let completed = min(complete, wanted - min(wanted, status?.RunningTasks ?? 0))
         if service.isDoneOnce, completed > 0 { notes.append("\(completed) completed") }
         if let limit = service.Spec.TaskTemplate?.Placement?.MaxReplicas, limit > 0 {
@@ -108,7 +108,7 @@ struct ServiceTasks: EngineCommand {
         if output.format == nil, !output.quiet { await tellScaling(engine) }
     }
 
-    /// Why there are as many tasks as there are. Beside the table, which programs read.
+    /// Prints the last autoscaling decision to standard error, because programs read the table.
     private func tellScaling(_ engine: EngineClient) async {
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
         for name in services {
@@ -226,7 +226,7 @@ struct ServiceRollback: EngineCommand {
 extension EngineClient {
     /// Prints the daemon's warnings.
     ///
-    /// - Parameter scales: whether the number of replicas is meant, also where autoscaling has chosen another one.
+    /// - Parameter scales: whether the spec's replica count overrides the one that autoscaling chose.
     @discardableResult
     func updateService(
         _ service: Docker.Service, to spec: Docker.ServiceSpec, resolvesImage: Bool = false, scales: Bool = false,
@@ -252,14 +252,14 @@ extension EngineClient {
             ["services", service.ID, "update"],
             [("version", String(service.Version.Index)), ("rollback", revision.map { String($0) } ?? "previous")],
             service.Spec, as: Docker.Updated.self)
-        // The spec of a revision is known once the service is looked at.
+        // A revision's spec is only known once the service is fetched again.
         return RequestedSpec(
             service.PreviousSpec ?? service.Spec, version: revision == nil ? updated.Version : nil)
     }
 }
 
 extension Docker.ServiceSpec {
-    /// - Throws: ``CommandFailure`` where the nodes decide how many tasks there are.
+    /// - Throws: ``CommandFailure`` for a global service or job.
     func scaled(to count: UInt64, named name: String) throws -> Docker.ServiceSpec {
         var spec = self
         if spec.Mode?.ReplicatedJob != nil {
@@ -272,7 +272,8 @@ extension Docker.ServiceSpec {
         return spec
     }
 
-    /// Where an address is left out, the service keeps the one that it has. Older managers hear nothing of addresses.
+    /// Clears omitted addresses explicitly, because the service would otherwise keep them. A service without addresses
+    /// sends none, for older managers.
     func givingUpAddresses(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
         guard current.hasOwnAddress else { return self }
         var spec = self
@@ -284,7 +285,7 @@ extension Docker.ServiceSpec {
         return spec
     }
 
-    /// Likewise what its containers have of their nodes, and their hooks.
+    /// Clears omitted host settings and hooks explicitly, because the service would otherwise keep them.
     func givingUpHost(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
         guard let former = current.TaskTemplate?.ContainerSpec, var container = TaskTemplate?.ContainerSpec else {
             return self

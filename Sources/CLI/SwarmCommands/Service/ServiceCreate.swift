@@ -65,7 +65,7 @@ struct ServiceCreate: EngineCommand {
         case "global-job": spec.Mode = Docker.ServiceMode(GlobalJob: Docker.Empty())
         default: throw CommandFailure("--mode \"\(mode)\": use replicated, global, replicated-job or global-job")
         }
-        // Others seldom call the tasks of a job.
+        // Jobs rarely receive connections.
         spec.setEndpointMode(mode.hasSuffix("-job") ? "dnsrr" : StableNames.mode)
         try options.apply(to: &spec)
         if let job = spec.Mode?.ReplicatedJob, job.MaxConcurrent == nil {
@@ -73,7 +73,7 @@ struct ServiceCreate: EngineCommand {
         }
         try lists.apply(to: &spec, environment: environment)
         autoscaling.apply(to: &spec)
-        // The managers begin with the fewest.
+        // The managers start with the minimum.
         if spec.isAutoscaled, options.replicas == nil { spec.Mode?.Replicated?.Replicas = nil }
         spec.TaskTemplate?.ContainerSpec?.Image = image
         let words = command.first == "--" ? Array(command.dropFirst()) : command
@@ -83,7 +83,7 @@ struct ServiceCreate: EngineCommand {
 
     /// `registry:5000/team/web:1` is `web`.
     ///
-    /// - Returns: nil where a service cannot have that name (`web.app`): the daemon chooses another.
+    /// - Returns: nil if that is not a valid service name (`web.app`); the daemon then chooses one.
     static func name(from image: String) -> String? {
         let repository = image.split(separator: "@").first ?? ""
         let last = repository.split(separator: "/").last ?? ""

@@ -28,7 +28,7 @@ struct ServiceLogs: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let (path, isTerminal) = try await target(engine)
-        // A daemon of 0.1.0 knows the number for each task alone.
+        // A 0.1.0 daemon only knows `tail`, which applies per task.
         var query = [("stdout", "1"), ("stderr", "1"), ("tail", tail), ("newest", tail)]
         if follow { query.append(("follow", "1")) }
         if timestamps { query.append(("timestamps", "1")) }
@@ -44,7 +44,7 @@ struct ServiceLogs: EngineCommand {
         do {
             for try await piece in body {
                 for frame in frames.add(piece.readableBytesView) {
-                    // A task that has come since.
+                    // A task that was created after the names were fetched.
                     if !noResolve, let task = printer.unknownTask(of: frame), asked.insert(task).inserted {
                         printer.names = try await names(engine)
                     }
@@ -87,7 +87,8 @@ struct ServiceLogs: EngineCommand {
     }
 }
 
-/// Takes Docker's multiplexed stream apart: 8 bytes of header, the first naming the stream, the last four the length.
+/// Demultiplexes Docker's log stream. A frame has an 8-byte header: the first byte is the stream, the last four are the
+/// length.
 struct LogFrames {
     struct Frame: Hashable {
         var stream: UInt8
@@ -134,13 +135,13 @@ struct LogPrinter {
         self.isRaw = isRaw
     }
 
-    /// The id of a task that has no name here.
+    /// Returns the ID of the frame's task if its name is unknown.
     func unknownTask(of frame: LogFrames.Frame) -> String? {
         guard let task = fields(of: frame)?.task, names[task] == nil else { return nil }
         return task
     }
 
-    /// Nil for a line without details: 3 is the daemon's own word.
+    /// Returns nil for a line without details. Stream 3 carries the daemon's own messages.
     private func fields(
         of frame: LogFrames.Frame
     ) -> (time: ArraySlice<UInt8>, task: String, node: String, text: ArraySlice<UInt8>)? {

@@ -66,7 +66,7 @@ struct ServiceUpdate: EngineCommand {
 
     /// - Parameters:
     ///   - networks: ids of the networks to leave, by the names given.
-    ///   - published: the service's ports with the numbers that were chosen.
+    ///   - published: the service's ports, including the allocated numbers.
     func changed(
         _ spec: Docker.ServiceSpec, networks: [String: String], environment: [String: String],
         published: [Docker.PortConfig] = []
@@ -87,12 +87,12 @@ struct ServiceUpdate: EngineCommand {
 extension Docker.ServiceSpec {
     mutating func setImage(_ image: String) {
         TaskTemplate?.ContainerSpec?.Image = image
-        // Of the former one.
+        // The platforms belong to the previous image.
         TaskTemplate?.Placement?.Platforms = nil
     }
 }
 
-/// The options of `update` that add to a list or take from it.
+/// The options of `update` that add to or remove from a list.
 struct ListChanges: ParsableArguments {
     @Option(help: "Add or change a label of the service: KEY=VALUE") var labelAdd: [String] = []
     @Option(help: "Remove a label of the service: KEY") var labelRm: [String] = []
@@ -169,7 +169,7 @@ struct ListChanges: ParsableArguments {
             container.Labels, adding: try FlagValue.pairs(containerLabelAdd), removing: containerLabelRm,
             by: "container-label-rm")
         let key = { (text: String) in String(text.prefix { $0 != "=" }) }
-        // One capability whatever its spelling: CAP_NET_ADMIN, net_admin.
+        // Normalizes the spelling: CAP_NET_ADMIN, net_admin.
         let capability = { (name: String) in
             let name = name.uppercased()
             return name.hasPrefix("CAP_") ? String(name.dropFirst(4)) : name
@@ -179,7 +179,7 @@ struct ListChanges: ParsableArguments {
         container.Groups = try ListChange.keyed(
             container.Groups, adding: groupAdd, removing: groupRm, by: "group-rm"
         ) { $0 }
-        // Adding what was dropped takes it from there, and the other way round.
+        // Adding a capability removes it from the dropped ones, and vice versa.
         container.CapabilityDrop = try ListChange.keyed(
             container.CapabilityDrop, adding: capDrop, removing: capAdd.map(capability), key: capability)
         container.CapabilityAdd = try ListChange.keyed(
@@ -269,7 +269,7 @@ struct ListChanges: ParsableArguments {
 }
 
 enum ListChange {
-    /// - Parameter option: that takes elements away: what is not there is a mistake then.
+    /// - Parameter option: the name of the removal option, for the error about a missing element.
     static func pairs(
         _ current: [String: String]?, adding added: [String: String], removing removed: [String], by option: String
     ) throws -> [String: String]? {
@@ -279,9 +279,9 @@ enum ListChange {
         return kept.merging(added) { $1 }
     }
 
-    /// An added element replaces the one of its key, in its place.
+    /// An added element replaces the one with the same key, at its position.
     ///
-    /// - Parameter option: as of ``pairs(_:adding:removing:by:)``; nil where what is to go need not be there.
+    /// - Parameter option: as in ``pairs(_:adding:removing:by:)``; nil if missing elements are not an error.
     static func keyed<Element>(
         _ current: [Element]?, adding added: [Element], removing removed: [String], by option: String? = nil,
         key: (Element) -> String
@@ -299,7 +299,7 @@ enum ListChange {
         return list.nonEmptyList
     }
 
-    /// - Throws: ``CommandFailure`` for one that is not there, naming those that are.
+    /// - Throws: ``CommandFailure`` for a missing element, listing the existing ones.
     static func check(_ removed: [String], by option: String, among present: [String]) throws {
         guard let missing = removed.first(where: { !present.contains($0) }) else { return }
         let known = present.isEmpty ? "none" : Set(present).sorted().joined(separator: ", ")

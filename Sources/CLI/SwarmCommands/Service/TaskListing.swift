@@ -19,7 +19,7 @@ enum TaskListing {
         ).print(output)
     }
 
-    /// Newest first in each slot; earlier ones hang below it.
+    /// Each slot's newest task comes first, with earlier ones indented below it.
     static func rows(
         of tasks: [Docker.Task], nodes: [String: String], now: Timestamp, _ output: OutputOptions
     ) -> [[String: String]] {
@@ -70,17 +70,17 @@ enum TaskListing {
     }
 }
 
-/// `*:8080->80/tcp`, and `*:9000-9009->90-99/tcp` for ports that follow one another on both sides.
+/// `*:8080->80/tcp`, and `*:9000-9009->90-99/tcp` for ports that are consecutive on both sides.
 enum PortText {
-    /// Programs get them one by one: they take them apart.
+    /// Only tables use ranges; other formats list single ports, because programs parse them.
     static func text(_ ports: [Docker.PortConfig], _ output: OutputOptions) -> String {
         (output.isTable ? texts(ports) : ports.flatMap { texts([$0]) }).joined(separator: ",")
     }
 
-    /// Each run stands where the first of its ports stood. Docker's client sends the ports of a range in any order.
+    /// Each range appears at the position of its first port. Docker's client sends the ports of a range in any order.
     static func texts(_ ports: [Docker.PortConfig]) -> [String] {
         var runs: [(position: Int, first: Docker.PortConfig, last: Docker.PortConfig)] = []
-        // By the port that would go on with it.
+        // Range indexes, keyed by the port that would extend the range.
         var places: [Docker.PortConfig: Int] = [:]
         let sorted = ports.enumerated().sorted {
             ($0.element.PublishedPort ?? 0, $0.offset) < ($1.element.PublishedPort ?? 0, $1.offset)

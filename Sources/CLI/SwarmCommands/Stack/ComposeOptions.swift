@@ -38,9 +38,9 @@ struct ComposeOptions: ParsableArguments {
         try reporting { loader, files throws(ComposeError) in try loader.merge(files) }
     }
 
-    /// Says what the files ask for and do not get.
+    /// Prints the warnings about the files.
     ///
-    /// - Parameter refusal: `nothing is deployed`
+    /// - Parameter refusal: the start of the error under `--strict`, such as `nothing is deployed`.
     /// - Throws: ``CommandFailure`` for a warning under `--strict`.
     func report(_ warnings: [ComposeWarning], strictly refusal: String) throws {
         for line in WarningSummary.lines(warnings) { Console.error("WARNING: \(line)") }
@@ -52,7 +52,7 @@ struct ComposeOptions: ParsableArguments {
 
     /// The files that are read.
     ///
-    /// - Throws: ``CommandFailure`` where none is given and this folder has none.
+    /// - Throws: ``CommandFailure`` if none is given and the working directory has none.
     var names: [String] {
         get throws {
             guard composeFile.isEmpty else { return composeFile }

@@ -1,19 +1,20 @@
 import Synchronization
 
-/// How far a deployment is, for whoever interrupts it.
+/// The progress of a deployment, for the message when the user interrupts it.
 final class DeploymentNotes: Sendable {
     struct State {
         var stack: String
-        /// What is as the files ask: `network app_back`.
+        /// Objects that already match the files, such as `network app_back`.
         var done: [String] = []
         var underWay: String?
-        /// Services whose turn has not come.
+        /// Services that have not been deployed yet.
         var left: [String]
-        /// The job that runs for the service under way.
+        /// The pre-deploy job of the service in progress.
         var job: String?
         var memory = StackDeployment.Memory.nothing
         var isUndoing = false
-        /// Services whose tasks are as asked, and what the others lack: `app_web: 2 running, 1 of 2 updated`. Nil before it was looked at.
+        /// The converged services, and the state of the others: `app_web: 2 running, 1 of 2 updated`. Nil before the
+        /// first poll.
         var progress: (complete: [String], open: [String])?
     }
 
@@ -46,7 +47,7 @@ final class DeploymentNotes: Sendable {
 }
 
 extension DeploymentNotes.State {
-    /// What is done and what is not, and how to go on or back.
+    /// Describes what is done and what is not, and how to continue or roll back.
     var text: String {
         if isUndoing {
             return "interrupted while stack \(stack) was being rolled back" + (wayBack.map { ": \($0)" } ?? "")

@@ -2,31 +2,33 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// What tags mean now. The managers are asked, which know the cluster's own images and accounts, and ask registries for the others.
+/// Resolves image tags to digests through the managers. They know the cluster's own images and accounts, and query
+/// registries for the other images.
 struct ImageLookup {
     struct Question {
         var image: String
         var headers: [(String, String)]
-        /// Whose account at the registry is used where the request brings none.
+        /// The service whose registry account is used if the request has none.
         var service: String?
     }
 
     enum Answer {
         case found(StackDeployment.PinnedImage)
-        /// The registry does not know the image, or does not tell us.
+        /// The registry does not have the image, or denies access.
         case refused(String)
-        /// There is no answer from the registry.
+        /// The registry does not respond.
         case silent(String)
     }
 
     var engine: EngineClient
 
-    /// Asks for all at once, but for what is at a registry that does not answer: that is found out once.
+    /// Resolves the images concurrently. Each registry is probed with one image first, so that an unreachable one times
+    /// out only once.
     ///
-    /// - Parameter questions: one for an image.
+    /// - Parameter questions: one per image.
     /// - Returns: the answers by the images' names.
     func answers(to questions: [Question]) async -> [String: Answer] {
-        // What was pushed to the cluster is there whatever becomes of registries.
+        // Images pushed to the cluster are available even if the registries are not.
         let hostless = questions.filter { HostlessImageName($0.image) != nil }
         var answers = await ask(hostless, isOfCluster: true).filter {
             if case .found = $0.value { true } else { false }
@@ -75,7 +77,7 @@ struct ImageLookup {
             return .found(
                 StackDeployment.PinnedImage(
                     name: "\(question.image)@\(found.Descriptor.digest)",
-                    // As the managers take it over.
+                    // The same filter as on the managers.
                     platforms: found.Platforms.filter { $0.os != "unknown" }.map {
                         Platform(architecture: $0.architecture, os: $0.os)
                     }))
@@ -86,7 +88,7 @@ struct ImageLookup {
         }
     }
 
-    /// What is to be said of all images of which nothing is known; nil where there are none.
+    /// Returns one warning for all unresolved images; nil if there are none.
     static func warning(of answers: [String: Answer]) -> String? {
         var images: [String: [String]] = [:]
         for (image, answer) in answers {
@@ -108,9 +110,10 @@ struct ImageLookup {
 }
 
 extension StackDeployment {
-    /// Pins images whose tags may have moved to what they mean now, before anything is changed.
+    /// Pins images whose tags may have moved to their current digests, before anything is changed.
     ///
-    /// - Parameter awaited: names of services whose image is made first, so that nobody knows it yet.
+    /// - Parameter awaited: names of the services whose image must be built or pushed first, so that its digest is
+    ///   unknown.
     mutating func resolveImages(awaited: Set<String> = []) async throws {
         func isDue(_ service: ServicePlan) -> Bool {
             resolution(for: service) == .always && !awaited.contains(service.spec.name)

@@ -2,8 +2,8 @@ import ClusterModel
 import DockerSchema
 
 extension [ClusterModel.Mount] {
-    /// The same mounts, with the paths and in the order that a service has them. Docker's client leaves both as its file had them, and
-    /// neither makes a difference to what runs.
+    /// Returns the same mounts with the path spelling and order of the stored service. Docker's client keeps both as
+    /// written in its file, and neither affects the tasks.
     func spelled(as stored: [Docker.Mount]) -> [Element] {
         let places = Dictionary(stored.enumerated().map { (($1.Target ?? "").cleanNames, $0) }) { first, _ in first }
         let known = enumerated().map { index, mount -> (place: Int, index: Int, mount: Element) in
@@ -22,6 +22,6 @@ extension [ClusterModel.Mount] {
 }
 
 extension String {
-    /// Of an absolute path, without what doubled and trailing slashes add.
+    /// The components of an absolute path, ignoring `.` and repeated or trailing slashes.
     fileprivate var cleanNames: [Substring] { split(separator: "/").filter { $0 != "." } }
 }

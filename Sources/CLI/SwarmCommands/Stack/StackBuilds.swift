@@ -3,11 +3,12 @@ import Compose
 import DockerSchema
 import Dockerfile
 
-/// Images that a stack's files say how to build.
+/// Builds the images of a stack's `build` sections.
 extension StackDeployment {
-    /// Builds what is missing, before anything of the cluster changes, and pins it: all tasks run the very image that was built.
+    /// Builds and pins missing images before the cluster is changed, so that all tasks run exactly the image that was
+    /// built.
     mutating func buildImages() async throws {
-        // Several services may have one image.
+        // Several services may share an image.
         var pinned: [String: (image: String, platform: Platform)] = [:]
         for index in plan.services.indices {
             let service = plan.services[index]
@@ -19,7 +20,7 @@ extension StackDeployment {
                     say("Building \(image)")
                     _ = try await BuildJob(build, image: image).run(engine, BuildView(wait.quiet ? .quiet : .auto))
                 } else {
-                    // What this node has without a registry may be on no other one.
+                    // A local image without a registry may exist only on this node, so it is still pushed.
                     guard isOfCluster, await has("images", image, []) else { continue }
                 }
                 if isOfCluster {
@@ -33,9 +34,9 @@ extension StackDeployment {
         }
     }
 
-    /// What ``buildImages()`` would do, without doing it.
+    /// A dry run of ``buildImages()``.
     ///
-    /// - Returns: what is to be said of services that would get another image, of which nobody knows yet, by their names.
+    /// - Returns: a note for each service whose image must be built or pushed first, by service name.
     mutating func expectImages() async throws -> [String: String] {
         var notes: [String: String] = [:]
         for index in plan.services.indices {
@@ -61,11 +62,11 @@ extension StackDeployment {
         let isHostless = !StackDeployment.namesRegistry(image)
         if isHostless, await has("images", image, []) { return false }
         let question = ImageLookup.Question(image: image, headers: try registry.credentials.headers(for: image))
-        // Docker Hub may have a stranger's image of that name. Only an account there says that it can be ours.
+        // Docker Hub may have an unrelated image of that name. It can only be ours if the user has an account there.
         let isOfCluster = isHostless && (question.headers.isEmpty || !image.contains("/"))
         switch await ImageLookup(engine: engine).answer(to: question, isOfCluster: isOfCluster) {
         case .found: return false
-        // Without a way to the registry nothing can be pushed, and nodes may have the image as this one does.
+        // Nothing can be pushed to an unreachable registry. If this node has the image, others may have it too.
         case .silent: return await !has("images", image, [])
         case .refused: return true
         }
@@ -97,9 +98,9 @@ extension TaskSpec {
 }
 
 extension BuildJob {
-    /// As a compose file describes it.
+    /// Creates the job for a `build` section.
     fileprivate init(_ build: BuildDefinition, image: String) throws {
-        // Folders are absolute by now.
+        // The loader has made directory paths absolute.
         let isFolder = build.context.hasPrefix("/")
         self.init(context: isFolder ? .folder(build.context) : .remote(build.context))
         text = build.text

@@ -3,7 +3,7 @@ import Compose
 import DockerSchema
 
 extension StackDeployment {
-    /// Deploys `entrypoint: ""` to daemons of earlier versions, whose containers would not start without an entrypoint.
+    /// Adapts `entrypoint: ""` for daemons before 0.3.0, whose containers would not start without an entrypoint.
     mutating func adaptEntrypoints() async throws {
         guard plan.services.contains(where: \.hasNoEntrypoint) else { return }
         let daemon = try await engine.get(["version"], as: Docker.VersionInfo.self).Version
@@ -16,7 +16,7 @@ extension StackDeployment {
 }
 
 extension StackPlan {
-    /// Starts the service's command in the place of its empty entrypoint.
+    /// Replaces each empty entrypoint with the service's command.
     ///
     /// - Returns: services without a command, which run the image's entrypoint.
     mutating func fillEntrypoints() -> [String] {
@@ -26,7 +26,7 @@ extension StackPlan {
             services[index].spec.task.container.command = words
             services[index].spec.task.container.arguments = []
             if words.isEmpty { unfilled.append(services[index].spec.name) }
-            // Its command would follow the service's.
+            // The job's command would otherwise be appended to the service's.
             if let hook = services[index].preDeploy, hook.entrypoint.isEmpty, hook.image == nil {
                 services[index].preDeploy?.entrypoint = hook.command
                 services[index].preDeploy?.command = []

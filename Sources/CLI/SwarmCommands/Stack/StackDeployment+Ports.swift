@@ -2,20 +2,21 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// Published ports that a deployment moves from one service to another. A port belongs to one service at a time, and services are deployed one
-/// after the other: the new owner gets it in the transaction in which the former one gives it up.
+/// Published ports that a deployment moves from one service to another. A port belongs to one service at a time, and
+/// services are deployed in sequence, so the new owner gets the port in the same transaction in which the old one
+/// releases it.
 struct PortGivers {
-    /// As they are, and as the files have them.
+    /// The old owners: their current state, and their specs from the files.
     var services: [Docker.Service] = []
     var specs: [ServiceSpec] = []
-    /// For people.
+    /// The messages to print.
     fileprivate var moves: [String] = []
 
     var query: [(String, String)] { services.map { ("portsFrom", $0.ID) } }
 }
 
 extension StackDeployment {
-    /// Services of the stack that publish what this one asks for, and do not in the files.
+    /// Returns the stack's services that publish a port that `spec` wants, but no longer do in the files.
     func portGivers(for spec: ServiceSpec) -> PortGivers {
         var givers = PortGivers()
         for other in plan.services where other.spec.name != spec.name {
@@ -34,7 +35,7 @@ extension StackDeployment {
         return givers
     }
 
-    /// They have changed.
+    /// Prints the moves and fetches the old owners again, because they have changed.
     mutating func notePorts(of givers: PortGivers) async throws {
         for move in givers.moves { say(move) }
         for giver in givers.services {
@@ -51,7 +52,7 @@ extension Docker.Service {
 }
 
 extension Docker.PortConfig {
-    /// As ``PortConfig/conflicts(with:)``.
+    /// Same rule as ``PortConfig/conflicts(with:)``.
     func isInTheWay(of port: ClusterModel.PortConfig) -> Bool {
         PublishedPort == port.publishedPort && portProtocol ?? "tcp" == "\(port.protocol)"
             && (PublishMode != "host" || port.mode == .ingress)

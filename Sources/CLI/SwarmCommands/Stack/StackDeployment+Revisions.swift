@@ -1,19 +1,19 @@
 import Compose
 import DockerSchema
 
-/// What a stack was before its deployment, and the way back.
+/// Saves a stack's state before a deployment, and rolls back to it.
 extension StackDeployment {
     enum Memory: Hashable {
         /// Nothing has changed yet.
         case nothing
-        /// The managers do not keep it.
+        /// The managers refused to save a revision.
         case refused
         case revision(UInt64)
     }
 
-    /// Has the managers keep what the stack is now, before the first change of a service.
+    /// Has the managers save the stack as a revision, before the first change to a service.
     ///
-    /// - Throws: ``CommandFailure`` where they cannot, and the deployment is to be undone if it fails.
+    /// - Throws: ``CommandFailure`` if they cannot and the deployment is to be rolled back on failure.
     mutating func remember() async throws {
         guard memory == .nothing else { return }
         do {
@@ -30,29 +30,31 @@ extension StackDeployment {
         }
     }
 
-    /// So that the history tells when it was deployed. A later deployment would find it all the same.
+    /// Saves the result, so that the history shows the time of the deployment. Otherwise the next deployment would save
+    /// it.
     func rememberOutcome() async {
         if case .revision = memory { _ = try? await engine.rememberStack(plan.name) }
     }
 
-    /// The specs that the stack's services had, as far as people can go back to them.
+    /// The service specs of all revisions that the stack can be rolled back to.
     ///
-    /// - Throws: where that is not known. A secret that is removed cannot be made again.
+    /// - Throws: if they cannot be fetched. Pruning must not continue then, because a removed secret cannot be
+    ///   restored.
     func rememberedSpecs() async throws -> [Docker.ServiceSpec] {
         do {
             return try await engine.revisions(ofStack: plan.name).flatMap(\.Services)
         } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
-            // There are none: of this stack, or in this version, or while a node does not read them.
+            // No revisions: the stack has none, the daemon is too old, or a node cannot read them yet.
             return []
         }
     }
 
-    /// Makes the stack what it was before.
+    /// Rolls the stack back to its state before the deployment.
     ///
-    /// - Returns: the failure, with what became of the stack.
+    /// - Returns: the failure, with the outcome of the rollback appended.
     func undone(after failure: CommandFailure) async -> CommandFailure {
         var failure = failure
-        // It failed before anything was done.
+        // The deployment failed before it changed anything.
         guard case .revision(let number) = memory else { return failure }
         do {
             let isKnown = hasRival || failure.isOvertaken
@@ -99,15 +101,15 @@ extension StackDeployment {
 }
 
 extension EngineClient {
-    /// - Returns: the number of the revision that the stack is; 0 where it has no services.
+    /// - Returns: the stack's current revision number; 0 if it has no services.
     func rememberStack(_ name: String) async throws -> UInt64 {
         try await newer { try await post(["stacks", name, "revisions"], as: Docker.RevisionNumber.self) }.Number
     }
 
     /// - Parameters:
-    ///   - number: nil for the last one that is not as today.
-    ///   - forgets: what came behind it is no revision any more.
-    /// - Returns: its number.
+    ///   - number: nil for the latest revision that differs from the current state.
+    ///   - forgets: whether to delete the later revisions.
+    /// - Returns: the number of the restored revision.
     func rollBackStack(_ name: String, to number: UInt64?, forgets: Bool = false) async throws -> UInt64 {
         let query = (number.map { [("to", String($0))] } ?? []) + (forgets ? [("forget", "1")] : [])
         return try await newer {
@@ -125,7 +127,7 @@ extension EngineClient {
         try await newer { try await get(["services", name, "revisions"]) }
     }
 
-    /// For what daemons of earlier versions have no page for.
+    /// Wraps a request to an endpoint that older daemons lack, and turns their 404 into a clear error.
     func newer<Value>(_ request: () async throws -> Value) async throws -> Value {
         do {
             return try await request()

@@ -2,9 +2,11 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// Two deployments of one stack at the same time, as of two pipelines: each goes on with what the other has made.
+/// Handles concurrent deployments of one stack, such as two pipelines: each continues with the objects that the other
+/// created.
 extension StackDeployment {
-    /// Whether an object could not be made because somebody has made it since we looked. It is known from then on.
+    /// Whether a creation failed because another deployment created the object since we fetched the state. Refreshes
+    /// the known objects.
     ///
     /// - Parameter kind: `network`, `secret`, `config`
     mutating func isRivals(_ kind: String, _ name: String, _ failure: CommandFailure) async throws -> Bool {
@@ -26,10 +28,10 @@ extension StackDeployment {
         say("Another deployment of stack \(plan.name) has created \(object)")
     }
 
-    /// The same of a service, which has to be what our files ask for.
+    /// Whether another deployment created the service, which must then match our files.
     ///
-    /// - Returns: false where the refusal means something else.
-    /// - Throws: ``CommandFailure`` where it is another one: nobody can tell which files are the newer ones.
+    /// - Returns: false if the error has another cause.
+    /// - Throws: ``CommandFailure`` if the service differs, because it is unknown which files are newer.
     mutating func isRivalsService(_ service: ServicePlan, _ failure: CommandFailure) async throws -> Bool {
         let name = service.spec.name
         guard failure.httpStatus == 409, !objects.services.contains(where: { $0.Spec.Name == name }) else {

@@ -2,21 +2,21 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// The services of a plan, each once what it depends on has come.
+/// Deploys a plan's services, each once its dependencies are met.
 extension StackDeployment {
-    /// What became of the services so far.
+    /// The progress of deploying the services.
     private struct Progress {
-        /// Keys of those whose turn has come.
+        /// Keys of the services deployed so far, changed or not.
         var deployed: Set<String> = []
-        /// Keys of those that the deployment has made or changed.
+        /// Keys of the services that the deployment has created or updated.
         var changed: Set<String> = []
-        /// Said once, where nobody waits.
+        /// Dependencies skipped because of `--detach`, reported once at the end.
         var unawaited: [String] = []
         var dependencies: DependencyWait
         var printer: ProgressPrinter
-        /// The last look at the cluster; nil once a service was deployed since.
+        /// The last poll of the stack; nil if a service was deployed since.
         var look: StackLook?
-        /// Whom services wait for in this pass.
+        /// The dependencies being waited for in this pass.
         var waits: [String] = []
     }
 
@@ -41,7 +41,7 @@ extension StackDeployment {
                 notes.finish("service \(service.spec.name)")
                 progress.deployed.insert(service.key)
                 if hasChanged { progress.changed.insert(service.key) }
-                // What was seen is of before.
+                // The last poll is now stale.
                 progress.look = nil
             }
             if left.count == open.count {
@@ -58,16 +58,16 @@ extension StackDeployment {
         }
     }
 
-    /// Whether the tasks of a service that is there are replaced, though nothing may be new in it.
+    /// Whether an existing service's tasks are replaced even if its spec is unchanged.
     ///
-    /// - Parameter changed: keys of the services that the deployment makes or changes.
+    /// - Parameter changed: keys of the services that the deployment creates or updates.
     func restarts(_ service: ServicePlan, changed: Set<String>) -> Bool {
         guard objects.services.contains(where: { $0.Spec.Name == service.spec.name }) else { return false }
         return runsJobs && service.spec.mode.isJob
             || service.dependencies.contains { $0.restarts && changed.contains($0.service) }
     }
 
-    /// Whether nothing that the service depends on is still to come. What does not change waits for nobody.
+    /// Whether all dependencies of the service are met. An unchanged service does not wait.
     ///
     /// - Throws: ``CommandFailure`` where another command has changed a service that was deployed before.
     private func isReady(_ service: ServicePlan, _ progress: inout Progress) async throws -> Bool {
@@ -112,7 +112,7 @@ extension StackDeployment {
 
     // MARK: One service
 
-    /// - Returns: whether something was done.
+    /// - Returns: whether the service was created or updated.
     private mutating func deploy(_ service: ServicePlan, restarts: Bool) async throws -> Bool {
         do {
             return try await decide(service, restarts: restarts)
@@ -128,7 +128,7 @@ extension StackDeployment {
         }
     }
 
-    /// What is to be done follows from what the service is: it is decided anew where somebody else has changed it in between.
+    /// Creates or updates the service based on its current state, and retries after a concurrent change.
     private mutating func decide(_ service: ServicePlan, restarts: Bool) async throws -> Bool {
         var left = CommandLimits.writeAttempts
         while true {
@@ -151,10 +151,10 @@ extension StackDeployment {
         }
     }
 
-    /// Files with addresses were deployed while these were ignored, and still are where the cluster cannot give them: one is
-    /// taken, or a node does not know of them yet. A service that has one already does not lose it so.
+    /// Retries without static addresses, so that existing files still deploy if the cluster cannot assign them: an
+    /// address is taken, or a node does not support them yet. A service that already has an address keeps it.
     ///
-    /// - Returns: nil where the addresses are not what was refused.
+    /// - Returns: nil if the addresses were not the cause of the error.
     private mutating func deployWithoutAddresses(
         _ service: ServicePlan, _ restarts: Bool, because why: String
     ) async -> Bool? {
@@ -169,7 +169,7 @@ extension StackDeployment {
 
     private mutating func createOrUpdate(_ service: ServicePlan, restarts: Bool) async throws -> Bool {
         let resolution = resolution(for: service)
-        // Otherwise they were asked before, or nobody is to be.
+        // Otherwise the tag is already resolved, or must not be.
         let asksRegistry = resolution == .changed ? [("resolveImage", "true")] : []
         let headers = try registry.headers(for: service.spec.task.container.image)
         let name = service.spec.name
@@ -191,7 +191,7 @@ extension StackDeployment {
             say("Unchanged service \(name)")
             requested[existing.ID] = RequestedSpec(existing)
             return false
-        // What is known of the account stays on the managers: whether it is another one is for them to say.
+        // The stored registry account never leaves the managers, so only they can tell whether it changed.
         case .update(let existing, let spec), .keep(let existing, let spec):
             await warnOfVolumes(of: spec, existing)
             try await remember()
@@ -208,7 +208,7 @@ extension StackDeployment {
         }
     }
 
-    /// Remembers what a service has just been made, as the managers have stored it.
+    /// Records the spec just written, as the managers have stored it.
     private mutating func note(_ requested: RequestedSpec, of service: String) async throws {
         var own = requested
         own.note(try await engine.get(["services", service]))
@@ -223,7 +223,7 @@ extension StackDeployment {
         return objects.services(of: plan.name).filter { !wanted.contains($0.Spec.Name ?? "") && !$0.isPreDeploy }
     }
 
-    /// An empty file, a misspelt `services` or a forgotten profile is no wish to end the stack.
+    /// Refuses to prune all services because of an empty file, a misspelt `services` or a forgotten profile.
     func checkPruning() throws {
         let count = surplusServices.count
         guard plan.services.isEmpty, !plan.hasNoServicesOnPurpose, count > 0 else { return }
@@ -233,8 +233,8 @@ extension StackDeployment {
         )
     }
 
-    /// Whether a service has a port or a volume that one of the files needs. Others go last if the deployment may be undone: a database would
-    /// be away meanwhile, and a migration would run again.
+    /// Whether a service has a port or volume that the plan needs. If the deployment may be rolled back, other surplus
+    /// services are removed last: a database would be down meanwhile, and a migration would run again.
     func isInTheWay(_ service: Docker.Service) -> Bool {
         let mounts = service.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
         let volumes = Set(mounts.compactMap { $0.mountType == "volume" ? $0.Source : nil })
@@ -247,7 +247,7 @@ extension StackDeployment {
     mutating func prune(_ services: [Docker.Service]) async throws {
         for service in services {
             try await remember()
-            // The stack goes on, also where this was the last of its services.
+            // Keep the stack's history, even if this was its last service.
             try await engine.send("DELETE", ["services", service.ID], [("history", "keep")])
             say("Removing service \(service.Spec.Name ?? service.ID)")
             notes.finish("removal of service \(service.Spec.Name ?? service.ID)")
@@ -255,7 +255,7 @@ extension StackDeployment {
         }
     }
 
-    /// Removes what nothing uses: not a service, and not a spec that people can go back to.
+    /// Removes the objects that neither a service nor a revision uses.
     mutating func pruneObjects() async throws {
         objects.services = try await engine.get(["services"], as: [Docker.Service].self)
         let remembered: [Docker.ServiceSpec]
@@ -279,7 +279,7 @@ extension StackDeployment {
 }
 
 extension StackObjects {
-    /// The service without the addresses that it asks for; nil where it asks for none, or has one already.
+    /// The service without its static addresses; nil if it requests none, or already has one.
     func withoutAddresses(_ service: ServicePlan) -> ServicePlan? {
         let existing = services.first { $0.Spec.Name == service.spec.name }
         if service.networks.allSatisfy({ $0.addressPlace == nil }) || existing?.Spec.hasOwnAddress == true {

@@ -2,9 +2,9 @@ import ClusterModel
 import DockerSchema
 
 extension StackDeployment {
-    /// Says it before the old task is stopped where the next one would wait for the node that has its volumes.
+    /// Warns, before the old task is stopped, if the new one would wait for the node that has its volumes.
     ///
-    /// - Parameter existing: the service as it is; nil if it is new.
+    /// - Parameter existing: the current service; nil if it is new.
     func warnOfVolumes(of spec: ServiceSpec, _ existing: Docker.Service?) async {
         guard spec.tieOfVolumes == .firm else { return }
         if spec.volumeTie == .none {

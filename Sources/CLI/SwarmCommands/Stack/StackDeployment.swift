@@ -3,32 +3,31 @@ import Compose
 import DockerSchema
 import Primitives
 
-/// Makes the cluster's objects what a plan asks for: first networks, secrets and configs, then the services that name
-/// them.
+/// Applies a plan to the cluster: first networks, secrets and configs, then the services that use them.
 struct StackDeployment {
     let engine: EngineClient
     var plan: StackPlan
     private let resolution: ImageResolution
     let registry: RegistryAuthOptions
     let wait: WaitOptions
-    /// Whether a failure is to be undone.
+    /// Whether a failed deployment is rolled back.
     let undoes: Bool
-    /// Also those that have not changed.
+    /// Whether unchanged jobs run again too.
     var runsJobs = false
-    /// Images that files say how to build are built though there are such images.
+    /// Whether images with a `build` section are built even if they exist.
     var buildsAll = false
     var objects = StackObjects()
-    /// Specs of the plan's services, by id, as far as they are deployed.
+    /// The specs of the services deployed so far, by ID.
     var requested: [String: RequestedSpec] = [:]
-    /// What was not there before.
+    /// The objects that this deployment created.
     private(set) var made: [StackObjects.Unused] = []
     var memory = Memory.nothing { didSet { notes.remember(memory) } }
     let notes: DeploymentNotes
-    /// Another deployment of the stack makes its objects at the same time.
+    /// Whether another deployment of the stack is running concurrently.
     var hasRival = false
-    /// What the services run whose x-pre-deploy is done, by their names.
+    /// The pinned images of the services whose x-pre-deploy has finished, by service name.
     var preparedImages: [String: PinnedImage] = [:]
-    /// What registries say that tags mean now, by the images' names in the files.
+    /// The resolved tags, by image name as written in the files.
     var pinnedImages: [String: PinnedImage] = [:]
 
     init(
@@ -50,7 +49,7 @@ struct StackDeployment {
     mutating func run(prunes: Bool) async throws {
         try await lookAfterFormerJobs()
         if prunes { try checkPruning() }
-        // Where nobody could go back, nothing is begun.
+        // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
         try await buildImages()
         try await resolveImages()
@@ -71,14 +70,14 @@ struct StackDeployment {
         if !undoes { try await finish(prunes: prunes) }
     }
 
-    /// The last steps of a deployment. One that may be undone takes them once its tasks run.
+    /// The last steps of a deployment. If it may be rolled back, they run only once its tasks run.
     mutating func finish(prunes: Bool) async throws {
         if prunes { try await prune(surplusServices) }
         await rememberOutcome()
         if prunes { try await pruneObjects() }
     }
 
-    /// What is missing or cannot be done is found before anything is made.
+    /// Fetches the cluster's objects, and checks the plan against them before anything is created.
     mutating func look() async throws {
         try await objects.look(engine)
         objects.services = try await engine.get(["services"], as: [Docker.Service].self)
@@ -88,7 +87,7 @@ struct StackDeployment {
         try await adaptEntrypoints()
     }
 
-    /// When the registry is asked for a service's image: `pull_policy: always` says so for one.
+    /// When to resolve a service's image. `pull_policy: always` raises `changed` to `always` for that service.
     func resolution(for service: ServicePlan) -> ImageResolution {
         resolution == .changed && service.looksUpImage ? .always : resolution
     }
@@ -122,7 +121,7 @@ struct StackDeployment {
         objects.networks.append(try await engine.get(["networks", created.Id]))
     }
 
-    /// One that exists does not change.
+    /// Warns if an existing network differs, because it is never changed.
     private func keep(_ spec: NetworkSpec) {
         guard let existing = objects.networks.first(where: { $0.Name == spec.name }),
             let difference = StackObjects.difference(existing, spec)
@@ -165,7 +164,7 @@ struct StackDeployment {
 }
 
 extension Docker.PayloadSpec {
-    /// nil for one that exists already.
+    /// nil for an external secret or config.
     init?(stack payload: PayloadPlan) {
         guard case .created(let labels, let data, _) = payload.source else { return nil }
         self.init(

@@ -36,7 +36,7 @@ struct StackDiff: EngineCommand {
     }
 }
 
-/// Which stack is made of the files, and how.
+/// The name of the stack, and the options for deploying it.
 struct StackTarget: ParsableArguments {
     @Flag(
         help: """
@@ -50,9 +50,9 @@ struct StackTarget: ParsableArguments {
     var resolveImage = ImageResolution.always
     @Argument(help: "Name of the stack (default: name: in the compose file)") var name: String?
 
-    /// What the files ask for; their warnings are printed.
+    /// Loads the plan from the files and prints their warnings.
     ///
-    /// - Parameter refusal: what becomes of warnings under `--strict`: `nothing is deployed`
+    /// - Parameter refusal: the start of the error under `--strict`, such as `nothing is deployed`.
     func plan(_ files: ComposeOptions, strictly refusal: String) throws -> StackPlan {
         let plan = try files.plan(stack: name)
         try files.report(plan.warnings, strictly: refusal)

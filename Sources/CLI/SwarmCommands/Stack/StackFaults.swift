@@ -2,9 +2,9 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// What of a plan the cluster cannot do, looked for before anything is changed.
+/// Checks for parts of a plan that the cluster cannot apply, before anything is changed.
 extension StackDeployment {
-    /// - Throws: ``CommandFailure`` for log drivers that are not supported, where the service does not have them already.
+    /// - Throws: ``CommandFailure`` for an unsupported log driver, unless the service already has it.
     func checkLogDrivers() throws {
         let faults = plan.services.compactMap { service -> String? in
             guard let fault = plan.logFaults[service.spec.name] else { return nil }
@@ -15,9 +15,9 @@ extension StackDeployment {
         if !faults.isEmpty { throw CommandFailure(faults.joined(separator: "\n")) }
     }
 
-    /// A volume that was a folder until now has data in it, which a share or a plugin's volume would hide.
+    /// Rejects turning a plain directory volume into a network share or plugin volume, which would hide its data.
     ///
-    /// - Throws: ``CommandFailure`` with where the data is, and what to do.
+    /// - Throws: ``CommandFailure`` that says where the data is and how to migrate it.
     func checkVolumes() async throws {
         let moves = plan.volumeMoves.compactMap { move -> (move: VolumeMove, services: [String])? in
             let services = objects.services.filter { $0.Spec.TaskTemplate?.usesFolder(move.volume) == true }
@@ -38,7 +38,7 @@ extension StackDeployment {
 }
 
 extension Docker.TaskSpec {
-    /// Whether its containers have a volume of that name which is a folder of the node.
+    /// Whether its containers mount this volume as a plain directory of the node.
     fileprivate func usesFolder(_ volume: String) -> Bool {
         (ContainerSpec?.Mounts ?? []).contains { mount in
             let driver = mount.VolumeOptions?.DriverConfig

@@ -1,4 +1,4 @@
-/// An image as files and services name it: `docker.io/library/web` is `web:latest`.
+/// A normalized image reference: `docker.io/library/web` becomes `web:latest`.
 struct StackImage {
     var name: String
     /// `sha256:…`
@@ -15,12 +15,12 @@ struct StackImage {
         digest = parts.count > 1 ? parts[1] : nil
     }
 
-    /// Whether this is what a file asks for, whatever its tag was found to mean.
+    /// Whether this image matches the reference in a file, whichever digest its tag resolved to.
     func isMeant(by written: StackImage) -> Bool {
         name == written.name && (written.digest == nil || digest == written.digest)
     }
 
-    /// `web:latest is sha256:0123456789ab now`, where one name leads to another image than before; else nil.
+    /// Returns `web:latest is sha256:0123456789ab now` if the same name has a new digest; otherwise nil.
     static func move(from old: String?, to new: String) -> String? {
         let (before, after) = (StackImage(old ?? ""), StackImage(new))
         guard let digest = after.digest, before.name == after.name, before.digest != digest else { return nil }

@@ -1,10 +1,10 @@
 import DockerSchema
 
-/// A stack's services and their tasks at one time.
+/// A snapshot of a stack's services and their tasks.
 struct StackLook {
     var services: [Docker.Service]
     private var tasks: [Docker.Task]
-    /// The ids of tasks that are made for their service's newest spec.
+    /// IDs of the tasks created from their service's newest spec.
     private var current: Set<String>
 
     init(at stack: String, _ engine: EngineClient) async throws {
@@ -16,7 +16,7 @@ struct StackLook {
         current = Set(fresh.map(\.ID))
     }
 
-    /// The services as they are, by their ids: for whoever has just asked for that.
+    /// The current specs by service ID, for a command that has just requested them.
     var requested: [String: RequestedSpec] {
         Dictionary(services.map { ($0.ID, RequestedSpec($0)) }) { first, _ in first }
     }

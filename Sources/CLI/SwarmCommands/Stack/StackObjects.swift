@@ -3,7 +3,7 @@ import Compose
 import DockerSchema
 import Primitives
 
-/// The cluster's objects at one look, and what a plan makes of them: pure.
+/// A snapshot of the cluster's objects, and the steps that a plan requires for them. Pure.
 struct StackObjects {
     enum PayloadKind: String {
         case secrets
@@ -24,10 +24,10 @@ struct StackObjects {
     var secrets: [Docker.Payload] = []
     var configs: [Docker.Payload] = []
     var services: [Docker.Service] = []
-    /// Ids that stand for what is yet to be made, by `networks/app_default`: for a look at what would be.
+    /// Placeholder IDs of objects that a preview would create, by keys such as `networks/app_default`.
     private var expected: [String: String] = [:]
 
-    /// Asks for what a stack may have beside services, of all stacks.
+    /// Fetches the networks, secrets and configs of all stacks.
     mutating func look(_ engine: EngineClient) async throws {
         networks = try await engine.get(
             ["networks"], try EngineClient.filters([("scope", "swarm")]), as: [Docker.Network].self)
@@ -35,13 +35,13 @@ struct StackObjects {
         configs = try await engine.get(["configs"], as: [Docker.Payload].self)
     }
 
-    /// Goes on as if the object were there.
+    /// Assigns a placeholder ID, as if the object existed.
     mutating func expect(_ kind: String, _ name: String) {
         var random = SystemRandomNumberGenerator()
         expected["\(kind)/\(name)"] = Identifier<Never>(using: &random).description
     }
 
-    /// A network's name, also of one that is expected.
+    /// Returns a network's name, also for a placeholder ID.
     func networkName(_ id: String) -> String {
         if let name = networks.first(where: { $0.Id == id })?.Name { return name }
         if let predefined = NetworkID(id).flatMap(PredefinedNetwork.init) { return predefined.rawValue }
@@ -77,7 +77,7 @@ struct StackObjects {
         }
     }
 
-    /// The first setting in which an existing network is not what is asked for.
+    /// Returns the first setting in which an existing network differs from the spec.
     static func difference(_ network: Docker.Network, _ spec: NetworkSpec) -> String? {
         if network.Labels != spec.labels { return "set of labels" }
         if network.Internal != spec.isInternal { return "value of internal" }
@@ -102,10 +102,11 @@ struct StackObjects {
 
     // MARK: Services
 
-    /// A service's spec with the ids of what it names.
+    /// Returns a service's spec with object names resolved to IDs.
     ///
-    /// - Parameter existing: gives the digest and the platforms of an image that did not change, the spelling of paths, the count of
-    ///   forced updates, that of replicas where autoscaling chooses it, and where its name leads unless the file says so.
+    /// - Parameter existing: supplies the digest and platforms of an unchanged image, the spelling of mount paths, the
+    ///   force update counter, the replica count of an autoscaled service, and the endpoint mode unless the file sets
+    ///   it.
     func spec(
         of service: ServicePlan, existing: Docker.Service?, resolution: ImageResolution
     ) throws -> ServiceSpec {
@@ -122,11 +123,11 @@ struct StackObjects {
         }
         if let existing {
             spec.task.forceUpdate = existing.Spec.TaskTemplate?.ForceUpdate ?? 0
-            // The file says with how many it begins.
+            // The file only sets the initial replica count.
             if spec.isAutoscaled, let count = existing.Spec.Mode?.Replicated?.Replicas, count > 0 {
                 spec.mode = .replicated(count)
             }
-            // Others may know its virtual IP, or rely on the tasks' addresses.
+            // Keep the endpoint mode: clients may know the virtual IP, or rely on the tasks' addresses.
             if !service.choosesEndpointMode, let mode = existing.Spec.EndpointSpec?.Mode, !mode.isEmpty {
                 spec.endpointMode = mode == "vip" ? .vip : .dnsrr
                 spec.labels[StableNames.label] = existing.Spec.Labels?[StableNames.label]
@@ -138,14 +139,14 @@ struct StackObjects {
         return spec
     }
 
-    /// What deploying does to a service.
+    /// The action that a deployment takes for a service.
     enum Step {
         case create(ServiceSpec)
         case update(Docker.Service, ServiceSpec)
         case keep(Docker.Service, ServiceSpec)
     }
 
-    /// - Parameter restarts: its tasks are replaced though nothing may have changed.
+    /// - Parameter restarts: whether to replace its tasks even if nothing changed.
     func step(for service: ServicePlan, resolution: ImageResolution, restarts: Bool) throws -> Step {
         let existing = services.first { $0.Spec.Name == service.spec.name }
         var desired = try spec(of: service, existing: existing, resolution: resolution)
@@ -154,16 +155,16 @@ struct StackObjects {
         return existing.isPaused || !holds(existing, desired) ? .update(existing, desired) : .keep(existing, desired)
     }
 
-    /// Whether a service is already what is asked for.
+    /// Whether a service already matches the desired spec.
     private func holds(_ service: Docker.Service, _ desired: ServiceSpec) -> Bool {
-        // Both are read from Docker's shapes, so that they hold the same defaults.
+        // Convert both from Docker's types, so that they get the same defaults.
         func read(_ spec: Docker.ServiceSpec) -> ServiceSpec? { try? ServiceSpec(spec, resolving: references) }
         guard let current = read(service.Spec), var wanted = read(Docker.ServiceSpec(desired)) else { return false }
-        // Versions before did not say what a service depends on; it is told with the next change.
+        // Services from older versions lack the dependencies label. It is added with the next real change.
         let label = StackPlan.dependenciesLabel
         if current.labels[label] == nil { wanted.labels[label] = nil }
         if current == wanted { return true }
-        // Versions before stored no labels of volumes; for them alone nothing is updated.
+        // Services from older versions lack volume labels. That alone does not cause an update.
         let hasLabels = current.task.container.mounts.contains { $0.volume?.labels.isEmpty == false }
         return !hasLabels && wanted.task.removeVolumeLabels() && current == wanted
     }
@@ -208,7 +209,8 @@ struct StackObjects {
 
     // MARK: Pruning
 
-    /// The stack's objects that neither the plan nor a service names, nor a spec that people can go back to.
+    /// Returns the stack's objects that are not used by the plan, by a service, or by a spec that a rollback could
+    /// restore.
     ///
     /// - Parameter remembered: the specs of the stack's revisions.
     func unused(_ plan: StackPlan, remembered: [Docker.ServiceSpec]) -> [Unused] {
@@ -238,19 +240,19 @@ struct StackObjects {
 }
 
 extension ServiceSpec {
-    /// Goes on with the image that a service has, its digest and platforms, where that is what is asked for.
+    /// Keeps the existing service's image, digest and platforms if they match the requested image.
     fileprivate mutating func keepImage(of existing: Docker.ServiceSpec, resolution: ImageResolution) {
         guard let stored = existing.TaskTemplate?.ContainerSpec?.Image else { return }
         let (current, asked) = (StackImage(stored), StackImage(task.container.image))
         guard current.isMeant(by: asked) else {
-            // The tag has moved: what is new is the digest, not how the name is spelt.
+            // The tag has moved: take the new digest, but keep the stored spelling of the name.
             if current.name == asked.name, let digest = asked.digest {
                 task.container.image = "\(TaskListing.withoutDigest(stored))@\(digest)"
             }
             return
         }
-        // Whom registries were asked for has a digest by now, or they did not tell. Otherwise the label says which image the file had
-        // before: somebody may have given the service another one since.
+        // A tag that was looked up has a digest by now, or the registry returned none. Otherwise compare with the
+        // label, which has the file's previous image: another command may have changed the service's image since.
         let isKnown = asked.digest != nil || resolution == .always
         guard isKnown || existing.Labels?[StackLabels.image] == task.container.image else { return }
         task.container.image = stored
@@ -270,6 +272,6 @@ extension FileReference {
 }
 
 extension Docker.Service {
-    /// Its last update, or the way back, waits for somebody to say how it goes on.
+    /// Whether its last update or rollback is paused until the user acts.
     var isPaused: Bool { ["paused", "rollback_paused"].contains(UpdateStatus?.State ?? "") }
 }

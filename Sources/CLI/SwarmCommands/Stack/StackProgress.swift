@@ -1,8 +1,8 @@
 import DockerSchema
 
-/// How far the services of a stack are: pure, from one look at them.
+/// The progress of a stack's services, computed from one poll. Pure.
 struct StackProgress {
-    /// One that is deployed.
+    /// A service that has been deployed.
     struct Service {
         var id: String
         var name: String
@@ -13,12 +13,12 @@ struct StackProgress {
 
     /// Ordered by name.
     let services: [Service]
-    /// Also those whose turn has not come.
+    /// The total number of services, including those not deployed yet.
     let count: Int
 
     /// - Parameters:
-    ///   - requested: specs by the services' ids; others do not count.
-    ///   - count: of all services that are to be deployed; nil where all are.
+    ///   - requested: specs by service ID; other services are ignored.
+    ///   - count: the total number of services to deploy; nil if all are deployed.
     init(_ look: StackLook, _ requested: [String: RequestedSpec], of count: Int? = nil) {
         services = look.services.filter { requested[$0.ID] != nil }
             .map { service in
@@ -41,7 +41,7 @@ struct StackProgress {
     var isWorking: Bool { services.contains { $0.progress.verdict == .working } }
     var isConverged: Bool { services.allSatisfy(\.isDone) }
     var complete: [String] { services.filter(\.isDone).map(\.name) }
-    /// Ids.
+    /// IDs of the services that have not converged.
     var open: [String] { services.filter { !$0.isDone }.map(\.id) }
     /// `app_web: 3 running, 1 of 3 updated`
     var incomplete: [String] { services.filter { !$0.isDone }.map { "\($0.name): \($0.progress.summary)" } }
@@ -49,7 +49,7 @@ struct StackProgress {
 
     /// A line of progress: `2 of 5 services ready; app_web: 3 running, 1 of 3 updated`.
     ///
-    /// - Parameter details: what is waited for.
+    /// - Parameter details: the items being waited for.
     func line(_ details: [String]) -> String {
         let text = details.joined(separator: ", ")
         return count > 1 ? "\(complete.count) of \(count) services ready; \(text)" : text

@@ -31,7 +31,7 @@ struct StackRemove: EngineCommand {
         }
         if !wait.detach { try await waitForTasks(of: removed, engine) }
         for name in names {
-            // With the last service its history went; without any, one may be left of a deployment that broke off.
+            // Removing the last service deletes the history. Without services, an aborted deployment may have left one.
             if !found.contains(name) { _ = try? await engine.send("DELETE", ["stacks", name, "revisions"]) }
             let count = try await removeObjects(of: name, engine)
             if !found.contains(name), count == 0 { Console.error("Nothing found in stack: \(name)") }
@@ -52,7 +52,7 @@ struct StackRemove: EngineCommand {
                 try await engine.send("DELETE", [object.kind, object.id])
                 say("Removing \(object.kind.dropLast()) \(object.name)")
             } catch let failure as CommandFailure where failure.status == .refused {
-                // Another stack may use it; the rest is removed all the same.
+                // Another stack may use it; continue with the other objects.
                 failures.append(failure.message)
             }
         }

@@ -1,16 +1,16 @@
 import Compose
 import DockerSchema
 
-/// Waits until all services of a stack are as asked, looking at them together.
+/// Waits until all services of a stack have converged, polling them together.
 struct StackWait {
     var engine: EngineClient
     var stack: String
     var options: WaitOptions
     /// Specs that the services are to have, by id.
     var requested: [String: RequestedSpec]
-    /// Told how far it is, for whoever interrupts it.
+    /// Receives the progress, for the message on interruption.
     var notes: DeploymentNotes?
-    /// When the command began its work, for the time that it reports. Nil: with this wait.
+    /// The start of the command, for the reported duration. Nil uses the start of this wait.
     var beginning: ContinuousClock.Instant?
 
     /// - Throws: ``CommandFailure`` naming every service that failed, that was not done in time, or that another command has changed.
@@ -72,7 +72,7 @@ struct StackWait {
         return look
     }
 
-    /// Says where the tasks run, and what has done its work.
+    /// Prints where the tasks run, and which have completed.
     private func report(_ progress: StackProgress, after time: Duration) async throws {
         let names = try await engine.nodeNames()
         let running = progress.services.reduce(0) { $0 + $1.progress.running.count }

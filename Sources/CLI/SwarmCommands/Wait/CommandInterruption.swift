@@ -1,17 +1,17 @@
 import Foundation
 
-/// Ends the process with what is known of its work when somebody wants it to end: nothing more is done then.
+/// On SIGINT or SIGTERM, prints the command's progress and exits without doing anything else.
 final class CommandInterruption: Sendable {
     private let task: Task<Void, Never>
 
-    /// Returns once signals are caught.
+    /// Returns once the signal handlers are installed.
     ///
-    /// - Parameter text: says how far the work is.
+    /// - Parameter text: describes the progress.
     init(_ text: @escaping @Sendable () -> String) async {
         let signals = await ProcessSignals([SIGINT, SIGTERM])
         task = Task {
             for await number in signals.numbers {
-                // The cursor may be behind a line of progress.
+                // The cursor may be at the end of a progress line.
                 if Console.isTerminal { Console.line("") }
                 Console.error("swarmctl: \(text())")
                 exit(128 + number)

@@ -2,9 +2,9 @@ import AsyncHTTPClient
 import DockerSchema
 import NIOCore
 
-/// What programs wrote before they ended.
+/// Fetches the last log lines of services and failed tasks.
 extension EngineClient {
-    /// - Parameter path: of a service or a task.
+    /// - Parameter path: the API path of a service or task.
     func lastLines(_ path: [String], _ count: Int, isRaw: Bool = false) async throws -> [String] {
         let query = [("stdout", "1"), ("stderr", "1"), ("tail", String(count))]
         var frames = LogFrames(isRaw: isRaw)
@@ -17,13 +17,13 @@ extension EngineClient {
         return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(count).map(String.init)
     }
 
-    /// Adds to a failure what the newest task wrote that has failed. The exit code alone seldom says why.
+    /// Appends the log of the newest failed task to a failure, because the exit code alone rarely explains it.
     ///
-    /// - Parameter services: ids of those that are not as asked.
+    /// - Parameter services: IDs of the services that have not converged.
     func explained(_ failure: CommandFailure, by services: [String]) async -> CommandFailure {
         await withTaskGroup(of: CommandFailure.self) { group in
             group.addTask { await withLastLines(failure, of: services) }
-            // The log's node may hang, and a rollback waits for this.
+            // Time out: the task's node may hang, and a rollback waits for this.
             group.addTask {
                 try? await Task.sleep(for: .seconds(CommandLimits.nodeAnswerSeconds))
                 return failure

@@ -1,24 +1,26 @@
 import DockerSchema
 
-/// The spec that a command has given a service, to tell it from what other commands make of the service meanwhile.
+/// The spec that a command gave a service, used to detect concurrent changes by other commands.
 struct RequestedSpec: Hashable {
-    /// The service's version since then. Changes by users and automatic rollbacks make another one, the managers' own notes do not.
-    /// Nil until the service was looked at, where the daemon did not tell.
+    /// The service's version after the change. User changes and automatic rollbacks increase it, the managers' status
+    /// updates do not. If the daemon did not return it, nil until the service is fetched.
     private(set) var version: UInt64?
     private(set) var spec: Docker.ServiceSpec
-    /// The spec before, where the command changes some fields and leaves the others to anybody; nil where it asks for all of them.
+    /// The previous spec if the command changes only some fields, so that the others may change freely; nil if it sets
+    /// all fields.
     var former: Docker.ServiceSpec?
 
     enum Standing: Hashable {
         /// The service is as the command asked.
         case requested
-        /// The managers have gone back to an earlier spec by themselves.
+        /// The managers rolled back automatically.
         case rolledBack
-        /// Another command has changed what this one asked for. Old values are the requested ones, new ones are there now.
+        /// Another command overwrote the change. The old values are the requested ones, the new values the current
+        /// ones.
         case replaced([FieldChange])
     }
 
-    /// - Parameter version: as the daemon answered.
+    /// - Parameter version: the version in the daemon's response.
     init(_ spec: Docker.ServiceSpec, version: Docker.ObjectVersion? = nil, former: Docker.ServiceSpec? = nil) {
         self.spec = spec
         self.version = version?.Index
@@ -28,7 +30,8 @@ struct RequestedSpec: Hashable {
     /// The service's present spec is the requested one.
     init(_ service: Docker.Service) { self.init(service.Spec, version: service.Version) }
 
-    /// Takes over the spec as the managers have stored it, with an image's digest for example, while it is still there.
+    /// Adopts the spec as the managers stored it, for example with the image's digest, unless the service has changed
+    /// since.
     mutating func note(_ service: Docker.Service) {
         guard version ?? service.Version.Index == service.Version.Index else { return }
         version = service.Version.Index
@@ -44,7 +47,7 @@ struct RequestedSpec: Hashable {
         let own = former.map { Set(fields($0).changes(to: requested).map(\.field)) }
         let changes = requested.changes(to: fields(service.Spec)).filter { change in
             if let own, !own.contains(change.field) { return false }
-            // Autoscaling has chosen it.
+            // Autoscaling sets the replica count.
             if change.field == "deploy.replicas", service.AutoscaleStatus != nil { return false }
             // The managers have added the digest.
             if change.field == "image", let old = change.old, let new = change.new {
@@ -57,7 +60,7 @@ struct RequestedSpec: Hashable {
 }
 
 extension Docker.Service {
-    /// A rollback that somebody asks for leaves a spec to return to.
+    /// A manual rollback leaves a previous spec; an automatic one does not.
     fileprivate var hasRolledBackByItself: Bool {
         UpdateStatus?.State?.hasPrefix("rollback") == true && PreviousSpec == nil
     }

@@ -1,12 +1,12 @@
 import Synchronization
 
-/// How far a change of a service is, for whoever interrupts it.
+/// The progress of a service change, for the message when the user interrupts it.
 final class ServiceNotes: Sendable {
     enum Step: Hashable {
         case notBegun
         /// The daemon has not answered.
         case sent
-        /// `progress` says what the tasks lack: `3 running, 1 of 3 updated`. It is nil before they were looked at.
+        /// `progress` summarizes the tasks: `3 running, 1 of 3 updated`. It is nil before the first poll.
         case made(progress: String?)
     }
 

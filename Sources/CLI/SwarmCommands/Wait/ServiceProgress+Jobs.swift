@@ -1,16 +1,16 @@
 import DockerSchema
 
 extension ServiceProgress {
-    /// How far the newest run of a job is. Once all of it is complete it stays so.
+    /// The progress of a job's newest run. Once the run is complete, it stays complete.
     ///
-    /// - Parameter expectsRun: a run is what the user asked for; otherwise a job that waits for its schedule is as it should be,
-    ///   whatever became of the last one.
+    /// - Parameter expectsRun: whether the user requested a run. Otherwise a job that waits for its schedule counts as
+    ///   converged, whatever the result of its last run.
     init(_ service: Docker.Service, _ job: Docker.JobStatus, tasks: [Docker.Task], expectsRun: Bool) {
         let own = tasks.filter { $0.JobIteration?.Index == job.JobIteration.Index }
         let places = Dictionary(grouping: own, by: TaskListing.place)
         let unfinished = places.filter { !$0.value.contains { $0.Status.State == "complete" } }
         let complete = places.count - unfinished.count
-        // In a global job all tasks are made at once.
+        // A global job creates all its tasks at once.
         let goal =
             service.Spec.Mode?.ReplicatedJob.map { Int(clamping: $0.TotalCompletions ?? 1) } ?? max(1, places.count)
         running = own.filter { $0.Status.State == "running" }.sorted { ($0.Slot ?? 0, $0.ID) < ($1.Slot ?? 0, $1.ID) }
@@ -28,7 +28,7 @@ extension ServiceProgress {
         case "paused": verdict = .failed(message)
         case "completed":
             isIdle = true
-            // Of an earlier run, maybe.
+            // The completions may be from an earlier run.
             if !expectsRun { completed = 0 }
             verdict = expectsRun && complete < goal ? .failed(message) : .converged
             outcome = complete > 0 && expectsRun ? "\(outcome); \(message)" : message

@@ -1,35 +1,35 @@
 import DockerSchema
 
-/// How far a service is from what was asked: pure, from one look at it.
+/// A service's progress toward the requested state, computed from one poll. Pure.
 struct ServiceProgress: Hashable {
     enum Verdict: Hashable {
         case working
         case converged
-        /// Nothing will change by waiting.
+        /// Waiting longer will not help.
         case failed(String)
     }
 
     var verdict: Verdict
     /// For a progress line, see ``TaskCounts``.
     var summary: String
-    /// What is wrong with tasks that do not run, `web.3: no suitable node …`; the newest for each slot, ordered.
+    /// The errors of tasks that are not running, such as `web.3: no suitable node …`: the newest per slot, sorted.
     var problems: [String]
-    /// The running tasks, for telling where they are.
+    /// The running tasks, for reporting their nodes.
     var running: [Docker.Task]
-    /// `3 running`, or `1 running, 2 complete` where tasks that end are not started again.
+    /// `3 running`, or `1 running, 2 complete` if completed tasks are not restarted.
     var outcome: String
-    /// Tasks that have done their work, and are not started again.
+    /// Completed tasks that are not restarted.
     var completed = 0
-    /// It is to end, and does not begin again by itself.
+    /// Whether the service is a job, which runs to completion.
     var isJob = false
-    /// It waits for its schedule.
+    /// Whether the job is waiting for its schedule.
     var isIdle = false
 
     /// - Parameters:
     ///   - tasks: all tasks of the service.
-    ///   - current: the ids of those that are made for its newest spec.
-    ///   - isAsRequested: the service has the spec that the user asked for. A rollback that has led to it is no failure.
-    ///   - expectsRun: a run of a job is what the user asked for.
+    ///   - current: IDs of the tasks created from its newest spec.
+    ///   - isAsRequested: whether the service has the requested spec. A rollback that led to it is not a failure.
+    ///   - expectsRun: whether the user requested a run of a job.
     init(
         _ service: Docker.Service, tasks: [Docker.Task], current: Set<String>, isAsRequested: Bool = false,
         expectsRun: Bool = false
@@ -46,7 +46,7 @@ struct ServiceProgress: Hashable {
         let goal = service.Spec.Mode?.Replicated.map { Int($0.Replicas ?? 1) } ?? max(1, fresh.count)
         problems = ServiceProgress.problems(of: service, tasks: tasks, current: current, running: running)
         let isOnce = service.Spec.TaskTemplate?.RestartPolicy?.Condition ?? "any" != "any"
-        // What has done its work stays wanted, as nothing takes its place.
+        // A completed task keeps its desired state, because nothing replaces it.
         let unfinished = wanted.filter { $0.Status.State != "complete" }
         let isDone =
             running.count == goal && wanted.count == goal
@@ -76,10 +76,10 @@ struct ServiceProgress: Hashable {
         judgeUpdate(service.UpdateStatus, isAsRequested, cause)
     }
 
-    /// What is to be said of tasks that do not run on; nil where all do.
+    /// The text for completed tasks; nil if there are none and the service is not a job.
     var end: String? { isJob ? outcome : completed > 0 ? "\(completed) complete" : nil }
 
-    /// - Parameter leaving: how many tasks are to end, and have not.
+    /// - Parameter leaving: the number of tasks that should stop but have not yet.
     mutating func waitForEnds(of leaving: Int) {
         guard leaving > 0 else { return }
         verdict = .working
@@ -100,7 +100,7 @@ struct ServiceProgress: Hashable {
         }
     }
 
-    /// A task that is not restarted, and nothing else that may still come up.
+    /// Returns the error of a task that is not restarted, if no other task may still come up.
     private static func finalFailure(
         _ service: Docker.Service, _ tasks: [Docker.Task], _ wanted: [Docker.Task], _ problems: [String]
     ) -> String? {
@@ -113,22 +113,22 @@ struct ServiceProgress: Hashable {
         return problem
     }
 
-    /// Why no attempt will start: as nodes refuse tasks for which neither the service nor its image has a command. They try again all the
-    /// same, and whoever waited would wait in vain.
+    /// Returns the error of a task rejected because neither the service nor its image has a command. Such tasks are
+    /// retried but never start, so waiting is pointless.
     private static func lackOfCommand(_ tasks: [Docker.Task]) -> String? {
         tasks.lazy.filter { $0.Status.State == "rejected" }.compactMap(\.Status.Err)
             .first { $0.hasPrefix("no command: ") }
     }
 
-    /// What failed of the version that a service went back from by itself: the update's message tells it only until the
-    /// rollback is complete.
+    /// Returns the task error that caused an automatic rollback. The update's message has it only until the rollback
+    /// completes.
     private static func causeOfRollback(
         of service: Docker.Service, _ tasks: [Docker.Task], current: Set<String>
     ) -> String? {
-        // One that somebody asked for leaves a spec to return to.
+        // A manual rollback leaves a previous spec.
         guard service.UpdateStatus?.State == "rollback_completed", service.PreviousSpec == nil else { return nil }
         let outdated = tasks.filter { !current.contains($0.ID) }.sorted { $0.CreatedAt < $1.CreatedAt }
-        // Those of the version that failed are the newest.
+        // The tasks of the failed version are the newest outdated ones.
         guard let newest = outdated.last else { return nil }
         let failed = outdated.last { task in
             ["failed", "rejected"].contains(task.Status.State) && task.Status.Err?.isEmpty == false
@@ -158,7 +158,7 @@ struct ServiceProgress: Hashable {
 
     private static func placeKey(_ task: Docker.Task) -> String { task.paddedSlot ?? task.NodeID ?? "" }
 
-    /// Where its tasks run, a row for each.
+    /// One row per running task, with its node.
     ///
     /// - Parameter nodes: their names by id.
     func places(of name: String, on nodes: [String: String]) -> [[String]] {
@@ -173,7 +173,7 @@ extension Docker.Task {
         ["complete", "shutdown", "failed", "rejected", "remove", "orphaned"].contains(Status.State)
     }
 
-    /// With zeros before it, so that the order of texts is that of numbers.
+    /// The slot padded with zeros, so that string order matches numeric order.
     var paddedSlot: String? {
         Slot.map { slot in
             let digits = String(slot)
@@ -181,6 +181,6 @@ extension Docker.Task {
         }
     }
 
-    /// One that is asked whether it takes clients does so.
+    /// Whether the task is running and passes its readiness probe, if it has one.
     var isRunningAndReady: Bool { Status.State == "running" && Status.ContainerStatus?.Ready != false }
 }

@@ -15,7 +15,7 @@ struct WaitOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Suppress progress output")
     var quiet = false
 
-    /// Before anything is done.
+    /// Rejects an invalid `--timeout` before anything is changed.
     func validate() throws { _ = try limit() }
 
     func limit() throws -> Duration? {
@@ -25,22 +25,22 @@ struct WaitOptions: ParsableArguments {
     }
 }
 
-/// Waits until a service is as asked.
+/// Waits until a service has converged.
 struct ServiceWait {
     var engine: EngineClient
     var options: WaitOptions
-    /// What the command has made of the service; nil where it is a job's run that is waited for.
+    /// The spec that the command set; nil when waiting for a job's run.
     var requested: RequestedSpec?
     var expectsRun = false
-    /// Told how far it is, for whoever interrupts it.
+    /// Receives the progress, for the message on interruption.
     var notes: ServiceNotes?
-    /// How long it must stay so.
+    /// How long the service must stay converged.
     var settle: Duration = .milliseconds(CommandLimits.settleMilliseconds)
-    /// Whether tasks that are not wanted any more have to have ended, too.
+    /// Whether to also wait for surplus tasks to stop.
     var waitsForEnds = false
 
-    /// - Returns: the last look at it.
-    /// - Throws: ``CommandFailure`` with the tasks' errors when it failed or the time is over.
+    /// - Returns: the progress at the last poll.
+    /// - Throws: ``CommandFailure`` with the tasks' errors on failure or timeout.
     @discardableResult
     func run(_ service: String) async throws -> ServiceProgress {
         let clock = ContinuousClock()
@@ -81,7 +81,7 @@ struct ServiceWait {
         }
     }
 
-    /// The same, unless whoever asks goes on at once: then nothing but the name is printed.
+    /// Waits for the service, or with `--detach` only prints its name.
     func run(_ service: Docker.Service, named name: String) async throws {
         if options.detach { Console.line(name) } else { try await run(service.ID) }
     }
@@ -109,7 +109,7 @@ struct ServiceWait {
         return (object.Spec.Name ?? service, progress)
     }
 
-    /// Tasks that are to end, but for those on nodes that are down: nobody can tell when these do.
+    /// Counts the tasks that should stop but have not. Excludes nodes that are down, where that cannot be observed.
     private func leaving(_ tasks: [Docker.Task]) async throws -> Int {
         let leaving = tasks.filter { ["shutdown", "remove"].contains($0.DesiredState) && !$0.hasEnded }
         if leaving.isEmpty { return 0 }
@@ -118,7 +118,7 @@ struct ServiceWait {
         return leaving.count { !down.contains($0.NodeID ?? "") }
     }
 
-    /// Says where the tasks run.
+    /// Prints where the tasks run.
     private func report(_ name: String, _ progress: ServiceProgress, after time: Duration) async throws {
         let names = try await engine.nodeNames()
         Console.line("\(name): \(progress.outcome)" + (progress.isIdle ? "" : " after \(Humanize.seconds(time))"))
@@ -126,7 +126,8 @@ struct ServiceWait {
     }
 }
 
-/// One line that is rewritten on a terminal; elsewhere each line is printed once, though services may go back and forth between two.
+/// Prints progress as one line that is rewritten on a terminal. Elsewhere each distinct line is printed once, even if a
+/// service alternates between two states.
 struct ProgressPrinter {
     var isQuiet: Bool
     private var last = ""

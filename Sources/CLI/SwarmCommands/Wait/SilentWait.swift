@@ -1,6 +1,6 @@
-/// Does something, and says on standard error what is waited for where that takes its time.
+/// Runs `body`, and prints a notice to standard error if it takes longer than `seconds`.
 ///
-/// - Parameter text: nil where nothing is to be said.
+/// - Parameter text: the notice; nil for none.
 func withNotice<Value>(
     _ text: String?, after seconds: Int = CommandLimits.silenceSeconds, _ body: () async throws -> Value
 ) async rethrows -> Value {
@@ -13,7 +13,8 @@ func withNotice<Value>(
 }
 
 extension ImageLookup {
-    /// What to say to people while the managers ask registries; nil where they need not.
+    /// The notice to show while the managers query registries; nil if no lookup is needed or standard error is not a
+    /// terminal.
     static func notice(of images: [String]) -> String? {
         let asked = images.filter { !$0.contains("@") }
         guard Console.isErrorTerminal, !asked.isEmpty else { return nil }

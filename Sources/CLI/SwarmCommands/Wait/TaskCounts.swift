@@ -1,14 +1,14 @@
-/// How many tasks of a service run, in the words of every progress line.
+/// A service's task counts, as all progress lines word them.
 struct TaskCounts: Hashable {
-    /// Tasks that take clients, of whatever spec.
+    /// Running and ready tasks, of any spec.
     var running: Int
-    /// Tasks of the newest spec that run or have done their work.
+    /// Tasks of the newest spec that are running or complete.
     var updated: Int
-    /// Tasks that there should be.
+    /// The desired number of tasks.
     var goal: Int
     /// Whether tasks of an earlier spec are still wanted.
     var hasOutdated: Bool
-    /// State of the service's last update, as the daemon says it.
+    /// The state of the service's last update, as the daemon reports it.
     var update: String?
 
     /// `3/5 running`; `5 running, 2 of 5 updated` while tasks are replaced.

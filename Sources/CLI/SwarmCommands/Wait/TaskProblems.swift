@@ -1,6 +1,6 @@
-/// What is wrong with tasks, in few words where it is the same with many.
+/// Groups tasks that have the same error.
 enum TaskProblems {
-    /// - Parameter problems: `web.1: no such image`, one a task.
+    /// - Parameter problems: `web.1: no such image`, one per task.
     /// - Returns: `web.1, web.2, web.3 and 7 more: no such image`.
     static func grouped(_ problems: [String]) -> [String] {
         var texts: [Substring] = []

@@ -102,18 +102,18 @@ struct ContainerFiles {
 
     private static let statusHeader = "X-Docker-Container-Path-Stat"
 
-    /// nil where there is nothing.
+    /// Returns nil if the path does not exist.
     func status(of path: String) async throws -> Docker.PathStatus? {
         do {
             return try status(in: try await engine.answer("HEAD", name.path("archive"), [("path", path)]), of: path)
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            // An answer to HEAD has no words; which of the two is missing the container itself says.
+            // A HEAD response has no body, so query the container to tell whether it or the path is missing.
             _ = try await engine.container(name)
             return nil
         }
     }
 
-    /// Where a path leads, and what is there.
+    /// Follows a symbolic link, and returns the resulting path and its status.
     func destination(_ path: String) async throws -> (path: String, status: Docker.PathStatus?) {
         guard let status = try await status(of: path) else { return (path, nil) }
         guard status.isLink else { return (path, status) }
@@ -131,7 +131,7 @@ struct ContainerFiles {
             "PUT", name.path("archive"), query, headers: [("Content-Type", "application/x-tar")], body: archive)
     }
 
-    /// What an answer's head says of the path.
+    /// Decodes the path's status from the response header.
     func status(in answer: HTTPClientResponse, of path: String) throws -> Docker.PathStatus {
         let text = answer.headers.first(name: ContainerFiles.statusHeader)
         guard let bytes = text.flatMap(DockerJSON.bytes(base64:)) else {
@@ -146,7 +146,7 @@ struct ContainerFiles {
 }
 
 extension Docker.PathStatus {
-    /// Go's bits for kinds of files.
+    /// The file type bits of Go's `FileMode`.
     var isFolder: Bool { mode & 1 << 31 != 0 }
     var isLink: Bool { mode & 1 << 27 != 0 }
 }

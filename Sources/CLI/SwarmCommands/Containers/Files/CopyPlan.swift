@@ -20,7 +20,7 @@ enum CopyPlace: Hashable {
     }
 }
 
-/// Where something is copied to, and what it is called there: the rules of `docker cp`.
+/// The target directory and name of a copy, by the rules of `docker cp`.
 struct CopyPlan: Hashable {
     enum Existing { case nothing, file, folder }
 
@@ -29,7 +29,7 @@ struct CopyPlan: Hashable {
     /// Empty: the source's content goes straight into the folder.
     var name: String
 
-    /// - Throws: ``CommandFailure`` where the two cannot go together.
+    /// - Throws: ``CommandFailure`` if source and destination are incompatible.
     init(source: String, isFolder: Bool, destination: String, existing: Existing) throws {
         let wantsContent = isFolder && (source.hasSuffix("/.") || ["/", "."].contains(source))
         switch existing {
@@ -59,6 +59,6 @@ enum PathText {
         return path.hasPrefix("/") ? "/" + parent : parent.isEmpty ? "." : parent
     }
 
-    /// The last part.
+    /// The last path component.
     static func name(_ path: String) -> String { parts(path).last.map(String.init) ?? "" }
 }

@@ -83,10 +83,10 @@ struct ExportCommand: EngineCommand {
     }
 }
 
-/// An answer's body as a file.
+/// Writes a response body to a file.
 enum Download {
-    /// - Parameter path: nil is standard output. A file is there as a whole or not at all; a device or pipe stays what it is.
-    /// - Throws: ``OutputWriter/Unread`` where that is not to end this process.
+    /// - Parameter path: nil for standard output. A file is replaced atomically; a device or pipe is written in place.
+    /// - Throws: ``OutputWriter/Unread`` if the reader closed the pipe and `exitsWhenUnread` is false.
     static func write(
         _ body: HTTPClientResponse.Body, to path: String?, exitsWhenUnread: Bool = true
     ) async throws {

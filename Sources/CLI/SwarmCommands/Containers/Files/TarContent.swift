@@ -2,7 +2,7 @@ import Archives
 import Foundation
 import NIOCore
 
-/// What a file has, read in pieces on its way into an archive. What has been added since its size was read is left out.
+/// Reads a file's content in chunks for an archive. Bytes appended since its size was read are omitted.
 struct TarContent {
     private let handle: FileHandle
     private let path: String
@@ -17,9 +17,9 @@ struct TarContent {
         padding = TarEntry.padding(entry.sizeBytes)
     }
 
-    /// Nil where no file is being read; behind the last piece none is.
+    /// Returns the next chunk, or nil if no file is being read. Clears `content` after the last chunk.
     ///
-    /// - Parameter loss: what is said of a file that has become shorter.
+    /// - Parameter loss: the end of the error message for a file that shrank.
     static func next(of content: inout TarContent?, loss: String) throws -> ByteBuffer? {
         guard var current = content else { return nil }
         let room = Int(min(current.missingBytes, Int64(CommandLimits.uploadPieceBytes)))

@@ -3,16 +3,16 @@ import Foundation
 import LinuxSystem
 import NIOCore
 
-/// A file or a folder of this machine as a tar archive, made while it is read.
+/// A local file or directory as a tar archive, generated on demand.
 struct TreeArchive: AsyncSequence, Sendable {
     var path: String
-    /// What it is called in the archive; empty leaves the folder itself out.
+    /// The name in the archive. If empty, only the directory's content is archived.
     var name: String
 
     func makeAsyncIterator() -> Iterator { Iterator(pending: [(path, name)]) }
 
     struct Iterator: AsyncIteratorProtocol {
-        /// What is still to be written, the next one last.
+        /// Stack of entries still to be written.
         fileprivate var pending: [(path: String, name: String)]
         private var file: TarContent?
         private var isAtEnd = false

@@ -3,16 +3,16 @@ import Foundation
 import LinuxSystem
 import NIOCore
 
-/// Writes an archive's files below one folder of this machine. A container may have put anything into it: no path and no link of it
-/// leads out of the folder.
+/// Extracts an archive below a local directory. The archive comes from a container and is untrusted: no path or link in
+/// it can escape the directory.
 struct TreeExtraction: ~Copyable {
     private let root: AnchoredFolder
-    /// Whether names in the archive begin with that of what was asked for.
+    /// Whether the archive's paths begin with the name of the requested file or directory.
     private let hasRootName: Bool
-    /// What that is called here.
+    /// The local name of the archive's root.
     private let name: String
     private var file: (descriptor: SharedDescriptor, entry: TarEntry)?
-    /// Folders get their permissions and times last: one may be read-only.
+    /// Directories get their permissions and times last, because they may be read-only.
     private var folders: [(path: String, entry: TarEntry)] = []
     private(set) var writtenBytes: Int64 = 0
 
@@ -40,7 +40,7 @@ struct TreeExtraction: ~Copyable {
         }
     }
 
-    /// To be called once all has come.
+    /// Must be called after the last part.
     mutating func finish() throws {
         finishFile()
         for (path, entry) in folders.reversed() {
@@ -91,7 +91,7 @@ struct TreeExtraction: ~Copyable {
         }
     }
 
-    /// Where an entry belongs; nil for a path that leads out of where it is.
+    /// Returns an entry's local path; nil if it contains `..`.
     private func path(_ text: String) -> String? {
         var parts = text.split(separator: "/").filter { $0 != "." }.map(String.init)
         guard !parts.contains("..") else { return nil }
@@ -104,7 +104,7 @@ struct TreeExtraction: ~Copyable {
         return fstatat(folder.number, name, &status, AT_SYMLINK_NOFOLLOW) == 0 ? status.st_mode & S_IFMT : nil
     }
 
-    /// What is there makes way, unless it is a folder.
+    /// Removes an existing entry. Fails for a directory.
     private static func remove(_ name: String, in folder: borrowing OwnedDescriptor) throws(Errno) {
         if unlinkat(folder.number, name, 0) == -1, Errno.current != .noSuchFile { throw Errno.current }
     }

@@ -52,7 +52,7 @@ struct InspectCommand: EngineCommand {
             } catch let failure as CommandFailure where failure.httpStatus == 404 {
                 continue
             } catch let failure as CommandFailure where type == nil && failure.httpStatus != nil {
-                // A worker, and a node of no cluster, knows no services.
+                // Workers and nodes outside a cluster reject requests for cluster objects.
                 continue
             }
         }

@@ -43,7 +43,7 @@ struct PSCommand: EngineCommand {
         try listing.print(output)
     }
 
-    /// Sizes are asked for where somebody wants to see them: they take long.
+    /// Whether the format uses the field. Sizes are slow to compute, so they are requested only if shown.
     private static func names(_ field: String, in format: String?) throws -> Bool {
         guard let format, format != "json" else { return false }
         return try Template(format).fields.contains(field)
@@ -51,7 +51,7 @@ struct PSCommand: EngineCommand {
 }
 
 extension Docker.ContainerSummary {
-    /// The fields that formats may name, as Docker's client has them.
+    /// The fields available to `--format`, as in Docker's client.
     func fields(now: Int64, isWhole: Bool) -> [String: String] {
         let names = Names.map { $0.hasPrefix("/") ? String($0.dropFirst()) : $0 }
         // Names with a slash are links of other containers.

@@ -25,7 +25,7 @@ struct StatsCommand: EngineCommand {
         let output = try OutputOptions.with(format: format, isWhole: isWhole)
         var earlier: [String: Docker.ContainerStats] = [:]
         while true {
-            // The first time the daemon compares two samples itself, which takes it a moment.
+            // For the first round, the daemon takes two samples itself, which takes a moment.
             let isFirst = earlier.isEmpty
             let figures = try await figures(engine, earlier, isFirst: isFirst)
             let lines = try Listing(
@@ -45,7 +45,7 @@ struct StatsCommand: EngineCommand {
         }
     }
 
-    /// - Throws: ``CommandFailure`` for a container that was named and is not there.
+    /// - Throws: ``CommandFailure`` if an explicitly named container does not exist.
     private func figures(
         _ engine: EngineClient, _ earlier: [String: Docker.ContainerStats], isFirst: Bool
     ) async throws -> [UsageFigures] {
@@ -64,7 +64,7 @@ struct StatsCommand: EngineCommand {
                         let sample = try await engine.get(name.path("stats"), query, as: Docker.ContainerStats.self)
                         return (index, UsageFigures(name: name.text, sample: sample, earlier: earlier[name.text]))
                     } catch let failure as CommandFailure where !isNamed && failure.httpStatus == 404 {
-                        // It has gone since it was listed.
+                        // The container was removed after it was listed.
                         return (index, nil)
                     }
                 }

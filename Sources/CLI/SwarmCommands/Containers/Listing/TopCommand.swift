@@ -84,7 +84,7 @@ struct TopCommand: ProgramCommand {
 }
 
 extension EngineClient {
-    /// Nil where there is none, and on nodes that know of none.
+    /// Returns nil if there is no such service, or this node is not a manager.
     func service(called name: String) async throws -> Docker.Service? {
         do {
             return try await get(["services", name])

@@ -3,11 +3,11 @@ import Foundation
 
 /// The row of `stats` about one container.
 struct UsageFigures {
-    /// As it was asked for.
+    /// The name or ID used in the request.
     var name: String
-    /// nil where the daemon had no figures: it does not run.
+    /// nil if the daemon has no statistics, because the container is not running.
     var sample: Docker.ContainerStats?
-    /// What it was compared with, where the daemon sent nothing to compare.
+    /// The previous sample, used if the daemon sent none to compare with.
     var earlier: Docker.ContainerStats?
 
     func fields(isWhole: Bool) -> [String: String] {
@@ -43,7 +43,7 @@ struct UsageFigures {
         return own > 0 && all > 0 ? own / all * Double(now.online_cpus ?? 1) : 0
     }
 
-    /// Without what the kernel could take back at once; cgroup v1 and v2 name that differently.
+    /// Memory usage without the reclaimable page cache, which cgroup v1 and v2 name differently.
     static func memory(_ sample: Docker.ContainerStats) -> UInt64 {
         let usage = sample.memory_stats.usage ?? 0
         let stats = sample.memory_stats.stats ?? [:]

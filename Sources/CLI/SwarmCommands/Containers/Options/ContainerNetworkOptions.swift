@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// Whom a container can reach, and who it.
+/// The network options of a container.
 struct ContainerNetworkOptions: ParsableArguments {
     @Option(
         name: [.customShort("p"), .long],
@@ -19,7 +19,7 @@ struct ContainerNetworkOptions: ParsableArguments {
     var networkAlias: [String] = []
     @Option(help: "IPv4 address in the network, such as 172.30.100.104") var ip: String?
     @Option(help: "IPv6 address in the network, such as 2001:db8::33") var ip6: String?
-    /// The daemon refuses it by name.
+    /// Passed on so that the daemon rejects it with a specific error.
     @Option(help: .hidden) var linkLocalIp: [String] = []
     @Option(help: "MAC address, such as 92:d0:c6:0a:29:33") var macAddress: String?
     @Option(help: "Add a link to another container: CONTAINER[:ALIAS]; repeatable") var link: [String] = []
@@ -71,7 +71,7 @@ struct ContainerNetworkOptions: ParsableArguments {
         return text
     }
 
-    /// The options beside `--network` are about the first one.
+    /// Options such as `--ip` and `--network-alias` apply to the first network.
     private func networks() throws -> [ContainerNetworkFlag] {
         var networks = try network.map { try ContainerNetworkFlag($0) }
         if networks.isEmpty { networks = [try ContainerNetworkFlag("default")] }
@@ -114,7 +114,7 @@ struct ContainerNetworkOptions: ParsableArguments {
         CommandFailure("\(option) and \(field) in --network cannot be used together: remove one of them")
     }
 
-    /// nil where the daemon's own choice will do.
+    /// Returns nil if the daemon's defaults suffice.
     private static func endpoints(of networks: [ContainerNetworkFlag]) -> Docker.NetworkingConfig? {
         let asked = networks.filter { $0.isUserDefined || $0.endpoint != Docker.EndpointSettings() }
         guard !asked.isEmpty else { return nil }

@@ -8,7 +8,7 @@ struct CreateOptions: ParsableArguments {
     @Option(help: "Platform of the image, such as linux/arm64 (default: this node's)") var platform: String?
     @Flag(name: .shortAndLong, help: "Suppress the output of the pull") var quiet = false
     @Option(help: "Write the container ID to this file") var cidfile: String?
-    /// Images are known by their digests; there is no other check to leave out.
+    /// No effect: images are verified by digest, and there is no other check to disable.
     @Flag(help: .hidden) var disableContentTrust = false
     @OptionGroup var credentials: CredentialOptions
     @OptionGroup(title: "Program") var program: ProgramOptions
@@ -26,7 +26,7 @@ struct CreateOptions: ParsableArguments {
         case always, missing, never
     }
 
-    /// What the engine is asked for.
+    /// Builds the body of the create request.
     func definition(image: String, arguments: [String], _ surroundings: Surroundings) throws -> Docker.ContainerCreate {
         var create = Docker.ContainerCreate(config: Docker.ContainerConfig())
         create.config.Image = image

@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// How far a container is kept apart from its machine.
+/// The options that isolate a container from its host.
 struct IsolationOptions: ParsableArguments {
     @Flag(help: "Give the container extended privileges: it can do everything that root can") var privileged = false
     @Option(help: "Add a Linux capability, such as NET_ADMIN; repeatable") var capAdd: [String] = []
@@ -11,7 +11,7 @@ struct IsolationOptions: ParsableArguments {
     @Option(help: "Add a host device: HOST-PATH[:CONTAINER-PATH][:rwm]; repeatable") var device: [String] = []
     @Option(help: "Allow access to devices: 'TYPE MAJOR:MINOR ACCESS', such as 'c 1:3 rwm'; repeatable")
     var deviceCgroupRule: [String] = []
-    /// The daemon refuses it by name, as other hidden options.
+    /// Like the other hidden options, passed on so that the daemon rejects it with a specific error.
     @Option(help: .hidden) var gpus: [String] = []
     @Option(help: "Kernel parameter: KEY=VALUE; repeatable") var sysctl: [String] = []
     @Option(help: "IPC namespace: private, shareable, host, none or container:NAME") var ipc: String?

@@ -2,7 +2,7 @@ import ArgumentParser
 import Compose
 import DockerSchema
 
-/// What runs in a container, as whom, with what around it.
+/// The options for a container's program, user and environment.
 struct ProgramOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Keep standard input open") var interactive = false
     @Flag(name: .shortAndLong, help: "Allocate a terminal") var tty = false
@@ -35,10 +35,10 @@ struct ProgramOptions: ParsableArguments {
         config.AttachStderr = attach.isEmpty || streams.contains("stderr")
         config.Tty = tty
         config.OpenStdin = interactive
-        // Who is attached to the only standard input ends it by leaving.
+        // Standard input closes when the attached client disconnects.
         config.StdinOnce = interactive
         config.Env = try EnvironmentOption.values(env, files: envFile, surroundings).nonEmptyList
-        // An empty one takes the image's away.
+        // An empty entrypoint clears the image's.
         config.Entrypoint = entrypoint.map { Docker.Words([$0]) }
         config.User = user
         config.WorkingDir = workdir
@@ -71,11 +71,11 @@ struct ProgramOptions: ParsableArguments {
 
 /// `--env` and `--env-file` of a container.
 enum EnvironmentOption {
-    /// A `KEY` without a value here stays as it is: it takes the image's away.
+    /// A bare `KEY` that is not set locally is passed unchanged, which unsets the image's value.
     static func values(_ texts: [String], files: [String], _ surroundings: Surroundings) throws -> [String] {
         let own = surroundings.environment
         let lines = try files.flatMap { try EnvironmentFile.lines(of: surroundings.contents($0), at: $0) }
-        // Of a file they are dropped, as Docker does.
+        // In files such keys are dropped, as in Docker.
         let fromFiles = FlagValue.environment(lines, own: own)
         return try fromFiles
             + texts.map { text in
@@ -89,7 +89,7 @@ enum EnvironmentOption {
 
 /// `--restart no|always|unless-stopped|on-failure[:TIMES]`.
 enum RestartFlag {
-    /// - Returns: nil for an empty text, which says nothing.
+    /// - Returns: nil for an empty string.
     static func parse(_ text: String) throws -> Docker.ContainerRestartPolicy? {
         let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         guard !text.isEmpty else { return nil }

@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// What a container may use of its machine; what `container update` changes, too.
+/// The resource limits of a container that `container update` can also change.
 struct ResourceOptions: ParsableArguments {
     @Option(help: "CPU limit, such as 0.5") var cpus: String?
     @Option(name: [.customShort("c"), .long], help: "Relative CPU weight when CPUs are busy (default: 1024)")
@@ -36,7 +36,7 @@ struct ResourceOptions: ParsableArguments {
     }
 }
 
-/// Limits that a container has from its beginning.
+/// Limits that can only be set when a container is created.
 struct FixedLimitOptions: ParsableArguments {
     @Option(help: "How readily the container's memory is swapped out, 0 to 100") var memorySwappiness: Int64?
     @Flag(help: "Do not kill its processes when memory runs out") var oomKillDisable = false

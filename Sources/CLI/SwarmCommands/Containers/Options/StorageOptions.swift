@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// The files of a container.
+/// The mount and storage options of a container.
 struct StorageOptions: ParsableArguments {
     @Option(name: .shortAndLong, help: "Mount a folder or volume: [FOLDER|VOLUME:]CONTAINER-PATH[:ro]; repeatable")
     var volume: [String] = []
@@ -11,7 +11,7 @@ struct StorageOptions: ParsableArguments {
         []
     @Option(help: "Mount all volumes of another container: CONTAINER[:ro]; repeatable") var volumesFrom: [String] = []
     @Option(help: "Driver for volumes that --volume creates") var volumeDriver: String?
-    /// The daemon refuses it by name.
+    /// Passed on so that the daemon rejects it with a specific error.
     @Option(help: .hidden) var storageOpt: [String] = []
     @Flag(help: "Mount the container's root filesystem as read only") var readOnly = false
 

@@ -1,10 +1,10 @@
 import Compose
 import Foundation
 
-/// What options refer to on this machine, so that reading them is a function of it.
+/// The local environment and files that options refer to, injected so that parsing options is a pure function.
 struct Surroundings: Sendable {
     var environment: [String: String]
-    /// Where relative paths begin.
+    /// Base directory for relative paths.
     var folder: String
     /// A file's text.
     var contents: @Sendable (_ path: String) throws -> String
@@ -33,7 +33,7 @@ struct Surroundings: Sendable {
             })
     }
 
-    /// `.` and what begins with `./` or `../` as an absolute path; anything else as it is: it may be a volume's name.
+    /// Makes a path absolute if it begins with a dot. Anything else is unchanged, because it may be a volume name.
     func absolute(_ path: String) -> String {
         guard path.hasPrefix(".") else { return path }
         return URL(fileURLWithPath: path, relativeTo: URL(fileURLWithPath: folder, isDirectory: true))

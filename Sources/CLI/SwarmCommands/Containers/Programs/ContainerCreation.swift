@@ -2,7 +2,7 @@ import AsyncHTTPClient
 import DockerSchema
 import Foundation
 
-/// Makes a container of what the options say, with its image where that is missing.
+/// Creates a container from the options, and pulls its image if needed.
 struct ContainerCreation {
     var engine: EngineClient
     var options: CreateOptions
@@ -32,7 +32,7 @@ struct ContainerCreation {
         do {
             return try await engine.post(["containers", "create"], query, definition)
         } catch let failure as CommandFailure where failure.httpStatus == 404 && options.pull == .missing {
-            // A network or a container that it names may be what is missing.
+            // The 404 may also mean a missing network or container.
             guard try await isMissing(image) else { throw failure }
             if !options.quiet { Console.error("Unable to find image '\(image)' locally") }
             try await pull(image)
@@ -49,7 +49,7 @@ struct ContainerCreation {
         }
     }
 
-    /// Standard output is for the program, or the container's id.
+    /// Prints progress to standard error. Standard output is reserved for the program or the container ID.
     private func pull(_ image: String) async throws {
         let platform = options.platform.map { [("platform", $0)] } ?? []
         let body = try await engine.stream(
@@ -70,11 +70,11 @@ struct ContainerCreation {
     }
 }
 
-/// `--cidfile`: it is there for us alone, or not at all.
+/// The file of `--cidfile`, created exclusively.
 private struct IDFile {
     let path: String
 
-    /// - Throws: ``CommandFailure`` where it exists: it may be another container's.
+    /// - Throws: ``CommandFailure`` if the file exists, because it may belong to another container.
     init?(_ path: String?) throws {
         guard let path, !path.isEmpty else { return nil }
         self.path = path

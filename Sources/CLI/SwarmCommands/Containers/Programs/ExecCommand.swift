@@ -36,7 +36,7 @@ struct ExecCommand: ProgramCommand {
         let name = ContainerName(words[0])
         let keys = try DetachKeys(option: detachKeys)
         let request = try request(Surroundings.current)
-        // What is made for a program that cannot be run would stay.
+        // Check first: an exec that is created but never started would be left behind.
         if !detach { try Terminal.check(input: interactive, hasTerminal: tty) }
         let id = try await create(request, in: name, engine)
         var start = Docker.ExecStart(Detach: detach, Tty: tty)
@@ -56,7 +56,7 @@ struct ExecCommand: ProgramCommand {
         if ending == .ended { try ExitCode.pass(try await exitCode(id, engine)) }
     }
 
-    /// A service with a single task stands for it.
+    /// The name of a service with a single running task refers to that task.
     private func create(_ request: Docker.ExecCreate, in name: ContainerName, _ engine: EngineClient) async throws
         -> String
     {
@@ -73,7 +73,7 @@ struct ExecCommand: ProgramCommand {
     }
 
     private func exitCode(_ id: String, _ engine: EngineClient) async throws -> Int32? {
-        // A program may close its output before it ends.
+        // A program may close its output before it exits.
         while true {
             let state = try await engine.get(["exec", id, "json"], as: Docker.Exec.self)
             guard state.Running else { return state.ExitCode }

@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// A container whose program this process stands for: its streams, its signals, its end.
+/// Attaches this process to a container's program: its streams, its signals and its exit code.
 struct JoinedContainer {
     var engine: EngineClient
     var name: ContainerName
@@ -11,10 +11,10 @@ struct JoinedContainer {
     var detachKeys: DetachKeys
     var passesSignals: Bool
 
-    /// Connects, starts the container where it does not run yet, and copies until its program has ended.
+    /// Attaches, starts the container if it is not running yet, and copies the streams until the program exits.
     ///
     /// - Parameter condition: what to wait for; see ``EngineClient/waiting(for:_:)``.
-    /// - Returns: the program's exit code; nil where somebody left it running.
+    /// - Returns: the program's exit code; nil if the client detached.
     func run(until condition: String, start: () async throws -> Void) async throws -> Int32? {
         let target = JoinedSignals.Target(
             engine: engine, resizing: name.path("resize"), signalling: passesSignals ? name.path("kill") : nil)
@@ -22,7 +22,7 @@ struct JoinedContainer {
         defer { withExtendedLifetime(signals) {} }
         let query = [("stream", "1")] + streams.sorted().map { ($0, "1") }
         return try await engine.hijack("POST", name.path("attach"), query) { connection in
-            // Both before the start: a program that ends at once is not missed.
+            // Attach and wait before the start, so that an immediate exit is not missed.
             let waiting = try await engine.waiting(for: name, condition)
             try await start()
             if hasTerminal { await JoinedSignals.resize(target) }
@@ -37,14 +37,14 @@ struct JoinedContainer {
 }
 
 extension ExitCode {
-    /// Ends this process as the program ended; nil and 0 go on.
+    /// Exits with the program's exit code; does nothing for nil and 0.
     static func pass(_ code: Int32?) throws {
         if let code, code != 0 { throw ExitCode(code) }
     }
 }
 
 extension Terminal {
-    /// - Throws: ``CommandFailure`` where a program is to read keys and there are none.
+    /// - Throws: ``CommandFailure`` if the program needs terminal input, but standard input is not a terminal.
     static func check(input: Bool, hasTerminal: Bool) throws {
         guard !input || !hasTerminal || isInput else {
             throw CommandFailure("-t needs a terminal, but standard input is not one: remove -t")

@@ -1,18 +1,18 @@
 import Foundation
 
-/// What happens to signals while this process is joined with a program: they go there, and a new size of the terminal, too.
+/// Forwards signals and terminal size changes to the program that this process is attached to.
 final class JoinedSignals: Sendable {
-    /// Where the program is told of the terminal's size, and where it gets signals.
+    /// The API paths for resizing the program's terminal and for signaling it.
     struct Target: Sendable {
         var engine: EngineClient
         var resizing: [String]
-        /// nil: signals end this process, which then puts the terminal back.
+        /// If nil, a signal restores the terminal and terminates this process.
         var signalling: [String]?
     }
 
     private let task: Task<Void, Never>
 
-    /// Returns once they are caught.
+    /// Returns once the signal handlers are installed.
     init(_ target: Target, hasTerminal: Bool) async {
         var caught = hasTerminal ? [SIGWINCH, SIGCONT] : []
         if hasTerminal || target.signalling != nil { caught += ProcessSignals.forwarded }
@@ -23,7 +23,8 @@ final class JoinedSignals: Sendable {
                 switch number {
                 case SIGWINCH: await JoinedSignals.resize(target)
                 case SIGCONT:
-                    // The shell that had this process stopped used the terminal in its own way; one that is gone has no more keys.
+                    // The shell changed the terminal mode while this process was stopped. Errors are ignored: a closed
+                    // terminal has no more input.
                     try? Terminal.renewRaw()
                     await JoinedSignals.resize(target)
                 default:
@@ -36,10 +37,10 @@ final class JoinedSignals: Sendable {
 
     deinit { task.cancel() }
 
-    /// Tells the program how large the terminal is.
+    /// Sends the terminal's size to the program.
     static func resize(_ target: Target) async {
         guard let size = Terminal.size else { return }
-        // It has the size from its beginning; one that ends now needs none.
+        // Errors are ignored: the program already has its initial size, and may be exiting.
         _ = try? await target.engine.send("POST", target.resizing, [("h", "\(size.rows)"), ("w", "\(size.columns)")])
     }
 
@@ -58,7 +59,7 @@ final class JoinedSignals: Sendable {
         do {
             try await target.engine.send("POST", path, [("signal", "\(number)")])
         } catch let failure as CommandFailure where [404, 409].contains(failure.httpStatus) {
-            // It has ended already.
+            // The container has already exited.
         } catch {
             Console.error("swarmctl: cannot forward signal \(number) to the container: \(error)")
         }

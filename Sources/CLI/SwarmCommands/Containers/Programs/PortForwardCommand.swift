@@ -65,7 +65,7 @@ struct PortForwardCommand: EngineCommand {
 typealias PortClient = NIOAsyncChannel<ByteBuffer, ByteBuffer>
 typealias PortListener = NIOAsyncChannel<PortClient, Never>
 
-/// Joins each client of a local port with a connection of its own to the container.
+/// Forwards each client of a local port through its own connection to the container.
 struct PortForwarding: Sendable {
     let engine: EngineClient
     let container: ContainerName
@@ -79,7 +79,7 @@ struct PortForwarding: Sendable {
         }
     }
 
-    /// What goes wrong with one client holds up no other.
+    /// An error with one client does not affect the others.
     private func join(_ client: PortClient) async {
         do {
             try await client.executeThenClose { received, sender in
@@ -90,7 +90,7 @@ struct PortForwarding: Sendable {
         } catch let failure as CommandFailure {
             Console.error("port \(port) of \(container.text): \(failure.message)")
         } catch {
-            // One side left in the middle, as clients do.
+            // One side disconnected early, which is normal.
         }
     }
 
@@ -106,7 +106,7 @@ struct PortForwarding: Sendable {
             }
             while let bytes = try await connection.next() { try await sender.write(bytes) }
             sender.finish()
-            // Closed at once, the connection could take from the client what it has not read yet.
+            // Closing at once could discard data that the client has not read yet.
             group.addTask { try await Task.sleep(for: .seconds(CommandLimits.lastInputSeconds)) }
             try await group.next()
             group.cancelAll()

@@ -32,7 +32,7 @@ struct RunCommand: ProgramCommand {
         do {
             try ExitCode.pass(try await runProgram(engine))
         } catch var failure as CommandFailure {
-            // Other numbers are the program's.
+            // Lower exit codes are reserved for the program.
             if failure.status.rawValue < CommandFailure.Status.notStarted.rawValue { failure.status = .notStarted }
             throw failure
         }
@@ -70,7 +70,7 @@ struct RunCommand: ProgramCommand {
         }
     }
 
-    /// - Throws: ``CommandFailure`` whose status says whether there is such a program.
+    /// - Throws: ``CommandFailure`` whose status tells a missing program from one that is not executable.
     private static func start(_ name: ContainerName, _ engine: EngineClient) async throws {
         do {
             try await engine.send("POST", name.path("start"))

@@ -1,7 +1,7 @@
 import DockerSchema
 
 extension DetachKeys {
-    /// What `--detach-keys` is without saying so.
+    /// The default of `--detach-keys`.
     static let standard = "ctrl-p,ctrl-q"
 
     init(option text: String) throws(CommandFailure) {

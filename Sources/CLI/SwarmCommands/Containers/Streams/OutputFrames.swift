@@ -1,7 +1,7 @@
 import NIOCore
 
-/// Takes the output of a program without a terminal apart: 8 bytes of header, the first naming the stream, the last four the length.
-/// What has come of a frame is passed on at once, however long the frame is.
+/// Demultiplexes the output of a program without a terminal. A frame has an 8-byte header: the first byte is the
+/// stream, the last four are the length. Partial frames are passed on at once, however long the frame is.
 struct OutputFrames {
     struct Piece: Hashable {
         /// 1 is standard output, 2 standard error.

@@ -1,15 +1,15 @@
 import Foundation
 
-/// Signals that this process gets, as a sequence. From its making on they no longer end the process.
+/// The signals that this process receives, as a sequence. Once it is created, they no longer terminate the process.
 final class ProcessSignals: Sendable {
-    /// What people and their tools send to have a program end, stop or read its configuration.
+    /// The signals commonly sent to make a program exit, stop or reload its configuration.
     static let forwarded = [SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGTERM]
 
     let numbers: AsyncStream<Int32>
-    // Cancelled at the end alone; Dispatch's objects may be used by any thread.
+    // Only used to cancel in `deinit`; Dispatch objects are thread-safe.
     private nonisolated(unsafe) let sources: [any DispatchSourceSignal]
 
-    /// Returns once each of them is caught.
+    /// Returns once all handlers are installed.
     init(_ caught: [Int32]) async {
         let (numbers, continuation) = AsyncStream.makeStream(of: Int32.self)
         self.numbers = numbers

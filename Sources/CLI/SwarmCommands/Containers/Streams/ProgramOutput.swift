@@ -1,14 +1,14 @@
 import Foundation
 import NIOCore
 
-/// Writes what a program sends to standard output and error.
+/// Writes a program's output to standard output and standard error.
 struct ProgramOutput {
     private let hasFrames: Bool
     private var frames = OutputFrames()
     private let output = OutputWriter(STDOUT_FILENO)
     private let error = OutputWriter(STDERR_FILENO)
 
-    /// - Parameter hasFrames: not where the program has a terminal.
+    /// - Parameter hasFrames: false if the program has a terminal.
     init(hasFrames: Bool) { self.hasFrames = hasFrames }
 
     mutating func write(_ bytes: ByteBuffer) async throws {

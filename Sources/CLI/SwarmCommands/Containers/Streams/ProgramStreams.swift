@@ -2,22 +2,22 @@ import DockerSchema
 import Foundation
 import NIOCore
 
-/// Joins this process's standard streams with those of a program that runs elsewhere.
+/// Connects this process's standard streams to those of a remote program.
 struct ProgramStreams {
     enum Ending: Hashable, Sendable {
-        /// The program sends no more.
+        /// The program closed its output.
         case ended
-        /// Somebody pressed the keys that leave it alone.
+        /// The user pressed the detach keys.
         case detached
     }
 
-    /// Its output comes in frames that name the stream; that of a terminal has none.
+    /// Whether the output is multiplexed in frames. The output of a terminal is not.
     var hasFrames: Bool
-    /// Whether ours goes to the program.
+    /// Whether standard input is sent to the program.
     var input: Bool
-    /// Whether there is something to wait for when our input has ended.
+    /// Whether to wait for output after our input has ended.
     var output: Bool
-    /// nil for a program without a terminal; one that has it gets each key as it is.
+    /// nil for a program without a terminal. A program with one receives raw keystrokes.
     var detachKeys: DetachKeys?
 
     func copy(_ connection: inout EngineConnection) async throws -> Ending {
@@ -29,7 +29,7 @@ struct ProgramStreams {
             group.addTask { try await sendInput(to: sender, isRaw: isRaw) }
             guard output else { return try await group.next() ?? .ended }
             try await receiveOutput(from: &connection)
-            // Who waits for a key waits no longer. An input that broke off with the program is no error.
+            // Stop waiting for input. Input that broke off because the program exited is not an error.
             group.cancelAll()
             return try await group.next() ?? .ended
         }
@@ -44,7 +44,7 @@ struct ProgramStreams {
             do {
                 try await sender.send(typed.map { ByteBuffer(bytes: $0.input) } ?? bytes)
             } catch {
-                // The program reads no more; its output and its end tell why.
+                // The program closed its input; its output and exit code tell why.
                 return .ended
             }
             if typed?.isWhole == true {

@@ -2,7 +2,7 @@ import Foundation
 import LinuxSystem
 import NIOCore
 
-/// Standard input, read on a thread of its own: a read that waits for somebody's keys must hold up nothing else.
+/// Reads standard input on its own thread, so that waiting for keystrokes blocks nothing else.
 final class InputReader: Sendable {
     private let queue = DispatchQueue(label: "standard input")
     private let stop: WakeUp
@@ -13,7 +13,7 @@ final class InputReader: Sendable {
         do throws(Errno) { stop = try WakeUp() } catch { throw CommandFailure("cannot read standard input: \(error)") }
     }
 
-    /// What has come; nil at the end, or once the task is cancelled.
+    /// Returns the available bytes; nil at EOF or once the task is cancelled.
     func next() async throws -> ByteBuffer? {
         try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in
@@ -36,7 +36,7 @@ final class InputReader: Sendable {
                 return max(count, 0)
             }
             if count > 0 { return buffer }
-            // A terminal whose other end is gone says EIO; closed before we began is an end, too.
+            // A terminal that was hung up returns EIO, an already closed descriptor EBADF. Both count as EOF.
             if error == 0 || error == EIO || error == EBADF { return nil }
             guard error == EAGAIN || error == EINTR else {
                 throw CommandFailure("cannot read standard input: \(String(cString: strerror(error)))")
@@ -46,16 +46,17 @@ final class InputReader: Sendable {
     }
 }
 
-/// Standard output or error, written on a thread of its own: who reads slowly there must hold up nothing else.
+/// Writes standard output or error on its own thread, so that a slow reader blocks nothing else.
 final class OutputWriter: Sendable {
     private let queue = DispatchQueue(label: "standard output")
     private let descriptor: Int32
     private let exitsWhenUnread: Bool
 
-    /// Nobody reads what is written.
+    /// The reader closed the pipe.
     struct Unread: Error {}
 
-    /// - Parameter exitsWhenUnread: a reader that goes away (`| head`) ends this process; else ``Unread`` is thrown.
+    /// - Parameter exitsWhenUnread: whether a closed pipe (`| head`) exits this process. Otherwise ``Unread`` is
+    ///   thrown.
     init(_ descriptor: Int32, exitsWhenUnread: Bool = true) {
         self.descriptor = descriptor
         self.exitsWhenUnread = exitsWhenUnread
@@ -80,7 +81,6 @@ final class OutputWriter: Sendable {
                     _ = try waitFor(descriptor, POLLOUT)
                 } else if errno == EPIPE {
                     guard exitsWhenUnread else { throw Unread() }
-                    // Nothing is left to say.
                     exit(0)
                 } else if errno != EINTR {
                     throw CommandFailure("cannot write the output: \(String(cString: strerror(errno)))")
@@ -90,7 +90,7 @@ final class OutputWriter: Sendable {
     }
 }
 
-/// - Returns: whether the descriptor is ready; false once there is something to read at the other one.
+/// - Returns: true once `descriptor` is ready; false once `other` is readable.
 private func waitFor(_ descriptor: Int32, _ events: Int32, unless other: Int32 = -1) throws -> Bool {
     var polled = [
         pollfd(fd: descriptor, events: Int16(events), revents: 0), pollfd(fd: other, events: Int16(POLLIN), revents: 0),

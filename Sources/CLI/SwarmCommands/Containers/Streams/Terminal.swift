@@ -12,16 +12,16 @@ enum Terminal {
 
     static var isInput: Bool { isatty(STDIN_FILENO) == 1 }
 
-    /// Of standard output's terminal; nil where it is none.
+    /// The size of standard output's terminal; nil if it is not a terminal.
     static var size: Size? {
         var size = winsize()
         guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0, size.ws_row > 0 else { return nil }
         return Size(columns: size.ws_col, rows: size.ws_row)
     }
 
-    /// Lets each key go to the program as it is, until ``restore()``.
+    /// Switches to raw mode, which passes keystrokes unprocessed, until ``restore()``.
     ///
-    /// - Parameter keepsOutput: lines that this process writes still begin at the left.
+    /// - Parameter keepsOutput: keeps output processing, so that printed lines still begin in the first column.
     static func makeRaw(keepsOutput: Bool = false) throws {
         let isFirst = try settings.withLock { before in
             var current = termios()
@@ -34,16 +34,16 @@ enum Terminal {
             guard tcsetattr(STDIN_FILENO, TCSANOW, &current) == 0 else { throw failure }
             return isFirst
         }
-        // Whatever ends this process: a shell whose terminal stays raw shows no key.
+        // Restore on any exit: a shell whose terminal stays raw echoes nothing.
         if isFirst { atexit { Terminal.restore() } }
     }
 
-    /// Makes it raw again where somebody else has changed that.
+    /// Switches to raw mode again after another process has changed it.
     static func renewRaw() throws {
         if settings.withLock({ $0 != nil }) { try makeRaw() }
     }
 
-    /// Puts the terminal back as it was; does nothing where it is already.
+    /// Restores the original mode. Idempotent.
     static func restore() {
         settings.withLock { before in
             guard var settings = before else { return }

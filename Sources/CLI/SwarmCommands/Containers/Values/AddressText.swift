@@ -1,6 +1,6 @@
 import Foundation
 
-/// Addresses in options, which the daemon gets as text.
+/// Validates addresses in options, which are sent to the daemon as text.
 enum AddressText {
     /// An IPv4 or IPv6 address.
     static func isValid(_ text: String) -> Bool {

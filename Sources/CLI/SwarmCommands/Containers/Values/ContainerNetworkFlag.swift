@@ -34,7 +34,7 @@ struct ContainerNetworkFlag: Hashable {
         guard !name.isEmpty else { throw CommandFailure("network \"\(text)\": name is missing") }
     }
 
-    /// One that somebody made, so that it has names and addresses of its own.
+    /// Whether a user created the network, so that it supports DNS names and static addresses.
     var isUserDefined: Bool {
         !["default", "bridge", "host", "none"].contains(name) && !name.hasPrefix("container:")
     }

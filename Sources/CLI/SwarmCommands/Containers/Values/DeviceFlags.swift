@@ -1,6 +1,6 @@
 import DockerSchema
 
-/// `--device HOST[:CONTAINER][:rwm]`, with `*` at its end for all that begin so; or a CDI name, `nvidia.com/gpu=all`.
+/// `--device HOST[:CONTAINER][:rwm]`, where a trailing `*` matches by prefix; or a CDI name, `nvidia.com/gpu=all`.
 enum DeviceFlag {
     static func parse(_ text: String, _ surroundings: Surroundings) throws -> [Docker.DeviceMapping] {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
@@ -87,7 +87,7 @@ enum GPUFlag {
     }
 }
 
-/// `--device-read-bps /dev/sda:1mb` and its relatives.
+/// `--device-read-bps /dev/sda:1mb` and similar options.
 enum DeviceLimitFlag {
     static func bytes(_ text: String) throws -> Docker.ThrottleDevice {
         let (path, value) = try parts(text)

@@ -1,9 +1,9 @@
 import ArgumentParser
 
-/// `[ADDRESS:][LOCAL:]REMOTE`: where this machine listens, and the container's port behind it.
+/// `[ADDRESS:][LOCAL:]REMOTE`: the local listen address, and the container port it forwards to.
 struct ForwardedPort: ExpressibleByArgument, Hashable, Sendable {
     var address = "127.0.0.1"
-    /// 0 takes a free one.
+    /// 0 selects a free port.
     var local: UInt16
     var remote: UInt16
 

@@ -11,7 +11,7 @@ enum PublishFlag {
 
     /// `[ADDRESS:][HOST]:TARGET[/PROTOCOL]`, `TARGET`, with ranges, or `target=80,published=8080,…` as services take it.
     ///
-    /// A range of the host's ports for one port means any free one of them.
+    /// A range of host ports for a single target means any free port in the range.
     static func parse(_ text: String) throws -> [Port] {
         if text.contains("=") {
             let port = try PortFlag.long(text)

@@ -3,7 +3,7 @@ import Primitives
 
 /// `--security-opt`: `seccomp=FILE`, `apparmor=PROFILE`, `label=…`, `no-new-privileges`, `systempaths=unconfined`.
 struct SecurityFlags: Hashable {
-    /// As the daemon takes them: a seccomp profile as its text.
+    /// The options in the API's form, with a seccomp profile inlined.
     var options: [String] = []
     /// Nothing of /proc and /sys is hidden.
     var showsSystemPaths = false
@@ -34,7 +34,7 @@ struct SecurityFlags: Hashable {
         return "seccomp=" + compact(profile)
     }
 
-    /// JSON without the blanks between its parts; its numbers and their digits stay.
+    /// Removes whitespace from JSON without parsing it, so that numbers keep their exact digits.
     private static func compact(_ text: String) -> String {
         var isText = false
         var isEscaped = false

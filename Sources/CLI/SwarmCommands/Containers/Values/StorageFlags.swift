@@ -3,9 +3,9 @@ import DockerSchema
 /// `--volume [SOURCE:]TARGET[:OPTIONS]`.
 enum VolumeFlag {
     enum Value: Hashable {
-        /// A folder or a volume by its name; as the daemon takes it.
+        /// A directory or a named volume, in the API's syntax.
         case bind(String)
-        /// A volume of the container's own at this path.
+        /// An anonymous volume at this path.
         case anonymous(String)
     }
 

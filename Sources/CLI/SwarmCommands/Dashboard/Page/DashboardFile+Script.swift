@@ -1,5 +1,5 @@
 extension DashboardFile {
-    /// Whatever comes from the cluster becomes text on the page, never a part of it.
+    /// The script inserts cluster data only as text, never as markup.
     static let scriptText = #"""
         "use strict";
         const lookMilliseconds = 2000, silentMilliseconds = 1000, pastMilliseconds = 3600000;

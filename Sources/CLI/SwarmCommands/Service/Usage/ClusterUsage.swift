@@ -1,22 +1,22 @@
 import DockerSchema
 import Foundation
 
-/// What the tasks of all nodes use, as far as their nodes have said, and who is to be asked next: pure.
+/// The task usage that the nodes have reported so far, and which nodes to query next. Pure.
 struct ClusterUsage {
     enum Order: Sendable {
         case name, cpu, memory, network
     }
 
     private enum Answer {
-        /// Not asked yet.
+        /// Not reported yet.
         case awaited
         case figures([UsageFigures])
-        /// Why there are none.
+        /// The reason why there are no figures.
         case none(String)
     }
 
     private struct Node {
-        /// The host name; where several nodes have it, as after a restore, with the beginning of the id.
+        /// The host name, plus a short ID if several nodes share the name, as after a restore.
         var name: String
         var answer: Answer
     }
@@ -24,15 +24,15 @@ struct ClusterUsage {
     private static let down = "the node is down"
 
     private var nodes: [String: Node] = [:]
-    /// Whoever has waited longest comes first.
+    /// The nodes to query, longest waiting first.
     private var waiting: [String] = []
-    /// Who has not answered yet.
+    /// The nodes with a request in flight.
     private(set) var asked: Set<String> = []
 
-    /// Whether all that there is to know is known.
+    /// Whether all queries have finished.
     var isComplete: Bool { waiting.isEmpty && asked.isEmpty }
 
-    /// - Parameter places: the only nodes to look at; nil for all.
+    /// - Parameter places: the only nodes to query; nil for all.
     mutating func update(_ listed: [Docker.Node], only places: Set<String>?) {
         let former = nodes
         let namesakes = Dictionary(grouping: listed) { $0.Description?.Hostname ?? $0.ID }.mapValues(\.count)
@@ -53,7 +53,7 @@ struct ClusterUsage {
         waiting += isUp.subtracting(waiting).subtracting(asked).sorted()
     }
 
-    /// Who is to be asked now; no more than `limit` are asked at the same time.
+    /// Returns the nodes to query now, with at most `limit` requests in flight.
     mutating func next(limit: Int) -> [String] {
         let next = waiting.prefix(max(0, limit - asked.count))
         waiting.removeFirst(next.count)
@@ -61,7 +61,7 @@ struct ClusterUsage {
         return Array(next)
     }
 
-    /// Whether a node's next samples can be compared with what it said last.
+    /// Whether the node has earlier samples to compare the next ones with.
     func hasFigures(of node: String) -> Bool {
         if case .figures(let figures)? = nodes[node]?.answer { !figures.isEmpty } else { false }
     }
@@ -98,7 +98,7 @@ struct ClusterUsage {
         return ClusterUsage.sorted(rows)
     }
 
-    /// The heaviest first, equal ones by name.
+    /// Sorts by descending weight, then by name.
     private static func sorted(_ rows: [(weight: Double, fields: [String: String])]) -> [[String: String]] {
         rows.sorted { a, b in
             if a.weight != b.weight { return a.weight > b.weight }
@@ -110,7 +110,7 @@ struct ClusterUsage {
         }.map(\.fields)
     }
 
-    /// The same of each service: what its tasks use together.
+    /// One row per service, with the sum of its tasks' usage.
     func services(by order: Order) -> [[String: String]] {
         var sums: [String: UsageSum] = [:]
         for case .figures(let figures) in nodes.values.map(\.answer) {
@@ -122,7 +122,7 @@ struct ClusterUsage {
             })
     }
 
-    /// The same of each machine; of one that tells nothing of itself, what its tasks use.
+    /// One row per machine. If a node reports no machine figures, the sum of its tasks is used.
     func machines(by order: Order) -> [[String: String]] {
         ClusterUsage.sorted(
             nodes.compactMap { id, node in
@@ -135,7 +135,7 @@ struct ClusterUsage {
             })
     }
 
-    /// Whose figures are missing, a line for each reason.
+    /// The nodes without figures, one line per reason.
     var gaps: [String] {
         var names: [String: [String]] = [:]
         for node in nodes.values {
@@ -146,7 +146,7 @@ struct ClusterUsage {
         }
     }
 
-    /// A container's name is that of its task, `web.1`, and the task's id.
+    /// Strips the task ID from a container name, leaving `web.1`.
     private static func place(_ name: String) -> String {
         name.lastIndex(of: ".").map { String(name[..<$0]) } ?? name
     }

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// What `swarmctl top` shows of the cluster, and how its reader wants it: pure.
+/// The cluster view of `swarmctl top`, with the selected subject and order. Pure.
 struct TopView: Hashable, Sendable {
     enum Subject: String, CaseIterable, ExpressibleByArgument, Sendable {
         case node, service, task
@@ -14,7 +14,7 @@ struct TopView: Hashable, Sendable {
         self.order = order
     }
 
-    /// - Returns: false where the reader has seen enough.
+    /// - Returns: false if the user quits.
     mutating func press(_ key: UInt8) -> Bool {
         switch key {
         case UInt8(ascii: "c"): order = .cpu
@@ -24,14 +24,14 @@ struct TopView: Hashable, Sendable {
         case UInt8(ascii: "o"): subject = .node
         case UInt8(ascii: "s"): subject = .service
         case UInt8(ascii: "t"): subject = .task
-        // Also Ctrl-C and Ctrl-D, which nobody else takes.
+        // Also Ctrl-C and Ctrl-D, which the terminal does not handle in raw mode.
         case UInt8(ascii: "q"), 3, 4: return false
         default: break
         }
         return true
     }
 
-    /// - Parameter isLive: there is an earlier look to compare with, so that traffic is told by the second.
+    /// - Parameter isLive: whether there is an earlier sample, so that I/O is shown per second.
     func listing(of usage: ClusterUsage, isWhole: Bool, isLive: Bool) -> Listing {
         let traffic =
             isLive
@@ -57,16 +57,16 @@ struct TopView: Hashable, Sendable {
         }
     }
 
-    /// The nodes, and beneath them what was chosen.
+    /// Renders the nodes, followed by the selected subject.
     ///
     /// - Parameters:
-    ///   - width: characters in a line.
-    ///   - height: lines; nodes get a third of them, so that there is room for the rest.
+    ///   - width: the terminal's columns.
+    ///   - height: the terminal's rows. Nodes get a third of them, to leave room for the rest.
     func screen(of usage: ClusterUsage, width: Int?, height: Int?) throws -> [String] {
         let keys = "sort: c cpu, m memory, n network, a name   show: o nodes, s services, t tasks   q quit"
         let output = try OutputOptions.with()
         let chosen = try listing(of: usage, isWhole: false, isLive: true).lines(output, width: width)
-        // What is wrong comes first, so that a long list does not hide it.
+        // Problems come first, so that a long list does not hide them.
         let head = usage.gaps + [width.map { String(keys.prefix($0)) } ?? keys]
         guard subject != .node else { return head + chosen }
         var lines = try TopView(.node, by: order).listing(of: usage, isWhole: false, isLive: true).lines(

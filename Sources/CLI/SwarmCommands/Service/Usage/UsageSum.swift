@@ -1,7 +1,7 @@
 import DockerSchema
 import Primitives
 
-/// Bytes that went through networks and disks.
+/// Bytes of network and disk I/O.
 struct UsageFlow: Hashable {
     var received = 0.0
     var sent = 0.0
@@ -19,7 +19,7 @@ struct UsageFlow: Hashable {
         (read, written) = (Double(disk.read), Double(disk.written))
     }
 
-    /// What came between two moments, a second. Who has begun anew meanwhile counts from nothing.
+    /// The rate per second between two samples. A counter that was reset yields 0.
     init(from former: UsageFlow, to latter: UsageFlow, seconds: Double) {
         func rate(_ part: KeyPath<UsageFlow, Double>) -> Double {
             max(0, latter[keyPath: part] - former[keyPath: part]) / seconds
@@ -35,19 +35,19 @@ struct UsageFlow: Hashable {
     }
 }
 
-/// What a machine uses, or one or more containers together.
+/// The usage of a machine, or the sum over one or more containers.
 struct UsageSum: Hashable {
     private(set) var tasks = 0
     /// 1 is one busy processor.
     private(set) var processors = 0.0
     private(set) var memory: UInt64 = 0
-    /// Of a machine its memory, and of containers what they may have together.
+    /// A machine's total memory, or the sum of the containers' limits.
     private(set) var memoryLimit: UInt64 = 0
     private(set) var processes: UInt64 = 0
     private(set) var flow = UsageFlow()
-    /// A second; nothing where there was no earlier look.
+    /// I/O per second; zero without an earlier sample.
     private(set) var rate = UsageFlow()
-    /// Of how many processors `processors` is a part; nil for containers, which are told in processors.
+    /// The machine's CPU count, by which `processors` is divided; nil for containers, where 100% is one CPU.
     private var machineProcessors: Int?
 
     init() {}
@@ -82,7 +82,7 @@ struct UsageSum: Hashable {
         }
     }
 
-    /// By the names that `stats` has for them.
+    /// Keyed by the field names of `stats`.
     var fields: [String: String] {
         let used = Humanize.memory(Int64(clamping: memory))
         let share = processors / Double(max(1, machineProcessors ?? 1))
@@ -105,7 +105,7 @@ struct UsageSum: Hashable {
 }
 
 extension UsageFigures {
-    /// In a node's answer, the machine itself.
+    /// Whether this entry of a node's response describes the machine itself.
     var isMachine: Bool { sample?.id.isEmpty ?? false }
 
     /// A task's container is named `SERVICE.SLOT.TASK`, and a service's name has no dots.

@@ -2,27 +2,27 @@ import DockerSchema
 import Foundation
 import NIOCore
 
-/// Asks the nodes, through a manager, for what their tasks use, and shows it. Nobody waits for a node that is slow.
+/// Queries the nodes through a manager for their tasks' usage, and shows it. A slow node does not delay the others.
 struct UsageWatch: Sendable {
     private enum Event: Sendable {
-        /// The nodes that there are, and which of them have the tasks that are looked for.
+        /// All nodes, and those that run the selected services' tasks.
         case nodes([Docker.Node], Set<String>?)
         case answer(String, Result<[Docker.ContainerStats], CommandFailure>)
         case turn
-        /// What the reader has typed; nil where nobody can any more.
+        /// The keys typed; nil once input has ended.
         case keys([UInt8]?)
         case signal
     }
 
     var engine: EngineClient
-    /// Ids; without any, all services.
+    /// Service IDs; empty for all services.
     var services: [String] = []
     var view = TopView(.task, by: .name)
     var output: OutputOptions
 
     /// - Parameters:
-    ///   - isRepeated: goes on until the process is ended.
-    ///   - keys: where the reader types; nil where keys do nothing.
+    ///   - isRepeated: whether to refresh until the process exits.
+    ///   - keys: the keyboard input; nil disables keys.
     func run(isRepeated: Bool, keys: InputReader? = nil) async throws {
         var (usage, view, hasLooked) = (ClusterUsage(), view, false)
         let signals = keys == nil ? nil : await ProcessSignals([SIGTERM, SIGHUP])
@@ -55,7 +55,7 @@ struct UsageWatch: Sendable {
                     continue
                 case .signal: return
                 }
-                // Repeated, each turn asks so many at most: a large cluster's managers have more to do than this.
+                // When refreshing, query only a limited batch per round, to spare the managers of a large cluster.
                 if case .answer = event, isRepeated { continue }
                 for node in usage.next(limit: CommandLimits.nodesAtOnce) {
                     let isCompared = usage.hasFigures(of: node)
@@ -102,21 +102,21 @@ struct UsageWatch: Sendable {
             for gap in usage.gaps { Console.error("WARNING: \(gap)") }
             return
         }
-        // First, so that a long list does not hide it.
+        // Problems come first, so that a long list does not hide them.
         Console.replaceScreen(with: usage.gaps + lines)
     }
 }
 
 extension EngineClient {
-    /// What a node says that its tasks use, and the machine unless single services are asked for.
+    /// Fetches the usage of a node's tasks, and of the machine unless specific services are requested.
     ///
-    /// - Parameter services: ids; without any, all.
+    /// - Parameter services: service IDs; empty for all.
     func usage(
         of node: String, services: [String] = [], _ query: [(String, String)]
     ) async -> Result<[Docker.ContainerStats], CommandFailure> {
         do {
             let filters = try EngineClient.filters(services.map { ("service", $0) })
-            // Nodes of earlier versions do not know of it, and tell of their tasks alone.
+            // Older nodes ignore this parameter and report only their tasks.
             let machine = services.isEmpty ? [("machine", "1")] : []
             let answer = try await answer(
                 "GET", ["nodes", node, "stats"], query + machine + filters, within: CommandLimits.nodeAnswerSeconds)

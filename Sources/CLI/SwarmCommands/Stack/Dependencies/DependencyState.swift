@@ -1,24 +1,24 @@
 import Compose
 import DockerSchema
 
-/// How far a service is from what another one waits for: pure, from one look at it.
+/// Whether a service meets a dependency's condition, computed from one poll. Pure.
 enum DependencyState: Hashable {
     case met
-    /// `0 of 2 tasks are healthy`, or `new tasks` in an update, and what is in their way.
+    /// The progress, such as `0 of 2 tasks are healthy` (`new tasks` during an update), and the first problem.
     case waiting(String)
-    /// Waiting longer changes nothing.
+    /// The condition can no longer be met.
     case failed(String)
 
     /// - Parameters:
     ///   - tasks: all tasks of the service.
-    ///   - current: the ids of those that are made for its newest spec; others count for nothing.
+    ///   - current: IDs of the tasks created from the newest spec; others are ignored.
     ///   - isAsRequested: the service has the spec that the deployment gave it.
     init(
         _ condition: ServiceDependency.Condition, of service: Docker.Service, tasks: [Docker.Task],
         current: Set<String>, isAsRequested: Bool
     ) {
         let progress = ServiceProgress(service, tasks: tasks, current: current, isAsRequested: isAsRequested)
-        // Who only waits for the others to begin does not ask what becomes of them.
+        // A `service_started` dependency does not care whether the tasks fail later.
         if condition != .started, case .failed(let reason) = progress.verdict {
             self = .failed(reason)
             return
@@ -35,7 +35,8 @@ enum DependencyState: Hashable {
         let reached = fresh.filter { task in
             switch condition {
             case .started: DependencyState.hasStarted(task)
-            // A task that runs has passed its health check, but after a restart of its node's daemon, where it is asked again.
+            // A running task has passed its health check, except after a restart of its node's daemon, which checks it
+            // again.
             case .healthy: task.isRunningAndReady && (task.Status.ContainerStatus?.Health ?? "healthy") == "healthy"
             case .completed: task.Status.State == "complete"
             }
@@ -46,7 +47,7 @@ enum DependencyState: Hashable {
             self = .met
             return
         }
-        // Earlier ones may serve meanwhile.
+        // Older tasks may still be serving.
         let tasks = fresh.count < tasks.count ? "new tasks" : "tasks"
         let text = "\(count) of \(goal) \(tasks) \(condition.participle)"
         self = .waiting(([text] + progress.problems.prefix(1)).joined(separator: "; "))
@@ -60,7 +61,7 @@ enum DependencyState: Hashable {
         return max(1, Set(tasks.map(place)).count)
     }
 
-    /// A container that has ended since has started, too.
+    /// A container that has since exited also counts as started.
     private static func hasStarted(_ task: Docker.Task) -> Bool {
         switch task.Status.State {
         case "running", "complete", "failed": true

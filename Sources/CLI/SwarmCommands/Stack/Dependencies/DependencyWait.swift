@@ -2,27 +2,28 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// What a deployment remembers of the services that wait for others, and what it does about each: pure but for the clock.
+/// Tracks the services of a deployment that wait for others, and decides when to deploy each. Pure; the caller supplies
+/// the time.
 struct DependencyWait {
     enum Decision: Equatable {
         case deploy
-        /// For a line of progress.
+        /// The text for the progress line.
         case wait(String)
         case fail(CommandFailure)
     }
 
-    /// What one dependency is waited for.
+    /// Identifies one dependency of one service.
     private struct Key: Hashable {
         var service: String
         var dependency: String
     }
 
-    /// nil: for ever.
+    /// The timeout; nil for none.
     let limit: Duration?
-    /// Whom nobody waits for any more.
+    /// Dependencies that are no longer waited for.
     private var givenUp: Set<Key> = []
     private var since: [Key: ContinuousClock.Instant] = [:]
-    /// Said once each, to be taken.
+    /// Pending warnings, which ``takeWarnings()`` returns once each.
     private(set) var warnings: [String] = []
 
     init(limit: Duration?) { self.limit = limit }
@@ -32,9 +33,7 @@ struct DependencyWait {
         return warnings
     }
 
-    /// - Parameters:
-    ///   - name: the waiting service's, in the cluster.
-    ///   - state: of the other service, also by its name in the cluster.
+    /// - Parameter state: returns the state of a dependency, given its service's name in the cluster.
     mutating func decide(
         on service: ServicePlan, at now: ContinuousClock.Instant, stack: String,
         state: (ServiceDependency, String) -> DependencyState
@@ -54,7 +53,7 @@ struct DependencyWait {
             case .failed(let why): reason = why
             case .waiting(let progress):
                 guard let limit = limit(of: dependency.condition), now - start >= limit else {
-                    // Another one may have failed.
+                    // Keep checking, because another dependency may have failed.
                     wait = wait ?? "\(name) waits for \(other) \(dependency.condition.infinitive): \(progress)"
                     continue
                 }
@@ -62,7 +61,7 @@ struct DependencyWait {
                 reason = "after \(Humanize.seconds(limit)) \(progress)"
             }
             let text = "\(dependency.place.lineDescription): \(other) \(dependency.condition.denial): \(reason)"
-            // `docker stack deploy` never waits: files say so of services that need not be there first.
+            // `docker stack deploy` never waits, so existing files declare dependencies that need not start first.
             guard dependency.isRequired, dependency.condition != .started else {
                 givenUp.insert(key)
                 warnings.append("\(text); \(name) is deployed anyway")
@@ -81,7 +80,7 @@ struct DependencyWait {
 }
 
 extension StackPlan {
-    /// The managers read it, and go back in the same order.
+    /// The managers read this label to roll back in the same order.
     static let dependenciesLabel = "swarm.depends-on"
 
     mutating func labelDependencies() {
@@ -91,7 +90,8 @@ extension StackPlan {
         }
     }
 
-    /// A service that others wait for to complete runs once, as with Compose: it would be started again for ever.
+    /// Disables restarts for services that others wait for to complete, so that they run once as with Compose. They
+    /// would otherwise restart forever.
     mutating func runAwaitedServicesOnce() {
         let awaited = Set(services.flatMap(\.dependencies).filter { $0.condition == .completed }.map(\.service))
         for index in services.indices

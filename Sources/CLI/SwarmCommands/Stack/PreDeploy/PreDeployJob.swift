@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 
 extension PreDeploy {
-    /// On the job's service: the name of the service that it runs for.
+    /// The label of the job's service. Its value is the name of the service that the job runs for.
     static let label = "swarm.pre-deploy"
 
     static func jobName(for service: String) -> String {
@@ -10,10 +10,10 @@ extension PreDeploy {
         return String(service.prefix(ModelLimits.serviceNameCharacters - suffix.utf8.count)) + suffix
     }
 
-    /// What runs before a service is as `spec` says: all that its tasks will have, but what leads others to them, and without
-    /// taking the place of one.
+    /// Returns the job to run before `spec` is applied. It has the tasks' configuration, but no ports or aliases, and
+    /// does not take a task's reservations or place on a node.
     ///
-    /// - Parameter hasTasks: the service runs already, with its volumes beside it.
+    /// - Parameter hasTasks: whether the service already runs, so that its volumes are on its tasks' nodes.
     func job(for spec: ServiceSpec, hasTasks: Bool) -> ServiceSpec {
         var labels = [PreDeploy.label: spec.name]
         labels[StackLabels.namespace] = spec.stack
@@ -25,7 +25,7 @@ extension PreDeploy {
         task.placement.maxReplicasPerNode = 0
         if image != nil { task.placement.platforms = [] }
         task.networks = task.networks.map { NetworkAttachmentSpec(network: $0.network) }
-        // Its last lines are to be read.
+        // The job needs a log, whose last lines are shown if it fails.
         if task.logDriver?.name == "none" { task.logDriver = nil }
         task.forceUpdate = 0
         var job = ServiceSpec(
@@ -40,7 +40,7 @@ extension PreDeploy {
         container.arguments = command
         if let image {
             container.image = image
-            // These are of the service's own image.
+            // These settings belong to the service's own image.
             (container.command, container.user, container.workingDirectory) = ([], "", "")
         }
         if !entrypoint.isEmpty { container.command = entrypoint }

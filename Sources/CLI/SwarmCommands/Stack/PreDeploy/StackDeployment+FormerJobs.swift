@@ -1,15 +1,16 @@
 import Compose
 import DockerSchema
 
-/// Another deployment of the stack was waited for: what is to be done is to be decided anew.
+/// Thrown after waiting for another deployment's job, so that the step is decided again.
 struct FormerJobDone: Error {
-    /// Why nothing could be begun before.
+    /// The conflict that prevented the job from starting.
     var failure: CommandFailure
 }
 
-/// x-pre-deploy of another deployment of the stack, as of a second pipeline: what it has begun goes on to its end.
+/// Waits for the x-pre-deploy jobs of another deployment of the stack, such as a second pipeline. They always run to
+/// completion.
 extension StackDeployment {
-    /// Looks at what there is once no job of another deployment is left.
+    /// Fetches the cluster's state once no job of another deployment is left.
     mutating func lookAfterFormerJobs() async throws {
         try await look()
         while objects.services(of: plan.name).contains(where: \.isPreDeploy) {
@@ -18,9 +19,9 @@ extension StackDeployment {
         }
     }
 
-    /// Also with `--detach`.
+    /// Waits even with `--detach`.
     ///
-    /// - Throws: ``CommandFailure`` where one still runs after `--timeout`.
+    /// - Throws: ``CommandFailure`` if a job still runs after `--timeout`.
     mutating func awaitFormerJobs() async throws {
         let clock = ContinuousClock()
         let start = clock.now
@@ -35,7 +36,7 @@ extension StackDeployment {
             for job in jobs where look.hasEnded(job) {
                 let end = ends[job.ID] ?? clock.now
                 ends[job.ID] = end
-                // Whoever made it reads what became of it, and removes it; unless it was killed.
+                // The deployment that created the job reads its result and removes it, unless it was killed.
                 guard clock.now - end >= .seconds(CommandLimits.jobRemovalSeconds) else { continue }
                 await removeJob(job.ID, job.Spec.Name ?? job.ID)
             }
@@ -56,7 +57,7 @@ extension StackDeployment {
 }
 
 extension Docker.Service {
-    /// A job that runs before a service is made or changed.
+    /// Whether this is an x-pre-deploy job.
     var isPreDeploy: Bool { Spec.Labels?[PreDeploy.label] != nil }
 }
 

@@ -5,18 +5,19 @@ import DockerSchema
 import NIOCore
 import Primitives
 
-/// Jobs that run to their end before a service is made or changed.
+/// Runs x-pre-deploy jobs to completion before a service is created or updated.
 extension StackDeployment {
-    /// What an image's name meant when a registry was asked for it, or a job ran with it.
+    /// An image pinned to the digest that a registry returned, or that a job ran with.
     struct PinnedImage {
         var name: String
         var platforms: [Platform]
     }
 
-    /// Runs what is to run before a step; also with `--detach`, since what follows needs its work.
+    /// Runs the service's x-pre-deploy before a step. Waits even with `--detach`, because the step depends on the job.
     ///
-    /// - Returns: the step, with the very image that has run.
-    /// - Throws: ``CommandFailure`` where it fails: nothing of the service is replaced then. ``FormerJobDone``
+    /// - Returns: the step, pinned to the image that the job ran with.
+    /// - Throws: ``CommandFailure`` if the job fails, which leaves the service unchanged; ``FormerJobDone`` after
+    ///   waiting for another deployment's job.
     mutating func prepared(
         _ step: StackObjects.Step, of service: ServicePlan, asksRegistry: [(String, String)]
     ) async throws -> StackObjects.Step {
@@ -35,7 +36,7 @@ extension StackDeployment {
         _ hook: PreDeploy, before spec: ServiceSpec, hasTasks: Bool, _ asksRegistry: [(String, String)]
     ) async throws -> ServiceSpec {
         if let image = preparedImages[spec.name] { return spec.running(image) }
-        // What is refused afterwards would have been prepared for nothing.
+        // Do not run the job if the managers would then reject the service.
         if let refusal = await trial([spec] + portGivers(for: spec).specs, [])[spec.name]?.Refusal {
             var failure = CommandFailure(refusal)
             failure.httpStatus = 400
@@ -51,7 +52,7 @@ extension StackDeployment {
         } catch let failure as CommandFailure where failure.httpStatus == 409 {
             let services = try await engine.get(["services"], as: [Docker.Service].self)
             let other = services.first { $0.Spec.Name == job.name }
-            // It is in the way for good.
+            // An unrelated service has the name, so waiting would not help.
             if let other, other.Spec.Labels?[StackLabels.namespace] != plan.name || !other.isPreDeploy { throw failure }
             try await awaitFormerJobs()
             throw FormerJobDone(failure: failure)
@@ -79,7 +80,7 @@ extension StackDeployment {
         return spec.running(image)
     }
 
-    /// As the managers have pinned it; its name may lead to another one in a moment.
+    /// Returns the image as the managers pinned it for the job; its tag may move at any time.
     private func image(of service: String) async -> PinnedImage? {
         guard let ran = try? await engine.get(["services", service], as: Docker.Service.self),
             let name = ran.Spec.TaskTemplate?.ContainerSpec?.Image
@@ -91,10 +92,10 @@ extension StackDeployment {
 
     func removeJob(_ id: String, _ name: String) async {
         do {
-            // The stack goes on, also where it has no other service yet.
+            // Keep the stack's history, even if it has no other service yet.
             try await engine.send("DELETE", ["services", id], [("history", "keep")])
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            // Somebody else was faster.
+            // Already removed.
         } catch { Console.error("WARNING: the temporary service \(name) could not be removed: \(error)") }
     }
 

@@ -1,8 +1,7 @@
 import Compose
 import DockerSchema
 
-/// What the fields of a service's spec are called in compose files, except for ``ContainerSettings``, and how their values are written
-/// there.
+/// The compose names and value syntax of a service spec's fields, except for those of ``ContainerSettings``.
 enum ComposeWords {
     private static let container = [
         "Args": "command", "CapabilityAdd": "cap_add", "CapabilityDrop": "cap_drop", "Command": "entrypoint",
@@ -59,11 +58,11 @@ enum ComposeWords {
         return names
     }()
 
-    /// `deploy.replicas`; what has no name there keeps the spec's path.
+    /// Returns a name such as `deploy.replicas`. A field without a compose name keeps the spec's path.
     static func name(of path: [String]) -> String {
         for count in stride(from: path.count, to: 0, by: -1) {
             guard let name = names[path.prefix(count).joined(separator: ".")] else { continue }
-            // Behind it is a key of the user's own.
+            // The rest of the path is a user-defined key.
             return ([name] + path.dropFirst(count)).joined(separator: ".")
         }
         return path.joined(separator: ".")

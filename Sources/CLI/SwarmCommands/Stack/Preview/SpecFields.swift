@@ -2,9 +2,9 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// A field of a service, as it is and as it would be.
+/// The old and the new value of a service's field.
 struct FieldChange: Hashable, Encodable {
-    /// In the words of compose files where these have some, else the spec's path.
+    /// The compose name if there is one, otherwise the spec's path.
     var field: String
     /// nil where it is not set.
     var old: String?
@@ -26,11 +26,11 @@ struct FieldChange: Hashable, Encodable {
     }
 }
 
-/// A service's spec as named texts, so that two of them can be compared field by field.
+/// A service's spec flattened to named strings, so that two specs can be compared field by field.
 struct SpecFields {
     private var texts: [String: String] = [:]
 
-    /// - Parameter network: gives a network's name for its id.
+    /// - Parameter network: returns a network's name for its ID.
     init(_ spec: Docker.ServiceSpec, network: (String) -> String) {
         var spec = spec
         var container = spec.TaskTemplate?.ContainerSpec ?? Docker.ContainerSpec()
@@ -70,7 +70,7 @@ struct SpecFields {
         container.Ulimits = nil
         spec.TaskTemplate?.ContainerSpec = container
         spec.TaskTemplate?.Networks = nil
-        // It goes with the image.
+        // The platforms follow from the image.
         spec.TaskTemplate?.Placement?.Platforms = nil
         spec.EndpointSpec?.Ports = nil
         spec.Name = nil
@@ -78,16 +78,16 @@ struct SpecFields {
             spec.EndpointSpec?.Mode = StableNames.mode
             spec.Labels?[StableNames.label] = nil
         }
-        // Stacks have all tasks of a job at once.
+        // Stacks run all tasks of a job at once, so omit that default.
         if spec.Mode?.ReplicatedJob?.MaxConcurrent == spec.Mode?.ReplicatedJob?.TotalCompletions {
             spec.Mode?.ReplicatedJob?.MaxConcurrent = nil
         }
-        // What is not JSON has no fields: none of Docker's types is.
+        // Encoding cannot fail for Docker's types.
         let rest = (try? DockerJSON.decode(JSONValue.self, from: DockerJSON.encode(spec))) ?? .null
         walk(rest, [])
     }
 
-    /// Two ports of a container may be one.
+    /// Joins the values of a repeated field, such as two published ports with the same target.
     private mutating func add(_ field: String, _ text: String) {
         texts[field] = texts[field].map { "\($0), \(text)" } ?? text
     }
@@ -106,7 +106,7 @@ struct SpecFields {
     }
 
     private static let modes = ["Global": "global", "GlobalJob": "global-job", "ReplicatedJob": "replicated-job"]
-    /// The second one counts how often tasks were replaced though nothing was new.
+    /// Fields that are not shown. `ForceUpdate` only counts forced task replacements.
     private static let unsaid = [["TaskTemplate", "Runtime"], ["TaskTemplate", "ForceUpdate"]]
 
     private static func text(_ name: String?, _ file: Docker.FileTarget?) -> String {
@@ -135,7 +135,7 @@ struct SpecFields {
             let (old, new) = (texts[field], other.texts[field])
             return old == new ? nil : FieldChange(field: field, old: old, new: new)
         }
-        // The label has the image as the file names it.
+        // The label only repeats the image as the file names it.
         if found.contains(where: { $0.field == "image" }) {
             found.removeAll { $0.field == "deploy.labels.\(StackLabels.image)" }
         }
@@ -144,7 +144,7 @@ struct SpecFields {
         return found.sorted { ($0.field == "image" ? 0 : 1, $0.field) < ($1.field == "image" ? 0 : 1, $1.field) }
     }
 
-    /// What is asked for beyond what every service has.
+    /// The fields that differ from a default service.
     var chosen: [FieldChange] {
         var plain = ServiceSpec(name: "", task: TaskSpec(container: ContainerSpec(image: "")))
         plain.hasStableNames = texts["deploy.mode"]?.hasSuffix("-job") != true
@@ -155,7 +155,7 @@ struct SpecFields {
 }
 
 extension FieldChange {
-    /// What is compared is also read in logs of builds, where nobody expects a password.
+    /// Masks passwords, because diffs also end up in CI logs.
     fileprivate mutating func hideSecret() {
         let words = field.dropFirst("environment.".count).uppercased().split { !$0.isLetter }
         let isSecret =
@@ -177,7 +177,7 @@ extension FieldChange {
 
     private static let secretWords = ["PASSWORD", "PASSWD", "PASSPHRASE", "SECRET", "TOKEN", "CREDENTIALS", "APIKEY"]
 
-    /// A digest tells something only where the name is the same.
+    /// Removes the digests unless the image names are the same.
     fileprivate mutating func shortenDigests() {
         let (before, after) = (old.map(TaskListing.withoutDigest), new.map(TaskListing.withoutDigest))
         if before != after { (old, new) = (before, after) }

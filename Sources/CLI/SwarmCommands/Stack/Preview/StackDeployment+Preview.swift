@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// Looks at what a deployment would do, by the same decisions, and does nothing.
+/// Previews a deployment: makes the same decisions, but changes nothing.
 extension StackDeployment {
     mutating func preview(prunes: Bool) async throws -> StackPreview {
         try await look()
@@ -16,7 +16,7 @@ extension StackDeployment {
         var services = plan.inOrderOfDependencies
         var (found, specs) = try previewServices(services)
         var outcomes = await trial(specs, removed)
-        // What a deployment does where the cluster cannot give an address.
+        // Like a deployment, retry without static addresses if the cluster rejects the service.
         var ignored: [String: String] = [:]
         for index in services.indices {
             let name = services[index].spec.name
@@ -68,7 +68,7 @@ extension StackDeployment {
                     object.action = .update
                     object.note = "other labels"
                     if let content = labels[StackLabels.content], stored[StackLabels.content] != content {
-                        // Docker's client leaves no hash of the content.
+                        // Docker's client stores no hash of the content.
                         let verdict =
                             stored[StackLabels.content] == nil
                             ? "refused if its content has changed" : "would be refused"
@@ -84,7 +84,7 @@ extension StackDeployment {
         return found
     }
 
-    /// What pruning would remove once the services are as asked.
+    /// Returns the objects that pruning would remove after the services are deployed.
     private func previewRemovals(_ specs: [ServiceSpec]) async throws -> [StackPreview.Object] {
         var future = objects
         for spec in specs {
@@ -99,7 +99,7 @@ extension StackDeployment {
 
     // MARK: Services
 
-    /// - Returns: what would become of each service, and the specs of those that would be made or changed.
+    /// - Returns: the preview of each service, and the specs of those that would be created or updated.
     private func previewServices(
         _ services: [ServicePlan]
     ) throws -> (services: [StackPreview.Service], specs: [ServiceSpec]) {
@@ -136,7 +136,7 @@ extension StackDeployment {
         return (found, specs)
     }
 
-    /// What the managers say of the services, by name; nothing where they cannot.
+    /// Asks the managers for a trial placement. Returns the outcomes by service name; empty if the request fails.
     func trial(_ specs: [ServiceSpec], _ removed: [Docker.Service]) async -> [String: Docker.TrialOutcome] {
         if specs.isEmpty { return [:] }
         let request = Docker.PlacementTrial(
@@ -154,14 +154,14 @@ extension StackDeployment {
 }
 
 extension StackPlan {
-    /// Each service behind those that it waits for, else by name.
+    /// The services sorted after their dependencies, otherwise by name.
     var inOrderOfDependencies: [ServicePlan] {
         var ordered: [ServicePlan] = []
         var done: Set<String> = []
         var left = services
         while !left.isEmpty {
             let ready = left.filter { $0.dependencies.allSatisfy { done.contains($0.service) } }
-            // Plans have no circles.
+            // Unreachable, because plans have no cycles.
             guard !ready.isEmpty else { return ordered + left }
             ordered += ready
             done.formUnion(ready.map(\.key))

@@ -1,14 +1,14 @@
 import Compose
 import DockerSchema
 
-/// What a deployment would do.
+/// The changes that a deployment would make.
 struct StackPreview: Encodable {
     enum Action: String, Encodable {
         case create, update, remove
         case none
     }
 
-    /// A network, secret or config that would not stay as it is, or cannot become what is asked for.
+    /// A network, secret or config that would change, or that differs from the files but cannot be changed.
     struct Object: Encodable, Hashable {
         /// `network`
         var kind: String
@@ -29,9 +29,9 @@ struct StackPreview: Encodable {
         var action: Action
         var changes: [FieldChange] = []
         var notes: [String] = []
-        /// An image is made first, and whether it is another one is not known before.
+        /// Whether the image must be built or pushed first, so that it is unknown whether it changes.
         var awaitsImage = false
-        /// What the managers say of its tasks; nil where nothing would happen to them, or nobody knows.
+        /// The managers' trial placement; nil if the tasks would not change or the trial failed.
         var trial: Docker.TrialOutcome?
 
         private enum CodingKeys: String, CodingKey {
@@ -45,14 +45,14 @@ struct StackPreview: Encodable {
 
     var stack: String
     var objects: [Object] = []
-    /// In the order in which they would be deployed, behind those that would be removed.
+    /// The services to remove, then the others in deployment order.
     var services: [Service] = []
 
     var hasChanges: Bool {
         objects.contains { $0.action != .none } || services.contains { $0.action != .none || $0.awaitsImage }
     }
 
-    /// Whether the deployment would fail at a service that the managers do not take.
+    /// Whether the managers would reject a service, which fails the deployment.
     var isRefused: Bool { services.contains { $0.trial?.Refusal != nil } }
 
     private enum CodingKeys: String, CodingKey {
@@ -74,7 +74,7 @@ struct StackPreview: Encodable {
 // MARK: - Text
 
 extension StackPreview {
-    /// For people.
+    /// The human-readable preview.
     var lines: [String] {
         guard hasChanges || objects.contains(where: { $0.note != nil }) else {
             return ["Nothing would change in stack \(stack)."]
@@ -121,7 +121,7 @@ extension StackPreview.Service {
 }
 
 extension Docker.TrialOutcome {
-    /// Where the tasks would run, and what keeps the others from it.
+    /// Describes where the tasks would run, and why the others cannot be placed.
     fileprivate var lines: [String] {
         if let reason = Refusal { return ["would be refused: \(reason)"] }
         let placed = Nodes.values.reduce(0, +)
