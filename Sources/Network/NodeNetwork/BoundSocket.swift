@@ -3,7 +3,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A port of the host, at one of its addresses or at all.
+/// A host port, bound to one address or to all.
 struct HostPort: Hashable, Sendable {
     var `protocol`: PortProtocol
     var number: UInt16
@@ -13,7 +13,8 @@ struct HostPort: Hashable, Sendable {
         "\(binding.covers(.allIPv4) ? "\(number)" : binding.place(number))/\(`protocol`.word)"
     }
 
-    /// What of it the host's rules can lead, which are IPv4's; nil: nothing. What comes by IPv6 is relayed.
+    /// The part of the binding that the host's IPv4 rules can redirect, or nil if there is none. IPv6 traffic goes
+    /// through a relay instead.
     var led: HostPort? {
         switch binding {
         case .everywhere: HostPort(protocol: `protocol`, number: number, binding: .allIPv4)
@@ -22,26 +23,26 @@ struct HostPort: Hashable, Sendable {
         }
     }
 
-    /// Whether all of `other` is in it.
+    /// Whether this binding includes all of `other`.
     func covers(_ other: HostPort) -> Bool {
         number == other.number && `protocol` == other.protocol && binding.covers(other.binding)
     }
 
-    /// Whether two sockets could not have both, as bind(2) decides it.
+    /// Whether bind(2) would reject two sockets with these bindings.
     func overlaps(_ other: HostPort) -> Bool { covers(other) || other.covers(self) }
 }
 
-/// A socket of the host that others can call: one that listens, or of UDP one that is connected to nobody.
+/// A server socket of the host: a listening TCP socket, or an unconnected UDP socket.
 struct BoundSocket: Hashable, Sendable {
     var port: HostPort
     var inode: UInt64
 
-    /// Those of the calling thread's network namespace.
+    /// The server sockets of the calling thread's network namespace.
     static func all(_ kind: PortProtocol) throws(Errno) -> [BoundSocket] {
-        // The kernel has another kind of table for it.
+        // The kernel's SCTP table has a different format.
         if kind == .sctp { return [] }
         let first = try text(of: kind.word, kind)
-        // A kernel without IPv6 has no second one.
+        // A kernel without IPv6 has no second table.
         var second = ""
         do throws(Errno) { second = try text(of: kind.word + "6", kind) } catch {
             if error != .noSuchFile { throw error }
@@ -49,7 +50,7 @@ struct BoundSocket: Hashable, Sendable {
         return all(first, second, kind, ipv6Only: ipv6Only(kind))
     }
 
-    /// Inodes of sockets that take no IPv4; none where the kernel cannot tell.
+    /// The inodes of IPv6-only sockets. Empty if the kernel cannot report them.
     private static func ipv6Only(_ kind: PortProtocol) -> Set<UInt64> {
         do throws(Errno) {
             var netlink = try NetlinkSocket(.sockets)
@@ -59,7 +60,7 @@ struct BoundSocket: Hashable, Sendable {
         }
     }
 
-    /// From the tables of proc_pid_net(5) for IPv4 and IPv6.
+    /// Parses the IPv4 and IPv6 tables of proc_pid_net(5).
     static func all(
         _ first: String, _ second: String, _ kind: PortProtocol, ipv6Only: Set<UInt64> = []
     ) -> [BoundSocket] {
@@ -67,8 +68,8 @@ struct BoundSocket: Hashable, Sendable {
         let numbers = Set(found.map(\.port.number))
         return found
             + rows(second, kind).map { socket in
-                // One of all IPv6 addresses has those of IPv4 too, unless it was told not to. The table does not say so. Where the
-                // kernel does not either: beside one of IPv4 it could not be otherwise.
+                // A wildcard IPv6 socket also covers IPv4 unless it is IPv6-only, which the table does not show. If
+                // netlink does not report it either, an IPv4 socket on the same port proves that it is IPv6-only.
                 let isApart = ipv6Only.contains(socket.inode) || numbers.contains(socket.port.number)
                 guard socket.port.binding == .everywhere, isApart else { return socket }
                 var apart = socket
@@ -89,7 +90,7 @@ struct BoundSocket: Hashable, Sendable {
         }
     }
 
-    /// The kernel prints each 32 bits of an address in network order as if they were a number of the machine's order.
+    /// The kernel prints each 32-bit word of a network-order address as if it were a host-order number.
     private static func binding(_ text: Substring) -> HostBinding? {
         let words = stride(from: 0, to: text.utf8.count, by: 8).compactMap { start in
             UInt32(text.dropFirst(start).prefix(8), radix: 16).map(UInt32.init(bigEndian:))
@@ -98,11 +99,11 @@ struct BoundSocket: Hashable, Sendable {
         guard words.count == 4 else { return nil }
         let value = words.reduce(UInt128(0)) { $0 << 32 | UInt128($1) }
         if value == 0 { return .everywhere }
-        // Programs in Java write an IPv4 address as ::ffff:127.0.0.1.
+        // Java programs bind IPv4 addresses in mapped form, such as ::ffff:127.0.0.1.
         return value >> 32 == 0xffff ? .ipv4(IPv4Address(value: words[3])) : .ipv6(IPv6Address(value: value))
     }
 
-    /// TCP_LISTEN; of UDP what is connected to nobody.
+    /// Whether the state is TCP_LISTEN or, for UDP, unconnected.
     private static func isWaiting(_ state: Substring, _ kind: PortProtocol) -> Bool {
         state == (kind == .tcp ? "0A" : "07")
     }
@@ -114,14 +115,14 @@ struct BoundSocket: Hashable, Sendable {
             let piece = try file.read(upTo: NetworkLimits.socketTablePieceBytes)
             if piece.isEmpty { break }
             bytes += piece
-            // Those that listen come first. After them there may be some hundred thousand connections.
+            // Listening sockets come first, and may be followed by hundreds of thousands of connections.
             if kind == .tcp, hasConnections(piece) { break }
             if bytes.count > NetworkLimits.socketTableBytes { throw .fileTooLarge }
         }
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// Whether a whole line of the piece is of a socket that does not listen.
+    /// Whether the chunk has a complete line for a socket that is not listening.
     private static func hasConnections(_ piece: [UInt8]) -> Bool {
         String(decoding: piece, as: UTF8.self).split(separator: "\n").dropFirst().contains { line in
             let fields = line.split(separator: " ")

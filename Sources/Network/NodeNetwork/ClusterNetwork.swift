@@ -3,9 +3,9 @@ public import LinuxSystem
 public import OverlayProtocol
 public import Primitives
 
-/// A machine's network as the cluster uses it, for as long as the node is a member.
+/// The cluster's interface to the machine's network, while the node is a member.
 public struct ClusterNetwork: Sendable {
-    /// Who and where this node is.
+    /// The node's identity and data path address.
     public struct Membership: Sendable {
         public var cluster: ClusterID
         public var node: NodeID
@@ -33,45 +33,47 @@ public struct ClusterNetwork: Sendable {
         self.membership = membership
     }
 
-    /// What other nodes seal with; goes to the managers as the node's overlay key.
+    /// The public key that other nodes use to reach this one. It is reported to the managers as the node's overlay key.
     public var publicKey: PublicKey { membership.keys.publicKey }
 
-    /// Makes or finds the node's namespace and has the data path started, unless it goes on from before. First of all calls.
+    /// Creates or reopens the node's namespace, and starts the data path unless it is still running. Call this first.
     public func start() async throws {
         try await machine.start()
         try await machine.join(membership)
     }
 
-    /// The managers are not listened to any more; tasks talk on with what they said last.
+    /// Stops following the managers. Tasks keep communicating based on the last view.
     public func stop() async { await machine.rest() }
 
-    /// The node leaves: nothing of the cluster's stays, and nothing at all where no plain container runs.
+    /// Removes the cluster's networks when the node leaves. If no plain container is running, removes all network
+    /// setup.
     public func removeAll() async throws { try await machine.leave() }
 
-    /// Takes over what the managers say of this node's networks; returns when the kernel is as it says.
+    /// Applies the managers' view of this node's networks, and returns once the kernel matches it.
     public func update(_ view: NetworkView) async throws { try await machine.update(view) }
 
-    /// Gives a container its interfaces, names and published ports, before its program starts.
+    /// Sets up a container's interfaces, DNS names and published ports before its program starts.
     ///
-    /// `containerPID`: a process in the container's network namespace. Waits some seconds for the managers' view of the
-    /// task's networks. An error leaves nothing behind.
+    /// `containerPID` is a process in the container's network namespace. Waits a few seconds for the managers' view of
+    /// the task's networks. On error, nothing is left behind.
     public func attach(task: ClusterTask, containerPID pid: Int32) async throws {
         try await machine.attach(task: task, containerPID: pid)
     }
 
-    /// What an attached task has on this node beside its addresses in the cluster's networks: nil where these are its way outside.
+    /// The task's address on the node-local bridge for tasks. Nil if it reaches the outside through a cluster network.
     public func loneAddress(of task: TaskID) async -> IPv4Address? { await machine.loneAddress(of: task) }
 
-    /// Takes a container's interfaces, names and ports away; one that was never attached is no error.
+    /// Removes a container's interfaces, DNS names and ports. It is no error if the container was never attached.
     public func detach(_ task: TaskID) async throws { try await machine.detach(task) }
 
-    /// Lets published ports lead to a task of this node, or not any more. Tasks that have a readiness begin without.
+    /// Adds a local task to the targets of its published ports, or removes it. Tasks with a readiness check start out
+    /// removed.
     public func admit(_ task: TaskID, _ isReady: Bool) async throws { try await machine.admit(task, isReady) }
 
-    /// Takes over the containers that an earlier run of the daemon attached: their names answer on the same ports at
-    /// once. Call right after `start`, with an empty list where there are none: until then the kernel's state is left
-    /// as it is. Tasks whose process has ended are left out. The first error is thrown after all was tried, and those that
-    /// could not be taken over are tried again with each repair.
+    /// Takes over the containers that an earlier daemon run attached. Their resolvers answer on the same ports at once.
+    /// Call this right after `start`, even with an empty list: until then the kernel's state is left untouched. Tasks
+    /// whose process has exited are skipped. The first error is thrown after all tasks were tried, and failed tasks are
+    /// retried with each repair.
     public func restore(_ earlier: [NodeNetwork.RunningTask]) async throws {
         try await machine.restore(tasks: earlier)
     }
@@ -84,14 +86,14 @@ public struct ClusterNetwork: Sendable {
 }
 
 extension NodeNetwork {
-    /// Of the cluster's networks that this node knows.
+    /// The subnets of the cluster networks that this node knows.
     public func clusterSubnets() -> [(subnet: IPv4Network, name: String)] {
         (part?.view?.networks ?? []).compactMap { network in
             network.allocation.map { ($0.subnet, network.spec.name) }
         }
     }
 
-    /// The node takes part in a cluster from now on.
+    /// Starts the cluster's networking on this node.
     func join(_ membership: ClusterNetwork.Membership) async throws {
         let threads = try started()
         if part?.isActive == true { return }
@@ -104,12 +106,12 @@ extension NodeNetwork {
         }
     }
 
-    /// Leaves a data path alone that does as it should since an earlier run.
+    /// Starts the data path, unless an earlier run left one with the same membership.
     private func serve(_ membership: ClusterNetwork.Membership, _ process: NetworkProcess) async throws {
         if process.has(.membership(membership)) { return }
         if process.isMember {
             process.drop(DutyName.membership)
-            // Its port may be the one that is wanted.
+            // Wait until the old membership is dropped, because the new one may need the same port.
             _ = try await process.counters()
         }
         process.take(.membership(membership), [SharedDescriptor(try NodeNetwork.bind(membership))])
@@ -129,10 +131,11 @@ extension NodeNetwork {
         }
     }
 
-    /// The node takes no part for a while, or the daemon ends: its tasks stay as they are.
+    /// Stops following the managers, temporarily or because the daemon exits. Tasks are left as they are.
     func rest() { part?.isActive = false }
 
-    /// The node is in no cluster, or not any more: nothing of one stays. Plain containers talk on.
+    /// Removes all cluster networking, because the node is not or no longer in a cluster. Plain containers stay
+    /// connected.
     public func leave() async throws {
         let threads = try started()
         for (id, local) in tasks where !local.isPlain { forget(id) }
@@ -142,7 +145,7 @@ extension NodeNetwork {
         virtualIPs = VirtualIPs(NetworkView(networks: [], endpoints: [], peers: []))
         let wasMember = threads.process.isMember
         for duty in [DutyName.membership, DutyName.view] { threads.process.drop(duty) }
-        // Whoever joins next may want the same port.
+        // Wait until the port is closed, because the next join may need it.
         if wasMember { _ = try? await threads.process.counters() }
         forgetUnclaimed()
         try viewFile.remove()
@@ -164,7 +167,7 @@ extension NodeNetwork {
         try await reconcile()
     }
 
-    /// - Returns: the view's bytes.
+    /// - Returns: the encoded view.
     private func publish(_ new: NetworkView) throws -> [UInt8] {
         let process = try started().process
         part?.take(new)

@@ -1,15 +1,15 @@
 import ClusterModel
 import Primitives
 
-/// What containers' interfaces are attached to, and how the links are named.
+/// The layer 2 segment that a container interface is attached to. It determines the link names.
 enum Segment: Hashable, Sendable {
-    /// A network of the cluster's, by its VNI.
+    /// A cluster network, by its VNI.
     case overlay(UInt32)
-    /// Of tasks that are in no network, or in Docker's `bridge`.
+    /// The node-local bridge for tasks that are in no network, or in Docker's `bridge`.
     case lone
-    /// A local network, by its subnet's first address: no two overlap.
+    /// A local network, identified by its subnet's first address, since subnets never overlap.
     case local(IPv4Address)
-    /// The LAN of an interface of the host's, without a bridge: the containers' namespaces alone have links there.
+    /// The LAN of a host interface. It has no bridge, and its links exist only in the containers' namespaces.
     case lan(String)
 
     var bridge: String {
@@ -21,7 +21,8 @@ enum Segment: Hashable, Sendable {
         }
     }
 
-    /// The outer end of a container's interface: named by network and address, so that no two that live together share it.
+    /// The name of the outer end of a container's veth. It contains the network and the address, so it is unique among
+    /// existing links.
     func link(to address: IPv4Address) -> String {
         let end = hexadecimal(address.value, digits: 8)
         return switch self {
@@ -32,11 +33,11 @@ enum Segment: Hashable, Sendable {
         }
     }
 
-    /// Whether a link is of local networks, of which this machine alone knows which there are.
+    /// Whether the link belongs to a local network, which only this machine knows about.
     static func isLocal(_ link: String) -> Bool { link.hasPrefix("lan") || link.hasPrefix("plain") }
 }
 
-/// A bridge with its way to other nodes, or to the host.
+/// A bridge, with its connection to other nodes or to the host.
 struct DesiredNetwork: Hashable, Sendable {
     struct Address: Hashable, Sendable {
         var address: IPv4Address
@@ -48,13 +49,13 @@ struct DesiredNetwork: Hashable, Sendable {
     var mtu: UInt32
     var addresses: [Address]
     var isInternal: Bool
-    /// Whose gateway is the host's, which reaches the containers at their addresses.
+    /// Set for a local network. The host is its gateway, and reaches the containers at their own addresses.
     var local: LocalNetwork?
-    /// Of a network whose containers have IPv6, too.
+    /// Set if the network has IPv6.
     var dualSubnet: DualSubnet?
 
     var bridge: String { segment.bridge }
-    /// The way to other nodes.
+    /// The VNI, if the network spans nodes.
     var vni: UInt32? {
         if case .overlay(let vni) = segment { vni } else { nil }
     }
@@ -71,15 +72,15 @@ struct DesiredEndpoint: Hashable, Sendable {
     var mac: MACAddress
     var prefixLength: UInt8
     var mtu: UInt32
-    /// The default route, where it leads through this interface.
+    /// The gateway, if the default route uses this interface.
     var gateway: IPv4Address?
-    /// Of a network whose containers have IPv6, too.
+    /// Set if the network has IPv6.
     var dualSubnet: DualSubnet?
-    /// In place of the address that follows from that of IPv4.
+    /// Overrides the IPv6 address derived from the IPv4 address.
     var givenIPv6: IPv6Address?
-    /// The default route of IPv6, where it leads through this interface.
+    /// The IPv6 gateway, if the IPv6 default route uses this interface.
     var ipv6Gateway: IPv6Address?
-    /// Set after the network's own settings.
+    /// Interface sysctls, applied after the network's own settings.
     var parameters: [InterfaceParameter] = []
 
     var link: String { segment.link(to: address) }
@@ -88,26 +89,27 @@ struct DesiredEndpoint: Hashable, Sendable {
     }
 }
 
-/// What the node's namespace should hold.
+/// The desired contents of the node's network namespace.
 struct DesiredState: Hashable, Sendable {
     var networks: [DesiredNetwork] = []
     var endpoints: [DesiredEndpoint] = []
-    /// On LANs of the host's.
+    /// The macvlan endpoints on the host's LANs.
     var lanEndpoints: [DesiredEndpoint] = []
-    /// Whether other links of the cluster's are left over; false until the managers have told which networks there are.
+    /// Whether unlisted cluster links may be treated as leftovers. False until the managers have sent their view.
     var isComplete = false
-    /// Links of containers that have ended: the kernel takes them away with the container's namespace.
+    /// Links of exited containers, which the kernel removes together with their namespaces.
     var departing: Set<String> = []
 
     var locals: [LocalNetwork] { networks.compactMap(\.local) }
 }
 
-/// A container that runs here.
+/// A container that runs on this node.
 struct LocalTask: Hashable, Sendable {
     enum Place: Hashable, Sendable {
-        /// In the cluster's networks that its task names.
+        /// In the cluster networks that its task lists.
         case cluster
-        /// In the node's own network for tasks, as those are that are in no other; beside the cluster's that its task names.
+        /// On the node-local bridge, like a task without networks, in addition to any cluster networks that its task
+        /// lists.
         case lone(IPv4Address)
         case plain(LocalContainer)
     }
@@ -119,14 +121,14 @@ struct LocalTask: Hashable, Sendable {
         if case .plain = place { true } else { false }
     }
 
-    /// Whether its interfaces may have kernel parameters of their own.
+    /// Whether the container may have per-interface sysctls.
     var hasParameters: Bool {
         if !task.spec.container.sysctls.isEmpty { return true }
         guard case .plain(let container) = place else { return false }
         return container.endpoints.contains { !$0.parameters.isEmpty }
     }
 
-    /// The cluster's and this machine's.
+    /// Both cluster networks and local networks.
     var networks: Set<NetworkID> {
         switch place {
         case .cluster, .lone: Set(task.networks.map(\.network))
@@ -141,12 +143,12 @@ func hexadecimal(_ value: UInt32, digits: Int) -> String {
 }
 
 extension DesiredState {
-    /// The state for a view of the cluster's networks, this node and the containers on it.
+    /// Computes the desired state from the view of the cluster's networks and this node's containers.
     ///
     /// - Parameters:
-    ///   - node: nil where it is in no cluster.
-    ///   - kept: networks whose bridges stay without a container.
-    ///   - lans: by the name of the configuration.
+    ///   - node: nil if the node is not in a cluster.
+    ///   - kept: networks whose bridges are kept even without containers.
+    ///   - lans: keyed by the name of the config-only network.
     init(
         view: NetworkView?, node: NodeID?, tasks: [TaskID: LocalTask], locals: [NetworkID: LocalNetwork] = [:],
         kept: Set<NetworkID> = [], lans: [String: ParentLAN] = [:]
@@ -193,7 +195,7 @@ extension DesiredState {
         where used.contains(network.id) || (network.isDefault && !used.isEmpty) {
             networks.append(DesiredNetwork(network))
         }
-        // The node itself is in the ingress network.
+        // Keep the ingress network, because the node itself is in it.
         leaveOutUnused(besides: byID.values.filter(\.spec.isIngress).compactMap { segments[$0.id] })
     }
 
@@ -212,7 +214,7 @@ extension DesiredState {
         hasOtherExit: Bool = false
     ) -> [DesiredEndpoint] {
         let exit = hasOtherExit ? nil : defaultNetwork(of: task, networks: networks)
-        // Clients of ports in host mode come by the gateway of an internal network, too.
+        // Clients of host-mode ports arrive through the gateway, even in an internal network.
         let hasClientsOutside = task.ports.contains { $0.mode == .host }
         let found: [DesiredEndpoint] = task.networks.enumerated().compactMap { index, attachment in
             guard let network = networks[attachment.network], let allocation = network.allocation,
@@ -228,7 +230,7 @@ extension DesiredState {
         return found.withOneIPv6Exit
     }
 
-    /// The first network with a way outside; the ingress network only where there is no other; else the first.
+    /// The network for the default route: the first external one other than ingress, else ingress, else the first.
     static func defaultNetwork(of task: ClusterTask, networks: [NetworkID: Network]) -> NetworkID? {
         let attached = task.networks.compactMap { networks[$0.network] }
         let outward = attached.filter { !$0.spec.isInternal }
@@ -244,7 +246,7 @@ extension DesiredEndpoint {
             gateway: NetworkLimits.localGateway)
     }
 
-    /// Of a plain container in a network of the cluster's; nil where that has no subnet yet.
+    /// The endpoint of a plain container in a cluster network. Nil if the network has no subnet yet.
     init?(_ task: TaskID, _ endpoint: LocalEndpoint, in network: Network, _ segment: Segment?) {
         guard let allocation = network.allocation, let segment else { return nil }
         self.init(
@@ -273,8 +275,8 @@ extension DesiredNetwork {
             segment: .overlay(allocation.vni), mac: DesiredNetwork.gatewayMAC(node: node, vni: allocation.vni),
             mtu: UInt32(allocation.mtu), addresses: [gateway], isInternal: network.spec.isInternal,
             dualSubnet: network.dualSubnet)
-        // The node speaks on the ingress network with other nodes' tasks, so its address and MAC there are an
-        // endpoint's; containers here find the gateway at the same interface.
+        // The node talks to other nodes' tasks on the ingress network, so it has an endpoint's address and MAC there.
+        // Local containers find the gateway on the same interface.
         if network.spec.isIngress, let own = allocation.nodeAddresses[node] {
             mac = MACAddress(container: own)
             addresses = [
@@ -283,7 +285,8 @@ extension DesiredNetwork {
         }
     }
 
-    /// The bridge has no address: the gateway's is the host's, for which it answers. Its MAC stays when the node joins a cluster.
+    /// The bridge of a local network has no address: the host has the gateway address, and the bridge answers ARP for
+    /// it. Its MAC does not change when the node joins a cluster.
     init(_ network: LocalNetwork) {
         self.init(
             segment: .local(network.subnet.address), mac: MACAddress(container: network.gateway), mtu: network.mtu,
@@ -297,7 +300,7 @@ extension DesiredNetwork {
             isInternal: false)
     }
 
-    /// The node's own MAC of a gateway: locally administered, and not of the containers' prefix 02:42.
+    /// The node's gateway MAC in a network: locally administered, and outside the containers' prefix 02:42.
     static func gatewayMAC(node: NodeID, vni: UInt32) -> MACAddress {
         let folded = UInt32(truncatingIfNeeded: node.value ^ node.value >> 32 ^ node.value >> 64 ^ node.value >> 96)
         return MACAddress(value: 0x0253_0000_0000 | UInt64(folded ^ vni &* 0x9e37_79b9))

@@ -3,14 +3,15 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Lets clients go that the kernel still leads to tasks which serve no more. On a thread of its own: to read through
-/// some hundred thousand flows takes the kernel a few tenths of a second.
+/// Deletes conntrack flows that still point to tasks that no longer serve. It has its own thread, because the kernel
+/// takes a few tenths of a second to list several hundred thousand flows.
 final class FlowSweeper: Sendable {
     private struct State {
         var wanted = PortTable()
-        /// What the rules are about to be: they change before `wanted` does.
+        /// The upcoming port table. The rules change before `wanted` does.
         var announced = PortTable()
-        /// What the flows were last compared with; nil until they were, since tasks may have gone before this run.
+        /// The port table of the last sweep. Nil before the first sweep, because tasks may have exited before this
+        /// daemon run.
         var swept: PortTable?
         var isSweeping = false
         var failure: String?
@@ -28,13 +29,13 @@ final class FlowSweeper: Sendable {
 
     deinit { thread.stop() }
 
-    /// Why flows could not be compared; tried again with the next repair.
+    /// The error of the last sweep. The sweep is retried with the next repair.
     var failure: String? { state.withLock { $0.failure } }
 
-    /// To be called before the rules change.
+    /// Call before the rules change.
     func announce(_ ports: PortTable) { state.withLock { $0.announced = ports } }
 
-    /// To be called whenever the rules are as `ports` says; returns at once.
+    /// Call whenever the rules match `ports`. Returns at once.
     func follow(_ ports: PortTable) {
         let begins = state.withLock { state in
             state.wanted = ports
@@ -47,7 +48,8 @@ final class FlowSweeper: Sendable {
 
     private func work() {
         while let (wanted, swept) = next() {
-            // No flow to a target that has gone is younger then: what is not answered by now is not about to be.
+            // After this delay every flow to a removed target is at least that old, so an unanswered one will stay
+            // unanswered.
             usleep(NetworkLimits.sweepDelayMicroseconds)
             do {
                 try thread.inside(namespace) { try sweep(wanted, former: swept, Redirections.node) }
@@ -71,20 +73,20 @@ final class FlowSweeper: Sendable {
         }
     }
 
-    /// In the calling thread's namespace, whose rules `redirections` tells.
+    /// Sweeps the calling thread's namespace. `redirections` gives that namespace's rules for a port table.
     private func sweep(
         _ wanted: PortTable, former: PortTable?, _ redirections: (PortTable) -> Redirections
     ) throws {
         let (now, before) = (redirections(wanted), former.map(redirections))
         if let before, !now.strand(flowsOf: before) { return }
-        // There may be many connections: they matter only where a node is lost.
+        // TCP connections may be numerous, and need sweeping only when a node is lost.
         let transports = [TrackedFlow.udp] + (now.strandConnections(of: before) ? [TrackedFlow.tcp] : [])
         do throws(Errno) {
             var links = try NetlinkSocket()
             let local = Set(try links.addresses().map(\.address))
             var flows = try NetlinkSocket(.netfilter)
             let stale = try flows.openFlows(of: transports) { now.isStale($0, local: local) }
-            // Meanwhile there may be new targets, with flows of their own.
+            // Spare the flows of targets that were added in the meantime.
             let later = state.withLock { [$0.wanted, $0.announced] }.map(redirections)
             try flows.forget(stale.filter { entry in later.allSatisfy { $0.isStale(entry.flow, local: local) } })
         } catch {

@@ -1,22 +1,24 @@
 import LinuxSystem
 
-/// What the kernel takes for a part of a connection where it translates addresses (conntrack).
+/// Conntrack settings for the namespaces that translate addresses.
 ///
-/// Segments beyond the receiver's window, as a network delivers them late or twice, are none to it: it leaves their addresses as they
-/// are, and whoever gets one knows no such connection, and resets it. Told to be liberal it translates them, too, and TCP sees to them.
+/// By default conntrack treats TCP segments outside the receiver's window, such as late or duplicated ones, as invalid
+/// and does not translate them. Their receiver then knows no such connection and resets it. With `tcp_be_liberal` they
+/// are translated too, and TCP handles them.
 ///
-/// It also forgets connections that are silent, and with them where their packets go. Its usual timeouts are shorter than what clients
-/// wait for:
+/// Conntrack also expires idle connections, and with them their translation. Its default timeouts are shorter than
+/// clients are prepared to wait:
 ///
-/// | state | usual | here | who is silent |
+/// | state | default | here | idle party |
 /// | --- | --- | --- | --- |
-/// | close_wait | 1 min | 5 d, as established | a server that works on an answer after its client has closed its sending side |
-/// | fin_wait, last_ack | 2 min, 30 s | 5 min | TCP between two attempts to repeat lost data: up to 2 min |
+/// | close_wait | 1 min | 5 d, as established | a server that is still working after its client has half-closed |
+/// | fin_wait, last_ack | 2 min, 30 s | 5 min | TCP between two retransmissions: up to 2 min |
 /// | UDP in both directions | 2 min | 5 min | an idle client (RFC 4787 section 4.3) |
 ///
-/// A single datagram is remembered for the usual 30 s: where a service gets thousands of them each second, the table would be full.
+/// A single datagram keeps the default of 30 s. Otherwise a service that gets thousands per second would fill the
+/// table.
 enum FlowTracking {
-    /// Of each namespace; there once rules have asked for it. Longer timeouts are right, too.
+    /// These are per namespace, and exist once a rule there uses conntrack. Longer timeouts are accepted too.
     static let settings: [KernelSetting] =
         [KernelSetting(liberalPath, "1", isOptional: true)]
         + [
@@ -27,21 +29,22 @@ enum FlowTracking {
     private static let folder = "/proc/sys/net/netfilter/nf_conntrack_"
     fileprivate static let liberalPath = folder + "tcp_be_liberal"
 
-    /// In the calling thread's namespace. Nothing else is to fail where it is refused.
+    /// Applies the settings in the calling thread's namespace. Errors are ignored, so that nothing else fails because
+    /// of them.
     static func adapt() {
         for setting in settings where setting.difference != nil { try? setting.apply() }
     }
 }
 
-/// In the host's namespace the settings are everybody's.
+/// In the host's namespace the settings affect all programs, so their previous values are recorded.
 extension KernelNetwork {
-    /// There once a setting was changed: a line with the path and the former value of each.
+    /// A file that exists once a setting was changed, with one line per setting: its path and previous value.
     private var trackingRecord: String { folder + "/host-tracking" }
 
     private func formerTracking() throws -> [String: String] {
         guard File.exists(trackingRecord) else { return [:] }
         let lines = try File.readText(trackingRecord).split(separator: "\n").map { $0.split(separator: " ") }
-        // An empty file is of versions that changed this setting only.
+        // An empty file was written by a version that changed only this setting.
         if lines.isEmpty { return [FlowTracking.liberalPath: "0"] }
         var former: [String: String] = [:]
         for words in lines where words.count == 2 { former[String(words[0])] = String(words[1]) }
@@ -53,12 +56,12 @@ extension KernelNetwork {
         guard !changing.isEmpty, var former = try? formerTracking() else { return }
         for setting in changing where former[setting.path] == nil { former[setting.path] = setting.present }
         let record = former.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)\n" }.joined()
-        // First the record, so that a crash changes nothing for ever.
+        // Write the record first, so that the change can be undone even after a crash.
         guard (try? File.replace(trackingRecord, with: Array(record.utf8))) != nil else { return }
         FlowTracking.adapt()
     }
 
-    /// Puts back what was changed.
+    /// Restores the previous values.
     func restoreTracking() throws {
         for (path, value) in try formerTracking().sorted(by: { $0.key < $1.key }) {
             try KernelSetting(path, value, isOptional: true).apply()

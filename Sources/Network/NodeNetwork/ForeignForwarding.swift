@@ -1,18 +1,18 @@
-/// Other programs' rules that cut what the node's containers send to the outside.
+/// Handles other programs' firewall rules that block the containers' outbound traffic.
 enum ForeignForwarding {
     fileprivate struct Chain {
         var table: String
-        /// The kernel lets the table's program alone change it (`flags owner`), as firewalld 2.2 and later ask for.
+        /// Whether only the table's owner may change it (`flags owner`), which firewalld 2.2 and later request.
         var isOwned: Bool
         var name: String
         var isForwarding = false
         var drops = false
-        /// Our own rules in it, with their handles.
+        /// Our own rules in the chain, with their handles.
         var own: [(rule: String, handle: String)] = []
-        /// In their order.
+        /// All rules, in order.
         var rules: [String] = []
 
-        /// Whether a rule that begins so accepts before anything else decides.
+        /// Whether an accept rule that starts with `match` comes before any unconditional verdict.
         func accepts(_ match: String) -> Bool {
             rules.prefix { !ForeignForwarding.isFinal($0) }
                 .contains { $0.hasPrefix(match) && $0.contains("accept") }
@@ -21,10 +21,10 @@ enum ForeignForwarding {
 
     static let comment = "swarm"
     private static let ownTables = Set([AddressFamily.ipv4, .ipv6].flatMap { [$0.table, $0.forwardingTable] })
-    /// Whose rules see IPv4 packets on their way through.
+    /// The nftables families whose rules see forwarded IPv4 packets.
     private static let families = ["ip", "inet"]
 
-    /// Whether another program decides about what is forwarded.
+    /// Whether another program filters forwarded packets.
     static func isDecided(_ ruleset: String) -> Bool {
         parse(ruleset).contains { chain in
             chain.isForwarding && (chain.drops || chain.rules.count > chain.own.count)
@@ -36,13 +36,15 @@ enum ForeignForwarding {
         transactions(ruleset, families: families).flatMap { $0 }
     }
 
-    /// The same, apart for each chain: what one program forbids must not keep another's chain closed.
+    /// Like `additions`, with one transaction per chain, so that a rejected change to one chain does not block the
+    /// others.
     static func transactions(_ ruleset: String, families: [String] = ForeignForwarding.families) -> [[String]] {
         targets(parse(ruleset, families)).filter { !$0.isOwned }.map { chain in
             ["iifname", "oifname"].flatMap { side -> [String] in
                 let match = "\(side) \"\(NetworkLimits.hostLink)\""
                 if chain.accepts(match) { return [] }
-                // One of ours that a later rule of somebody else stands before has no effect any more.
+                // Our existing rule has no effect if another program has inserted a final rule before it, so replace
+                // it.
                 let stale = chain.own.filter { $0.rule.hasPrefix(match) }
                 return stale.map { "delete rule \(chain.table) \(chain.name) handle \($0.handle)" } + [
                     "insert rule \(chain.table) \(chain.name) \(match) accept comment \"\(comment)\""
@@ -51,8 +53,8 @@ enum ForeignForwarding {
         }.filter { !$0.isEmpty }
     }
 
-    /// Tables that may drop what containers send, and that only their own program can change, for people. One that has a
-    /// rule for the node's link was told what to do with it.
+    /// Warnings about tables that may drop container traffic and that only their owner can change. A table with a rule
+    /// for the node's link is taken as already configured.
     static func closedTables(_ ruleset: String) -> [String] {
         let chains = parse(ruleset)
         let link = "\"\(NetworkLimits.hostLink)\""
@@ -64,14 +66,14 @@ enum ForeignForwarding {
         }
     }
 
-    /// Commands that take our rules out of other programs' chains.
+    /// Commands that remove our rules from other programs' chains.
     static func removals(_ ruleset: String) -> [String] {
         parse(ruleset).filter { !$0.isOwned }.flatMap { chain in
             chain.own.map { "delete rule \(chain.table) \(chain.name) handle \($0.handle)" }
         }
     }
 
-    /// A rule without a condition that ends the chain: what follows it is never reached.
+    /// Whether the rule is an unconditional verdict, which makes all later rules unreachable.
     fileprivate static func isFinal(_ rule: String) -> Bool {
         let verdict = verdict(rule)
         return ["drop", "return", "accept"].contains(verdict) || verdict.hasPrefix("reject")
@@ -83,7 +85,7 @@ enum ForeignForwarding {
         return text.hasPrefix("counter ") ? String(text.dropFirst("counter ".count)) : text
     }
 
-    /// Docker's chain for its users where there is one, since Docker rewrites FORWARD; else the chain that drops.
+    /// The chains to insert into: DOCKER-USER if it exists, because Docker rewrites FORWARD, else the chain that drops.
     private static func targets(_ chains: [Chain]) -> [Chain] {
         chains.filter { $0.isForwarding && $0.drops }.map { chain in
             chains.first { $0.table == chain.table && $0.name == "DOCKER-USER" } ?? chain
@@ -101,7 +103,7 @@ enum ForeignForwarding {
                 table = "\(words[1]) \(words[2])"
                 isOwned = false
             } else if words.first == "flags", chains.last?.table != table {
-                // `flags owner,persist`; a set's flags come later, or say other things.
+                // The table's flags, such as `flags owner,persist`. A set's flags come later or have other values.
                 isOwned = isOwned || words.dropFirst().joined().split(separator: ",").contains("owner")
             } else if words.first == "chain", words.count > 1 {
                 chains.append(Chain(table: table, isOwned: isOwned, name: String(words[1])))
@@ -127,7 +129,7 @@ extension ForeignForwarding.Chain {
         if text.contains("comment \"\(ForeignForwarding.comment)\""), let handle = text.split(separator: " ").last {
             own.append((text, String(handle)))
         }
-        // Only what drops whatever comes: a rule with a condition of its own is somebody's intent.
+        // Count only unconditional drops. A conditional rule is an administrator's deliberate choice.
         let verdict = ForeignForwarding.verdict(text)
         if verdict == "drop" || verdict.hasPrefix("reject") { drops = true }
     }

@@ -2,25 +2,25 @@ import LinuxSystem
 import Nftables
 import Primitives
 
-/// What the host forwards between its interfaces. Containers need that on; the machine may be no router beside.
+/// The host's IPv4 forwarding policy. Containers need forwarding, but that must not turn the machine into a router.
 ///
-/// Each link has a setting of its own, and the kernel asks that of the link that a packet comes in by. So `ip_forward`,
-/// which sets all of them, stays off: who turns it on, as Docker, libvirt or a VPN do, finds it off, takes the measures
-/// that belong to it (Docker: FORWARD's policy DROP), and is known by it.
+/// Each link has its own forwarding setting, and the kernel checks that of the incoming link. So `ip_forward`, which
+/// sets all of them, stays off. A program that enables it, such as Docker, libvirt or a VPN, then finds it off and
+/// takes its usual precautions (Docker sets the FORWARD policy to DROP), and swarmd can detect that it did.
 enum HostForwarding: Hashable, Sendable {
-    /// Somebody else has made the host a router: what passes is up to them.
+    /// Another program has made the host a router, and controls what is forwarded.
     case everything
-    /// What containers send and get, and what comes in by these links, which forwarded before.
+    /// Forward only container traffic, and traffic from the given links, which already forwarded before.
     case containers(besides: [String])
 
-    /// The links that were changed, to be put back.
+    /// The state before the link settings were changed, for restoring it.
     struct Record: Hashable {
-        /// Settings end with the boot that they were made in.
+        /// The boot id. Settings do not survive a reboot.
         var boot: String
-        /// Those that forwarded before.
+        /// The links that already forwarded.
         var links: [String]
 
-        /// A version before this one turned on `ip_forward` itself, and wrote down that it had been off.
+        /// The record of an older version, which enabled `ip_forward` itself and noted that it had been off.
         static let former = "0"
 
         var text: String { ([boot] + links).joined(separator: "\n") }
@@ -36,24 +36,24 @@ enum HostForwarding: Hashable, Sendable {
         }
     }
 
-    /// What follows from the settings; `forwarding` are the links that forward now.
+    /// Derives the policy from the current settings. `forwarding` lists the links that forward now.
     static func decide(
         isRouter: Bool, isDecidedByOthers: Bool, forwarding: [String], record: Record?, boot: String
     ) -> HostForwarding {
         guard isRouter else {
             return .containers(besides: record?.boot == boot ? record?.links ?? [] : forwarding)
         }
-        // One that a version of before has made a router is none, unless others have come to count on it.
+        // If an older version enabled `ip_forward`, the host is not a router, unless other programs now rely on it.
         return record?.boot == Record.former && !isDecidedByOthers ? .containers(besides: []) : .everything
     }
 
-    /// Names that nft(8) takes as they are: the kernel allows quotes and asterisks too.
+    /// Whether nft(8) takes the link name literally. The kernel also allows quotes and asterisks.
     static func isPlain(_ link: String) -> Bool {
         link.utf8.allSatisfy { $0.isLetterOrDigit || "-._".utf8.contains($0) }
     }
 }
 
-/// The settings and the rules for it, all in the host's namespace.
+/// Forwarding settings and rules, all in the host's namespace.
 extension KernelNetwork {
     private static let router = "/proc/sys/net/ipv4/ip_forward"
     private static let links = "/proc/sys/net/ipv4/conf"
@@ -62,10 +62,10 @@ extension KernelNetwork {
 
     private static func isOn(_ path: String) -> Bool { (try? File.readText(path))?.first == "1" }
 
-    /// Whether somebody has made the host a router.
+    /// Whether `ip_forward` is on.
     static var isRouter: Bool { isOn(router) }
 
-    /// Every link's own setting, and that of links to come.
+    /// The forwarding setting of every link, and the default for new links.
     private func linkSettings() throws -> [(link: String, setting: KernelSetting)] {
         try File.names(in: KernelNetwork.links).filter { $0 != "all" && $0 != "lo" }.sorted().map { link in
             (link, KernelSetting("\(KernelNetwork.links)/\(link)/forwarding", "1", isOptional: true))
@@ -77,8 +77,8 @@ extension KernelNetwork {
         return HostForwarding.Record(text: try File.readText(recordFile))
     }
 
-    /// Lets the host forward what is the containers' and, unless it is a router by somebody's will, nothing else.
-    /// `isFirst`: whether nothing of an earlier run is here but perhaps a record of another boot.
+    /// Makes the host forward container traffic, and nothing else unless it was deliberately made a router. `isFirst`
+    /// means that nothing is left of an earlier run, except perhaps a record from another boot.
     func forwardForContainers(isFirst: Bool) throws {
         let boot = try File.readText("/proc/sys/kernel/random/boot_id").split(separator: "\n").joined()
         var record = try record()
@@ -94,7 +94,8 @@ extension KernelNetwork {
             try remove(.forwarding)
             return try File.remove(recordFile)
         }
-        // First the rules, so that nothing slips through, and the record, so that a crash changes nothing for ever.
+        // Set the rules first, so that no packet slips through, then the record, so that the change can be undone after
+        // a crash.
         try apply(Rulesets.forwarding(besides: links.filter(HostForwarding.isPlain)), to: .forwarding)
         if isRouter { try File.writeValue(KernelNetwork.router, "0") }
         let new = HostForwarding.Record(boot: boot, links: links)
@@ -102,7 +103,7 @@ extension KernelNetwork {
         for (_, setting) in settings where setting.difference != nil { try setting.apply() }
     }
 
-    /// Puts back what was changed, unless the host is a router by now.
+    /// Restores the previous settings, unless the host has become a router.
     func restoreForwarding() throws {
         if let record = try record(), !KernelNetwork.isRouter {
             for (link, setting) in try linkSettings() where !record.links.contains(link) {
@@ -118,7 +119,7 @@ extension KernelNetwork {
         forwarding = Forwarding(decision: decision, refused: count, refusedBefore: forwarding.refused)
     }
 
-    /// Returns when the kernel's state is to be looked at again: after a while, or when the host becomes a router.
+    /// Returns when the next repair is due: after the repair interval, or when the host's forwarding setting changes.
     func waitUntilDue() async {
         for _ in 0..<NetworkLimits.repairSeconds / NetworkLimits.routerPollSeconds {
             try? await Task.sleep(for: .seconds(NetworkLimits.routerPollSeconds))
@@ -127,13 +128,13 @@ extension KernelNetwork {
         }
     }
 
-    /// Links that do not let containers' packets in, for people.
+    /// Messages about links that do not forward container traffic.
     func forwardingLinkDifferences() throws -> [String] {
         guard case .containers? = forwarding.decision, !KernelNetwork.isRouter else { return [] }
         return try linkSettings().compactMap(\.setting.difference)
     }
 
-    /// What is not as it should be, and what others may miss, for people.
+    /// Messages about wrong forwarding settings, and about other traffic that was dropped.
     func forwardingDifferences() throws -> [String] {
         let last = forwarding
         guard case .containers? = last.decision, !KernelNetwork.isRouter else { return [] }

@@ -1,13 +1,13 @@
 import LinuxSystem
 public import Primitives
 
-/// A value below /proc/sys of the calling thread's network namespace.
+/// A sysctl value under /proc/sys in the calling thread's network namespace.
 struct KernelSetting: Hashable {
     var path: String
     var value: String
-    /// Not in every kernel: one without IPv6 or br_netfilter lacks theirs.
+    /// Whether the setting may be missing, as in a kernel without IPv6 or br_netfilter.
     var isOptional = false
-    /// The value is a number, and a larger one is right, too.
+    /// Whether the value is a numeric minimum, so that a larger one is also correct.
     var isLeast = false
 
     init(_ path: String, _ value: String, isOptional: Bool = false, isLeast: Bool = false) {
@@ -17,7 +17,7 @@ struct KernelSetting: Hashable {
         self.isLeast = isLeast
     }
 
-    /// What the kernel has; nil where it cannot be read.
+    /// The kernel's current value, or nil if it cannot be read.
     var present: String? {
         (try? File.readText(path))?.split(whereSeparator: \.isWhitespace).first.map(String.init)
     }
@@ -31,7 +31,7 @@ struct KernelSetting: Hashable {
         }
     }
 
-    /// How the kernel differs from it, for people; nil when it does not.
+    /// A message if the kernel's value differs, else nil.
     var difference: String? {
         if isOptional, !File.exists(path) { return nil }
         let present = present
@@ -41,12 +41,12 @@ struct KernelSetting: Hashable {
 }
 
 extension NodeNetwork {
-    /// The host's link to its containers. Its addresses are theirs to call, and no other machine's.
+    /// The host's link to its containers. Only they can reach its addresses; other machines cannot.
     public static let hostLink = NetworkLimits.hostLink
-    /// Where programs of the host answer tasks, whatever networks these are in.
+    /// The address at which tasks in any network reach programs on the host.
     public static let hostAddress = NetworkLimits.hostAddress
 
-    /// What the host has a route to, but for the default one and those to its containers.
+    /// The destinations of the host's routes, except for the default route and routes to its containers.
     public static func hostSubnets() throws(Failure) -> [IPv4Network] {
         do throws(Errno) {
             var netlink = try NetlinkSocket()
@@ -56,7 +56,7 @@ extension NodeNetwork {
     }
 }
 
-/// The way from the node's namespace to the host: a veth pair and the settings of both sides.
+/// The veth pair between the node's namespace and the host, and the settings on both sides.
 extension KernelNetwork {
     private static let hostSettings: [KernelSetting] = {
         let link = "/proc/sys/net/ipv4/conf/\(NetworkLimits.hostLink)"
@@ -69,7 +69,7 @@ extension KernelNetwork {
         var settings = [KernelSetting("/proc/sys/net/ipv4/ip_forward", "1")]
         for scope in ["all", "default"] {
             settings.append(KernelSetting("/proc/sys/net/ipv4/conf/\(scope)/rp_filter", "0"))
-            // What routes for containers must not tell them of shorter ways that do not exist.
+            // Send no ICMP redirects to containers: the shorter paths that they would announce do not exist.
             settings.append(KernelSetting("/proc/sys/net/ipv4/conf/\(scope)/send_redirects", "0"))
         }
         // Bridges and their ports have IPv6 where a network has it: see `followIPv6`.
@@ -82,7 +82,7 @@ extension KernelNetwork {
         return settings
     }()
 
-    /// Makes or repairs the link and the settings; what is there as it should be stays.
+    /// Creates or repairs the link and the settings. Anything already correct is left alone.
     func connect() throws {
         var netlink = try NetlinkSocket()
         let isFirst = try netlink.link(named: NetworkLimits.hostLink) == nil
@@ -121,7 +121,7 @@ extension KernelNetwork {
 
     // MARK: Local networks
 
-    /// What the host has so that it is local networks' gateway: their addresses, and routes to their containers.
+    /// The gateway addresses and container routes that the host needs as the gateway of local networks.
     private struct HostReach {
         var addresses: Set<LinkAddress>
         var routes: Set<NetworkRoute>
@@ -135,7 +135,7 @@ extension KernelNetwork {
                 })
         }
 
-        /// What is there, but for the link's own address and routes of others.
+        /// Reads the current state, without the link's own address and other programs' routes.
         init(_ netlink: inout NetlinkSocket, link: Int32) throws(Errno) {
             addresses = Set(
                 try netlink.addresses().filter { $0.link == link && $0.address != NetworkLimits.hostAddress })
@@ -144,7 +144,7 @@ extension KernelNetwork {
         }
     }
 
-    /// Lets the host reach the containers of these networks, and be reached at their gateways. Called in the host's namespace.
+    /// Gives the host routes to these networks and their gateway addresses. Called in the host's namespace.
     func reach(_ locals: [LocalNetwork]) throws {
         var netlink = try NetlinkSocket()
         guard let link = try netlink.link(named: NetworkLimits.hostLink)?.index else { return }
@@ -153,7 +153,7 @@ extension KernelNetwork {
         for address in present.addresses.subtracting(wanted.addresses) {
             try netlink.perform(.removeAddress(address))
         }
-        // A route names its source, which has to be there.
+        // Add addresses first, because a route's source address must exist.
         for address in wanted.addresses.subtracting(present.addresses) { try netlink.perform(.addAddress(address)) }
         for route in wanted.routes where !present.routes.contains(route) { try netlink.perform(.setRoute(route)) }
     }
@@ -172,7 +172,7 @@ extension KernelNetwork {
             }.sorted()
     }
 
-    /// The bridge of a local network answers for its gateway, at once.
+    /// The bridge of a local network answers ARP for its gateway, without delay.
     static func settings(of network: DesiredNetwork) -> [KernelSetting] {
         guard network.local != nil else { return [] }
         return [
@@ -183,23 +183,23 @@ extension KernelNetwork {
 
     // MARK: Differences
 
-    /// What of the host's side is not as it should be. Called in the host's namespace.
+    /// Messages about deviations on the host's side. Called in the host's namespace.
     func hostDifferences(_ locals: [LocalNetwork]) throws -> [String] {
         try linkDifferences(locals) + forwardingDifferences()
     }
 
-    /// The same of the way to the containers.
+    /// Messages about deviations of the host's link to the containers.
     func linkDifferences(_ locals: [LocalNetwork]) throws -> [String] {
         try differences(of: NetworkLimits.hostLink, NetworkLimits.hostAddress) + reachDifferences(locals)
             + KernelNetwork.differences(ofLinks: KernelNetwork.hostSettings + FlowTracking.settings)
     }
 
-    /// A link that is missing is told as such, not by each of its settings.
+    /// Skips the settings of missing links, which are reported once as missing.
     static func differences(ofLinks settings: [KernelSetting]) -> [String] {
         settings.filter { File.exists($0.path) }.compactMap(\.difference)
     }
 
-    /// What of the node's side is not as it should be. Called in the node's namespace.
+    /// Messages about deviations on the node's side. Called in the node's namespace.
     func nodeDifferences() throws -> [String] {
         var netlink = try NetlinkSocket()
         var found = try differences(of: NetworkLimits.uplink, NetworkLimits.nodeAddress)

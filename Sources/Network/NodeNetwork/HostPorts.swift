@@ -4,10 +4,11 @@ import Nftables
 import Primitives
 import Synchronization
 
-/// Which ports of the host are taken, by containers or by others.
+/// Tracks which host ports are in use, by containers or by other programs.
 extension NodeNetwork {
-    /// Fails where a port that a container publishes at this host belongs to somebody else here. What a service publishes on all nodes is
-    /// left to whoever has it: else one node with such a program would keep a service from running on all.
+    /// Throws if a host-mode port of the container is already in use on this host. Ingress ports are not checked and
+    /// stay with their current user: otherwise one node with such a program would keep a service from running on all
+    /// nodes.
     func checkPorts(of local: LocalTask) async throws {
         for port in local.task.ports where port.publishedPort != 0 && port.mode == .host {
             guard let binding = port.binding else {
@@ -16,7 +17,7 @@ extension NodeNetwork {
                     "\(local.title): host address \(port.hostAddress ?? "") of port \(port.title) is not an IP address")
             }
             guard let owner = try await owner(of: port, at: binding, for: local) else { continue }
-            // What Docker's clients look for.
+            // Docker clients match this text.
             let bind = "Bind for \(binding.place(port.publishedPort)) failed: port is already allocated"
             throw Failure(
                 .alreadyExists,
@@ -27,7 +28,8 @@ extension NodeNetwork {
 
     private func owner(of port: PortConfig, at binding: HostBinding, for local: LocalTask) async throws -> String? {
         if let other = holder(of: port, at: binding, except: local.task.id) { return other.title }
-        // Its clients would meet the container on this node, and the container's the service's tasks. One address of IPv4 can be apart.
+        // The service's clients would reach the container on this node, and vice versa. Only a binding to a single IPv4
+        // address can coexist.
         if local.isPlain, binding.ipv4Address == nil, let service = service(with: port) { return "service \(service)" }
         let wanted = HostPort(protocol: port.protocol, number: port.publishedPort, binding: binding)
         let threads = try started()
@@ -51,24 +53,24 @@ extension NodeNetwork {
         }
     }
 
-    /// A service that publishes the port on all nodes.
+    /// The name of a service that publishes the port on all nodes, if any.
     private func service(with port: PortConfig) -> String? {
         part?.view?.endpoints.first { endpoint in
             endpoint.ports.contains { $0.publishedPort == port.publishedPort && $0.protocol == port.protocol }
         }?.serviceName
     }
 
-    /// A port of this host that nobody has: the first of `range`, or any of those that programs get where it is nil.
+    /// Finds a free host port: the first in `range` or, if that is nil, any ephemeral port.
     ///
     /// - Parameters:
-    ///   - binding: where on the host.
-    ///   - taken: given out a moment ago, and not published yet.
+    ///   - binding: the host address.
+    ///   - taken: ports that are reserved but not published yet.
     public func freePort(
         _ kind: PortProtocol, at binding: HostBinding, in range: ClosedRange<UInt16>?, except taken: Set<UInt16>
     ) async throws -> UInt16 {
         let threads = try started()
         let all = range ?? NetworkLimits.freePorts
-        // Not always the same first: who had it a moment ago may still be called.
+        // Start at a random port, because clients may still connect to a recently released one.
         let start = range == nil ? UInt16.random(in: all) : all.lowerBound
         let bound = try await threads.thread.run { PortOwner.all(protocol: kind) }
         let candidates = Array(start...all.upperBound) + Array(all.lowerBound..<start)
@@ -91,16 +93,16 @@ extension PortConfig {
     fileprivate var title: String { "\(publishedPort)/\(`protocol`.word)" }
 }
 
-/// What is remembered of published ports.
+/// The state of published ports.
 struct HostPortState {
     var claims: PortClaims
     var numbers: InnerPorts
-    /// Services' ports that are others' here, as people know.
+    /// Service ports whose conflict with another user of the port has been reported.
     var reported: Set<HostPort> = []
 }
 
 extension KernelNetwork {
-    /// On the network thread, in the host's namespace.
+    /// Runs on the network thread, in the host's namespace.
     func claim(_ ports: PortTable) -> PortTable {
         let (table, news) = hostPorts.withLock { state in
             var current = state ?? formerPorts()
@@ -122,26 +124,26 @@ extension KernelNetwork {
         return HostPortState(claims: PortClaims(rules), numbers: InnerPorts(rules, relays: process.ledRelays))
     }
 
-    /// The host's rules lead to the ports that were claimed last, and the network process was told so.
+    /// Records that the host's rules match the last claimed ports, and that the network process was sent the relays.
     ///
-    /// - Returns: the table that the process is to follow, for ``relaysFollowed(_:)``; nil where it gives up no port.
+    /// - Returns: the round to pass to ``relaysFollowed(_:)``, or nil if the process has no port to release.
     func hostFollowed(relaysChanged: Bool, isRepair: Bool) -> Int? {
         hostPorts.withLock { state -> Int? in
             state?.numbers.hostFollowed(relaysChanged: relaysChanged)
-            // A process that has not answered is asked again with the next repair.
+            // If the process has not responded, the next repair asks it again.
             guard let numbers = state?.numbers, numbers.awaitsRelays, relaysChanged || isRepair else { return nil }
             return numbers.round
         }
     }
 
-    /// The network process has done all that it was told by the table of this round.
+    /// Records that the network process has applied the port table of this round.
     func relaysFollowed(_ round: Int) {
-        // What it could not do it is told again with the next repair.
+        // Rejected relays are sent again with the next repair.
         if process.refusesRelays { return }
         hostPorts.withLock { state in state?.numbers.relaysFollowed(round) }
     }
 
-    /// For people; `wanted` are all ports that containers publish.
+    /// Messages about port conflicts. `wanted` has all ports that containers publish.
     func portConflicts(_ wanted: PortTable) -> [String] {
         var sockets: [PortProtocol: Result<[BoundSocket], Errno>] = [:]
         for kind in Set(wanted.ports.map(\.protocol)) {

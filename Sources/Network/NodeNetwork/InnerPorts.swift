@@ -1,27 +1,27 @@
 import ClusterModel
 import Primitives
 
-/// Which port of the node's namespace stands for each published one. The host's rules and relays lead there, the node's rules from there
-/// to the containers.
+/// Maps each published port to an inner port in the node's namespace. The host's rules and the relays forward to the
+/// inner port, and the node's rules from there to the containers.
 ///
-/// The node's rules change first, the others later or, after a failure, not at all. So a number stays with its port, and nobody else gets
-/// it while anything may still lead there.
+/// The node's rules change first, and the others later or, after a failure, not at all. So a published port keeps its
+/// number, and a number is not reused while anything may still forward to it.
 struct InnerPorts: Sendable {
     private struct Number: Hashable {
         var `protocol`: PortProtocol
         var value: UInt16
     }
 
-    /// Of the ports of the last table.
+    /// The numbers of the ports in the last table.
     private(set) var numbers: [HostPort: UInt16] = [:]
-    /// Of those that were published before.
+    /// The numbers of ports that are no longer published.
     private(set) var former: [HostPort: UInt16] = [:]
-    /// What is given to ports that cannot have their own.
+    /// The range for ports that cannot use their published number.
     private let range: ClosedRange<UInt16>
     private var next: UInt16
-    /// How many tables there were.
+    /// The number of tables assigned so far.
     private(set) var round = 0
-    /// The last table by which relays gave up a port, and the last one that the network process is known to follow.
+    /// The last round in which relays released a port, and the last round that the network process has confirmed.
     private var relayed = (changed: 0, followed: 0)
 
     init(in range: ClosedRange<UInt16> = NetworkLimits.innerPorts) {
@@ -29,9 +29,9 @@ struct InnerPorts: Sendable {
         next = range.lowerBound
     }
 
-    /// After an earlier run of the daemon.
+    /// Recovers the numbers of an earlier daemon run.
     ///
-    /// - Parameter relays: those that the network process still has.
+    /// - Parameter relays: the relays that the network process still has.
     init(
         _ rules: PortRules, relays: [PortRelay: UInt16], in range: ClosedRange<UInt16> = NetworkLimits.innerPorts
     ) {
@@ -48,7 +48,8 @@ struct InnerPorts: Sendable {
         }
     }
 
-    /// Gives each port its number. One at all addresses of the host has its own, where that is free.
+    /// Assigns an inner port to each port. A port bound to all host addresses gets its published number if that is
+    /// free.
     mutating func assign(_ table: PortTable) -> PortTable {
         round += 1
         let published = Set(table.ports.map(\.hostPort))
@@ -57,7 +58,7 @@ struct InnerPorts: Sendable {
             former[port] = number
         }
         var given = InnerPorts.set(numbers)
-        // Each of the others may need its own.
+        // Keep all published numbers out of the allocation, because their ports may need them.
         let own = Set(table.ports.map { Number(protocol: $0.protocol, value: $0.port) })
         var taken = given.union(InnerPorts.set(former))
         var table = table
@@ -80,9 +81,9 @@ struct InnerPorts: Sendable {
         Set(numbers.map { Number(protocol: $0.key.protocol, value: $0.value) })
     }
 
-    /// What leads to its former number leads to the right one then.
+    /// Reuses a port's former number, so that anything still forwarding to it reaches the right target.
     private mutating func takeBack(_ port: HostPort, besides given: Set<Number>) -> UInt16? {
-        // Where the host has no IPv6, rules tell of IPv4 alone.
+        // On a host without IPv6, the recovered rules show only the IPv4 binding.
         let bindings: [HostBinding] = port.binding == .everywhere ? [.everywhere, .allIPv4] : [port.binding]
         for key in bindings.map(port.at) {
             guard let number = former[key], !given.contains(Number(protocol: port.protocol, value: number)) else {
@@ -98,7 +99,7 @@ struct InnerPorts: Sendable {
         if port.binding.covers(.allIPv4), !taken.contains(Number(protocol: port.protocol, value: port.port)) {
             return port.port
         }
-        // Not the lowest: flows that the kernel still knows may go where somebody was a moment ago.
+        // Allocate round robin, because conntrack flows may still point to a recently released number.
         for _ in range {
             let number = Number(protocol: port.protocol, value: next)
             next = next == range.upperBound ? range.lowerBound : next + 1
@@ -107,20 +108,20 @@ struct InnerPorts: Sendable {
         return nil
     }
 
-    // MARK: What follows
+    // MARK: Confirmations
 
-    /// The host's rules are as the last table says, and the network process was told so.
+    /// Records that the host's rules match the last table, and that the network process was sent its relays.
     ///
-    /// - Parameter relaysChanged: whether relays lead elsewhere than before, or are gone.
+    /// - Parameter relaysChanged: whether any relay has a new target or was removed.
     mutating func hostFollowed(relaysChanged: Bool) {
         if relaysChanged { relayed.changed = round }
         if !awaitsRelays { former = [:] }
     }
 
-    /// The network process has done all that it was told by the table of this round.
+    /// Records that the network process has applied the table of this round.
     mutating func relaysFollowed(_ round: Int) { relayed.followed = max(relayed.followed, round) }
 
-    /// Whether relays may still lead to ports that were given up.
+    /// Whether relays may still forward to released ports.
     var awaitsRelays: Bool { relayed.followed < relayed.changed }
 }
 

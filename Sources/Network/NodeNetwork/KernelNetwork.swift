@@ -6,7 +6,7 @@ import OverlayDataplane
 import Primitives
 import Synchronization
 
-/// The hands of the node's network: brings the kernel's state to the desired one. All calls on the network thread.
+/// Brings the kernel's network state to the desired state. All calls run on the network thread.
 final class KernelNetwork: Sendable {
     /// The tables that this module keeps in the host's namespace and in the node's.
     enum RuleTable: Hashable {
@@ -22,7 +22,7 @@ final class KernelNetwork: Sendable {
             }
         }
 
-        /// For people, where somebody has changed it.
+        /// The message for a table that was changed externally.
         var difference: String {
             let place = [.node, .nodeIPv6].contains(self) ? "the node's namespace" : "the host"
             return "the rules of \(place) in table \(name) differ"
@@ -31,7 +31,7 @@ final class KernelNetwork: Sendable {
 
     private struct Rules {
         var text: String
-        /// What nft printed after the rules were set; a difference is somebody else's change.
+        /// The listing right after the rules were set. A later difference is an external change.
         var listing: String?
     }
 
@@ -47,7 +47,7 @@ final class KernelNetwork: Sendable {
     let process: NetworkProcess
     private let flows: FlowSweeper
     private let state = Mutex(State())
-    /// nil until the rules of an earlier run are read.
+    /// Nil until the rules of an earlier run have been read.
     let hostPorts = Mutex<HostPortState?>(nil)
     let ipv6 = Mutex(IPv6State())
     let repairs = Mutex(RepairState())
@@ -64,10 +64,10 @@ final class KernelNetwork: Sendable {
 
     /// Brings links, addresses and rules to the desired state; `namespaces` are those of the tasks' containers.
     ///
-    /// - Parameter isRepair: whether somebody may have changed the rules: who runs one container after the other does not wait for
-    ///   that look each time.
-    /// - Returns: what ``relaysFollowed(_:)`` is to be told when the network process has let go of ports of the host; nil where it has none
-    ///   to let go.
+    /// - Parameter isRepair: whether to check the rules for external changes. Ordinary container starts skip that
+    ///   check, so that they need not wait for it.
+    /// - Returns: the round to pass to ``relaysFollowed(_:)`` once the network process has released its host ports, or
+    ///   nil if it has none to release.
     func reconcile(
         _ desired: DesiredState, ports wanted: PortTable, namespaces: [TaskID: SharedDescriptor], isRepair: Bool
     ) throws -> Int? {
@@ -87,7 +87,8 @@ final class KernelNetwork: Sendable {
                 }
                 try perform(possible, namespaces: namespaces)
                 noteRepairs(of: repaired)
-                // An interface makes nothing else possible: with hundreds of them another look is the larger part.
+                // Attaching an interface enables no further steps, and with hundreds of interfaces another observation
+                // would take most of the time.
                 if possible.allSatisfy(\.isAttachment) { break }
             }
             if isRepair { try KernelNetwork.correct(desired.networks.flatMap(KernelNetwork.settings)) }
@@ -104,12 +105,12 @@ final class KernelNetwork: Sendable {
         return hostFollowed(relaysChanged: relay(ports), isRepair: isRepair)
     }
 
-    /// The steps that can be done.
+    /// The steps that can be performed now.
     func possible(_ steps: [ReconcileStep], namespaces: [TaskID: SharedDescriptor]) -> [ReconcileStep] {
         let isServed = process.isMember
         return steps.filter { step in
             switch step {
-            // A container that has ended took its interface along: nothing is left to attach.
+            // The interface of an exited container went with it, so there is nothing to attach.
             case .attach(let endpoint, _): namespaces[endpoint.task] != nil
             case .openTAP: isServed
             default: true
@@ -161,22 +162,23 @@ final class KernelNetwork: Sendable {
 
     private static func openTAP(_ name: String, _ netlink: inout NetlinkSocket) throws -> SharedDescriptor {
         let hasQueues = OverlayThreads.count > 1
-        // One with queues goes with its last descriptor: a version of before there were any, to which a node may go back, could not open it.
+        // A multi-queue TAP is not persistent, because after a downgrade a version without queue support could not open
+        // it.
         let tap = SharedDescriptor(
             OwnedDescriptor(adopting: try TAPDevice.open(name: name, persistent: !hasQueues, hasQueues: hasQueues)))
-        // Else the kernel makes a queue of its own before each of the 256 that there could be, 7 MB in all.
+        // Otherwise the kernel creates a qdisc for each of the 256 possible queues, 7 MB in total.
         if hasQueues { try? netlink.perform(.removeQueueing(from: Int32(if_nametoindex(name)))) }
         return tap
     }
 
     private static func delete(_ link: String, _ netlink: inout NetlinkSocket) throws(Errno) {
         do throws(Errno) { try netlink.perform(.deleteLink(link)) } catch {
-            // It went by itself, with the namespace of its other end.
+            // The link was already removed with the namespace of its peer.
             if error != .noDevice { throw error }
         }
     }
 
-    /// Takes links of the node's namespace away that may have gone already.
+    /// Removes links from the node's namespace, ignoring those that no longer exist.
     func remove(links: Set<String>) throws {
         try thread.inside(namespace) {
             var netlink = try NetlinkSocket()
@@ -193,7 +195,7 @@ final class KernelNetwork: Sendable {
             .createVeth(name: endpoint.link, mtu: endpoint.mtu, peer: peer),
             .changeLink(endpoint.link, up: true, master: bridge),
         ])
-        // The bridge may have learned that this MAC is on another node, where the address was until now.
+        // The bridge may have learned this MAC from another node, which had the address until now.
         guard let port = try netlink.link(named: endpoint.link)?.index else { throw Errno.noDevice }
         try netlink.perform(.setBridgeEntry(port: port, mac: endpoint.mac))
         try Namespaces.network.enter(container.descriptor)
@@ -202,10 +204,10 @@ final class KernelNetwork: Sendable {
         try netlink.perform(.changeLink(endpoint.link, alias: endpoint.task.description))
     }
 
-    /// An interface that is there. Called in the container's namespace.
+    /// Configures an existing interface. Called in the container's namespace.
     func setUp(_ endpoint: DesiredEndpoint) throws {
         try Loopback.bringUp()
-        // A published port's answer leaves by the default route, which may be another interface.
+        // Replies from a published port leave by the default route, which may use another interface.
         for interface in ["all", endpoint.name] {
             try KernelSetting("/proc/sys/net/ipv4/conf/\(interface)/rp_filter", "0").apply()
         }
@@ -218,7 +220,7 @@ final class KernelNetwork: Sendable {
         ])
         try KernelNetwork.addIPv6(endpoint, link: index, &inner)
         try KernelNetwork.lead(out: endpoint, link: index, &inner)
-        // What the kernel refuses is told where only its container fails: ``set(_:in:)``.
+        // Errors are ignored here. ``set(_:in:)`` reports them, so that only this container fails.
         for parameter in endpoint.parameters { try? File.writeValue("/proc/sys/" + parameter.path, parameter.value) }
     }
 
@@ -237,7 +239,7 @@ final class KernelNetwork: Sendable {
         }
     }
 
-    /// Sets a container's default routes, where they lead through this interface. Called in its namespace.
+    /// Sets a container's default routes if they use this interface. Called in its namespace.
     private static func lead(
         out endpoint: DesiredEndpoint, link: Int32, _ netlink: inout NetlinkSocket
     ) throws(Errno) {
@@ -247,7 +249,7 @@ final class KernelNetwork: Sendable {
         try leadByIPv6(out: endpoint, link: link, &netlink)
     }
 
-    /// Leads a running container's default routes through this interface, as its networks have changed.
+    /// Moves a running container's default routes to this interface, after its networks have changed.
     func lead(_ container: SharedDescriptor, through endpoint: DesiredEndpoint) throws {
         guard endpoint.gateway != nil || endpoint.ipv6Gateway != nil else { return }
         try thread.inside(container) {
@@ -259,9 +261,9 @@ final class KernelNetwork: Sendable {
 
     // MARK: Rules
 
-    /// Sets a table's rules, in the calling thread's namespace; what is there as it should be stays.
+    /// Sets a table's rules in the calling thread's namespace, unless they are already correct.
     ///
-    /// - Parameter looks: also at what was set before, which somebody may have changed.
+    /// - Parameter looks: whether to check previously set rules for external changes.
     func apply(_ rules: String, to table: RuleTable, looks: Bool = true) throws {
         let former = state.withLock { $0.rules[table] }
         if !looks, former?.text == rules, former?.listing != nil { return }
@@ -273,22 +275,22 @@ final class KernelNetwork: Sendable {
         state.withLock { $0.rules[table] = Rules(text: rules, listing: now) }
     }
 
-    /// Takes a table away, if it is there.
+    /// Removes a table if it exists.
     func remove(_ table: RuleTable) throws {
         state.withLock { _ = $0.rules.removeValue(forKey: table) }
         if Firewall.listing(of: table.name) != nil { try Firewall.apply(Rulesets.removal(of: table.name)) }
     }
 
-    /// Whether somebody has changed a table, for people. Called in its namespace.
+    /// A message if the table was changed externally. Called in the table's namespace.
     func differences(in table: RuleTable) -> [String] {
         let listing = Firewall.listing(of: table.name)
         return state.withLock { $0.rules[table]?.listing != listing } ? [table.difference] : []
     }
 
-    /// Inserts accept rules for the node's link where another program's chain drops what is forwarded.
+    /// Inserts accept rules for the node's link into other programs' chains that drop forwarded traffic.
     func openForeignChains() throws {
         for commands in ForeignForwarding.transactions(try Firewall.ruleset()) {
-            // What is refused stays among the differences.
+            // A rejected change is still reported as a difference.
             do { try Firewall.apply(commands.joined(separator: "\n") + "\n") } catch { continue }
             noteRepairs(of: KernelNetwork.foreignDifferences(commands))
         }
@@ -298,7 +300,7 @@ final class KernelNetwork: Sendable {
         additions.map { "a foreign chain drops forwarded traffic: \($0)" }
     }
 
-    /// What is not as it should be, for people.
+    /// Messages about all deviations from the desired state.
     func differences(
         _ desired: DesiredState, ports: PortTable, namespaces: [TaskID: SharedDescriptor]
     ) throws -> [String] {
@@ -315,7 +317,7 @@ final class KernelNetwork: Sendable {
         return found + portConflicts(ports) + closedRelays + [flows.failure].compactMap { $0 }
     }
 
-    /// What ``HostForwarding`` decided last, and how many packets its rules had dropped by then.
+    /// The last ``HostForwarding`` decision, and how many packets its rules had dropped by then.
     struct Forwarding {
         var decision: HostForwarding?
         var refused: UInt64 = 0
@@ -327,7 +329,7 @@ final class KernelNetwork: Sendable {
         set { state.withLock { $0.forwarding = newValue } }
     }
 
-    /// Published ports that do not answer by IPv6, for people.
+    /// Messages about published ports that are not reachable over IPv6.
     var closedRelays: [String] {
         get { state.withLock { $0.closedRelays } }
         set { state.withLock { $0.closedRelays = newValue } }
@@ -335,7 +337,8 @@ final class KernelNetwork: Sendable {
 
     // MARK: Containers
 
-    /// The resolver's sockets in a container's namespace, with port 53 led to them: those kept from before, or new ones.
+    /// Returns the resolver's sockets in a container's namespace, reusing `kept` if possible, and redirects port 53 to
+    /// them.
     static func openResolver(
         in container: SharedDescriptor, kept: [SharedDescriptor], thread: NamespaceThread
     ) throws -> [SharedDescriptor] {
@@ -356,7 +359,7 @@ final class KernelNetwork: Sendable {
         }
     }
 
-    /// In the calling thread's namespace.
+    /// Redirects port 53 to the sockets, in the calling thread's namespace.
     static func leadNames(to sockets: [SharedDescriptor]) throws {
         let ports = try sockets.map { try InternetSocket.port(of: $0.descriptor) }
         guard ports.count == 2 else { return }
@@ -379,7 +382,7 @@ final class KernelNetwork: Sendable {
         }
     }
 
-    /// The local network's addresses in use, by task, as the links' names say.
+    /// The addresses in use on the node-local bridge, by task, as read from the link names.
     func localAddresses() throws -> [String: IPv4Address] {
         try thread.inside(namespace) {
             var netlink = try NetlinkSocket()
@@ -392,18 +395,18 @@ final class KernelNetwork: Sendable {
         }
     }
 
-    // MARK: The end
+    // MARK: Teardown
 
-    /// Leaves nothing behind: links, rules, the namespace, settings.
+    /// Removes all links, rules and the namespace, and restores the host's settings.
     func removeAll() throws {
         for vni in process.taps.sorted() { process.drop(DutyName.tap(vni)) }
         _ = relay(PortTable())
         var netlink = try NetlinkSocket()
         try KernelNetwork.delete(NetworkLimits.hostLink, &netlink)
         try remove(.host)
-        // One at a time: a rule that somebody has removed meanwhile, or will not let go of, keeps no other.
+        // One at a time, so that a rule that is already gone or cannot be removed does not block the others.
         for command in ForeignForwarding.removals(try Firewall.ruleset()) { try? Firewall.apply(command + "\n") }
-        // Not left to the namespace's end: a container's descriptor may keep it for a while.
+        // Delete the links explicitly, because a container's descriptor may keep the namespace alive for a while.
         try thread.inside(namespace) {
             var inner = try NetlinkSocket()
             for link in try inner.links() where ["bridge", "veth", "tun"].contains(link.kind) {

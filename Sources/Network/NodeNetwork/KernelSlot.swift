@@ -2,8 +2,8 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// The kernel's side of the node's network, which is there while something needs it: a host without containers and without a
-/// cluster stays as it was. All calls but the properties on the network thread, whose jobs keep their order.
+/// Holds the ``KernelNetwork``, which exists only while it is needed: a host without containers or a cluster is left
+/// unchanged. Except for the properties, all calls run in order on the network thread.
 final class KernelSlot: Sendable {
     private let folder: String
     private let thread: NamespaceThread
@@ -18,12 +18,12 @@ final class KernelSlot: Sendable {
 
     var isOpen: Bool { kernel.withLock { $0 != nil } }
 
-    /// Since it was set up last.
+    /// The repairs since the network was last set up.
     var repairs: [NetworkRepair] {
         kernel.withLock { $0 }.map { present in present.repairs.withLock { $0.log.repairs } } ?? []
     }
 
-    /// Finds the namespace of an earlier run, or makes one with its link to the host.
+    /// Reopens the namespace of an earlier run, or creates one with its link to the host.
     func open() throws -> KernelNetwork {
         if let present = kernel.withLock({ $0 }) { return present }
         let made = try KernelNetwork(folder: folder, thread: thread, process: process)
@@ -32,7 +32,7 @@ final class KernelSlot: Sendable {
         return made
     }
 
-    /// Leaves nothing behind, of an earlier run neither.
+    /// Removes the whole setup, including one left by an earlier run.
     func remove() throws {
         guard isOpen || NodeNamespace.isLeft(in: folder) else { return }
         let present = try kernel.withLock { $0 } ?? KernelNetwork(folder: folder, thread: thread, process: process)
@@ -40,13 +40,13 @@ final class KernelSlot: Sendable {
         kernel.withLock { $0 = nil }
     }
 
-    /// Lets go of it and leaves it as it is.
+    /// Releases the setup without changing the kernel's state.
     func close() { kernel.withLock { $0 = nil } }
 
-    /// Returns when the kernel's state is to be looked at again.
+    /// Returns when the next repair is due.
     func waitUntilDue() async {
         for _ in 0..<NetworkLimits.repairSeconds / NetworkLimits.routerPollSeconds {
-            // From when it is there, it is watched more closely.
+            // Once the network is set up, its forwarding settings are watched too.
             if let present = kernel.withLock({ $0 }) { return await present.waitUntilDue() }
             try? await Task.sleep(for: .seconds(NetworkLimits.routerPollSeconds))
             if Task.isCancelled { return }

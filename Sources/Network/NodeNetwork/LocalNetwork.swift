@@ -1,24 +1,25 @@
 public import ClusterModel
 public import Primitives
 
-/// A network of this machine alone, for plain containers.
+/// A network for plain containers that exists only on this machine.
 public struct LocalNetwork: Hashable, Sendable {
     public var id: NetworkID
     public var name: String
-    /// Overlaps no other local network's, and nothing that the machine has a route to.
+    /// Overlaps neither another local network nor a route of the host.
     public var subnet: IPv4Network
-    /// An address of the machine itself, as with Docker: programs of the host listen there for containers.
+    /// An address of the host, as in Docker. Host programs can listen on it for containers.
     public var gateway: IPv4Address
     public var mtu: UInt32
-    /// Without a way to anything but its containers and the machine.
+    /// Whether its containers can reach only each other and the host.
     public var isInternal: Bool
-    /// Whether others see the machine's address in place of its containers'.
+    /// Whether outbound traffic is masqueraded with the host's address.
     public var isMasqueraded: Bool
-    /// Docker's `bridge`: its containers are found by links alone, and its gateway is there as long as any plain container is.
+    /// Whether this is Docker's `bridge`, where names resolve only through links, and whose gateway exists as long as
+    /// any plain container does.
     public var isDefault: Bool
-    /// The interface of the host on whose LAN its containers are (macvlan); nil: they are on a bridge of its own.
+    /// The parent interface of a macvlan network; nil for a bridge network.
     public var parent: String?
-    /// Of containers that have IPv6, too; nil: none has. At its gateway's place the machine has an address there.
+    /// Nil if the network is IPv4 only. Otherwise the host also has the IPv6 address that corresponds to the gateway.
     public var dualSubnet: DualSubnet?
 
     public init(
@@ -39,13 +40,13 @@ public struct LocalNetwork: Hashable, Sendable {
     }
 }
 
-/// What a config-only network says: how this node's containers get to a macvlan network of the cluster's.
+/// The settings of a config-only network, which connect this node's containers to a macvlan network of the cluster.
 public struct ParentLAN: Hashable, Sendable {
-    /// The interface of the host.
+    /// The host interface.
     public var parent: String
-    /// nil: whatever the managers say.
+    /// Nil accepts any subnet that the managers specify.
     public var subnet: IPv4Network?
-    /// nil where it has IPv4 alone.
+    /// Nil if the LAN is IPv4 only.
     public var ipv6Subnet: IPv6Network?
 
     public init(parent: String, subnet: IPv4Network? = nil, ipv6Subnet: IPv6Network? = nil) {
@@ -55,21 +56,21 @@ public struct ParentLAN: Hashable, Sendable {
     }
 }
 
-/// A plain container's place in a local network, or in an attachable one of the cluster's.
+/// A plain container's endpoint in a local network or an attachable cluster network.
 public struct LocalEndpoint: Hashable, Sendable {
     public var network: NetworkID
     /// The interface's name in the container: `eth0`.
     public var interface: String
     public var address: IPv4Address
-    /// In a network of the cluster's the one that belongs to the address: other nodes count on it.
+    /// In a cluster network this must be the MAC derived from the address, because other nodes rely on that.
     public var mac: MACAddress
-    /// By which the network's containers find it; the first answers for its address.
+    /// The container's DNS names in the network. The first one is used for reverse lookups.
     public var names: [String]
-    /// Whether the container's default route leads through it. One at most.
+    /// Whether the container's default route uses this endpoint. True for at most one.
     public var isExit: Bool
-    /// Where the network has IPv6 and another address was asked for than the one that follows from `address`.
+    /// A requested IPv6 address that overrides the one derived from `address`.
     public var givenIPv6: IPv6Address?
-    /// Kernel parameters of its interface, besides those that the container's spec names.
+    /// Sysctls of the interface, in addition to those in the container's spec.
     public var parameters: [InterfaceParameter]
 
     public init(
@@ -87,12 +88,12 @@ public struct LocalEndpoint: Hashable, Sendable {
     }
 }
 
-/// A plain container as the network sees it: a task of no service, with the places that it has.
+/// A plain container as the network layer sees it: a task without a service, and its endpoints.
 public struct LocalContainer: Hashable, Sendable {
-    /// Its `networks` are not asked.
+    /// The task's `networks` are ignored.
     public var task: ClusterTask
     public var endpoints: [LocalEndpoint]
-    /// Names that this container alone knows others by.
+    /// Link aliases, visible only to this container.
     public var links: [String: String]
 
     public init(task: ClusterTask, endpoints: [LocalEndpoint], links: [String: String] = [:]) {
@@ -101,7 +102,7 @@ public struct LocalContainer: Hashable, Sendable {
         self.links = links
     }
 
-    /// The one that published ports lead to; nil where no network has a way outside.
+    /// The address that published ports forward to, or nil if the container is in none of the `open` networks.
     func publishedAddress(_ open: Set<NetworkID>) -> IPv4Address? {
         let outward = endpoints.filter { open.contains($0.network) }
         return (outward.first(where: \.isExit) ?? outward.first)?.address

@@ -2,18 +2,18 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// What a thread does with what it is told and with what its sockets report.
+/// An event loop that handles commands and socket events on its own thread.
 protocol ThreadLoop: SendableMetatype {
     associatedtype Command: Sendable
 
     mutating func on(_ command: Command, _ events: borrowing EventQueue)
-    /// nil: until something happens.
+    /// Nil waits until there is an event.
     func timeoutMilliseconds(now: Instant) -> Int32?
     mutating func onReady(_ event: EventQueue.Event, _ events: borrowing EventQueue, now: Instant)
     mutating func onTick(_ events: borrowing EventQueue, now: Instant)
 }
 
-/// A thread that owns a loop. The loop's tokens begin at 1.
+/// A thread that runs a loop. The loop's event tokens must start at 1.
 final class LoopThread<Loop: ThreadLoop>: Sendable {
     private enum Job: Sendable {
         case command(Loop.Command)
@@ -40,7 +40,7 @@ final class LoopThread<Loop: ThreadLoop>: Sendable {
 
     func post(_ command: Loop.Command) { give(.command(command)) }
 
-    /// Returns when all that was posted before is done. For one caller at a time.
+    /// Returns when all commands posted so far are processed. Only one caller at a time may use it.
     func settle() throws(Errno) {
         give(.settle)
         try settled.wait()
@@ -71,7 +71,7 @@ final class LoopThread<Loop: ThreadLoop>: Sendable {
                 case .stop: return
                 }
             }
-            // Not before the jobs are gone with what they hold.
+            // Signal only after the jobs, and the resources that they hold, have been released.
             for _ in 0..<waiting { settled.signal() }
             guard let ready = try? events.wait(timeoutMilliseconds: loop.timeoutMilliseconds(now: Clock.now)) else {
                 continue

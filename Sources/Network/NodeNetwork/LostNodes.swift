@@ -3,9 +3,10 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Managers call a node lost that they do not hear. What goes on with its tasks is ended only where nothing is heard of it here either.
+/// Handles nodes that the managers consider lost. Connections to their tasks are reset only if this node cannot reach
+/// them either.
 extension NodeNetwork {
-    /// Calls the lost nodes that have answered until now, and lets connections go whose other end has gone with its node.
+    /// Probes the lost nodes that have responded so far, and resets connections to those that are silent.
     func followLostNodes() async {
         guard !isCallingNodes, let threads else { return }
         let suspects = lostNodes.filter { part?.silentNodes.contains($0.key) == false }
@@ -21,14 +22,14 @@ extension NodeNetwork {
         for _ in 0..<NetworkLimits.silenceSeconds where !calls.unanswered.isEmpty {
             try? await Task.sleep(for: .seconds(1))
         }
-        // The managers may have heard of it meanwhile, or the node may have left the cluster.
+        // In the meantime the managers may have heard from the node, or this node may have left the cluster.
         let silent = calls.unanswered.intersection(lostNodes.keys)
         if silent.isEmpty { return }
         part?.silentNodes.formUnion(silent)
         await leadAnew()
     }
 
-    /// By the newest view: ``Part/view`` follows once virtual IPs do.
+    /// Based on the newest view. ``Part/view`` is updated only after the virtual IPs.
     private var lostNodes: [NodeID: IPv4Address] {
         guard let part, let view = virtualIPs?.view else { return [:] }
         return view.lostNodes(seenFrom: part.membership.node)
@@ -36,7 +37,7 @@ extension NodeNetwork {
 }
 
 extension NodeNetwork.Part {
-    /// A node that the managers hear again is called anew once they lose it again.
+    /// Forgets nodes that the managers hear from again, so that they are probed anew the next time they are lost.
     mutating func forgetHeardNodes(in view: NetworkView) {
         silentNodes.formIntersection(view.lostNodes(seenFrom: membership.node).keys)
     }
@@ -49,20 +50,20 @@ extension NodeNetwork.Part {
     }
 }
 
-/// Connections to other nodes, through the overlay, each to a port that nobody serves: a node that is there refuses.
+/// Probes other nodes through the overlay by connecting to an unused TCP port. A live node refuses the connection.
 private struct NodeCalls: Sendable {
     private let sockets: [NodeID: SharedDescriptor]
 
-    /// In the calling thread's namespace, which is to be the node's.
+    /// Opens the sockets in the calling thread's namespace, which must be the node's.
     init(_ nodes: [NodeID: IPv4Address]) {
-        // One that fails here says nothing of the other node. Nor does one that finds no way later: this node's own half of the overlay
-        // says who has an address.
+        // A local failure says nothing about the other node. Neither does a later "unreachable" error, because this
+        // node's own data path answers ARP.
         sockets = nodes.compactMapValues { address in
             try? SharedDescriptor(InternetSocket.connectTCP("\(address)", port: NetworkLimits.unservedPort))
         }
     }
 
-    /// Nodes of which no word has come yet. The kernel asks again and again meanwhile.
+    /// The nodes that have not responded yet. The kernel keeps retransmitting meanwhile.
     var unanswered: Set<NodeID> {
         Set(
             sockets.filter { _, socket in
@@ -73,8 +74,8 @@ private struct NodeCalls: Sendable {
 }
 
 extension NetworkView {
-    /// Nodes with tasks that the managers do not hear, and their addresses on the ingress network. Without that they cannot be called, nor
-    /// by a node that has no address there: its calls would leave by the host.
+    /// The ingress addresses of lost nodes that have tasks. A node without such an address cannot be probed. Empty if
+    /// `node` has none itself, because its probes would leave through the host.
     func lostNodes(seenFrom node: NodeID) -> [NodeID: IPv4Address] {
         let lost = Set(endpoints.lazy.filter(\.isLost).map(\.node))
         if lost.isEmpty { return [:] }
@@ -83,27 +84,27 @@ extension NetworkView {
         return addresses.filter { lost.contains($0.key) }
     }
 
-    /// Where tasks were on the ingress network whose node was removed, perhaps before the managers had missed it. They tell of neither any
-    /// more, and nobody ends the connections.
+    /// The ingress addresses of tasks whose node was removed, possibly before the managers noticed that it was down.
+    /// The view no longer lists either, and nothing else would end connections to them.
     ///
     /// - Parameters:
-    ///   - former: the view before this one.
-    ///   - earlier: what was true of that.
+    ///   - former: the previous view.
+    ///   - earlier: the result for the previous view.
     func abandonedAddresses(
         after former: NetworkView, _ earlier: Set<IPv4Address>, seenFrom node: NodeID
     ) -> Set<IPv4Address> {
         guard let ingress = networks.first(where: \.spec.isIngress)?.id else { return [] }
         let nodes = Set(peers.map(\.node)).union([node])
         let gone = former.endpoints.filter { $0.network == ingress && !nodes.contains($0.node) }
-        // Another task may have the address by now.
+        // The address may have been given to another task by now.
         let used = endpoints.filter { $0.network == ingress }
         return earlier.union(gone.map(\.address)).subtracting(used.map(\.address))
     }
 }
 
 extension NetworkEndpoint {
-    /// Whether nobody is left to end its connections.
+    /// Whether the endpoint's node is dead, so that it cannot close its connections.
     ///
-    /// - Parameter silent: lost nodes that do not answer here.
+    /// - Parameter silent: lost nodes that do not respond to this node.
     func isGone(_ silent: Set<NodeID>) -> Bool { isLost && silent.contains(node) }
 }

@@ -1,11 +1,11 @@
 import NameService
 import Telemetry
 
-/// What the resolver counts, on its own thread, for whoever looks.
+/// The resolver's counters. Its thread writes them, and any thread may read them.
 final class NameFigures: Sendable {
     let queries = Counter()
     let forwarded = Counter()
-    /// By the low four bits of an answer's fourth byte (RFC 1035 §4.1.1).
+    /// Indexed by response code, the low four bits of the fourth byte (RFC 1035 §4.1.1).
     private let answers = (0..<16).map { _ in Counter() }
     private static let names = ["noerror", "formerr", "servfail", "nxdomain", "notimp", "refused"]
 
@@ -13,7 +13,7 @@ final class NameFigures: Sendable {
         if let byte = message.dropFirst(3).first { answers[Int(byte & 0x0f)].add() }
     }
 
-    /// By the names of metrics.
+    /// The counters by metric name.
     var values: [String: UInt64] {
         var values = ["dns_queries": queries.value, "dns_forwarded": forwarded.value]
         for (name, counter) in zip(NameFigures.names, answers) { values["dns_answers_" + name] = counter.value }

@@ -4,7 +4,7 @@ import NameService
 import Primitives
 import Telemetry
 
-/// What the resolver's thread owns.
+/// The event loop of the resolver's thread.
 struct NameLoop: ThreadLoop {
     private enum Watched {
         case udp(TaskID)
@@ -16,10 +16,10 @@ struct NameLoop: ThreadLoop {
     private struct Served {
         var container: NameServer.Container
         var resolver: NameResolver
-        /// TCP connections of the container; its questions to upstreams have a limit of their own in the resolver.
+        /// The container's TCP connections. The resolver limits its upstream queries separately.
         var connections = 0
 
-        /// Answers the datagrams whose answers are ready, and returns the others.
+        /// Answers the datagrams that have a cached response, and returns the indexes of the others.
         mutating func answerRepeated(_ count: Int, of batch: DatagramBatch, _ figures: NameFigures) -> [Int] {
             var others: [Int] = []
             for index in 0..<count {
@@ -35,17 +35,17 @@ struct NameLoop: ThreadLoop {
         }
     }
 
-    /// A TCP connection of a client, or a socket of ours to an upstream.
+    /// A client's TCP connection, or a socket to an upstream.
     private struct Channel {
         var socket: SharedDescriptor
-        /// nil: UDP.
+        /// Nil for UDP.
         var stream: MessageStream?
     }
 
     private var containers: [TaskID: Served] = [:]
     private var watched: [UInt64: Watched] = [:]
     private var channels: [UInt64: Channel] = [:]
-    /// Connections that have got an answer, or may go on for another reason.
+    /// Connections that have a new response, or can make progress for another reason.
     private var unsettled: Set<UInt64> = []
     private var tokenOfExchange: [UInt64: UInt64] = [:]
     private var lastToken: UInt64 = 0
@@ -58,10 +58,10 @@ struct NameLoop: ThreadLoop {
     private let figures: NameFigures
     private let onRefusal: DutyRefusal
     private let batch = DatagramBatch()
-    /// Nothing is due before: deadlines are looked through then, not with each query. Nil where there are none.
+    /// The earliest deadline, or nil if there is none. Deadlines are scanned only then, not for each query.
     private var nextLook: Instant?
 
-    /// - Parameter onRefusal: told of a container that cannot be answered.
+    /// - Parameter onRefusal: called for a container that cannot be served.
     init(patience: Duration, _ figures: NameFigures, onRefusal: @escaping DutyRefusal) {
         self.patience = patience
         self.figures = figures
@@ -99,9 +99,9 @@ struct NameLoop: ThreadLoop {
         case .serve(let container):
             forget(container.task, events)
             serial += 1
-            // The node's own are asked from here: its firewall may keep containers out.
+            // Servers on this node are queried from the host's namespace, because its firewall may block containers.
             let inside = (container.upstreams ?? []).filter { !Underlay.isOwn($0) }
-            // 2^32 exchanges of one container before they meet another's.
+            // Each container has 2^32 exchange numbers before they collide with another's.
             let resolver = NameResolver(
                 tables: tables(of: container), upstreams: container.upstreams ?? upstreams,
                 askedInside: Set(inside), links: container.links, stack: container.stack,
@@ -145,12 +145,12 @@ struct NameLoop: ThreadLoop {
         var found: [NameTable] = []
         for network in container.networks {
             if network == PredefinedNetwork.bridge.id {
-                // It has no names, and leads outside.
+                // `bridge` has no names, but has external access.
                 found.append(NameTable())
             } else if let local = localTables[network] {
                 found.append(local)
             } else if let clusterTables {
-                // Of a network that the managers do not know (any more) nobody can say that it leads outside.
+                // A network that the managers do not or no longer know cannot be assumed to have external access.
                 found.append(clusterTables[network] ?? NameTable(isInternal: true))
             } else {
                 return nil
@@ -225,7 +225,7 @@ struct NameLoop: ThreadLoop {
         }
     }
 
-    /// Whether there is an answer now, or will be one.
+    /// Returns whether the query has been or will be answered.
     @discardableResult
     private mutating func query(
         _ bytes: [UInt8], _ client: NameClient, _ task: TaskID, _ events: borrowing EventQueue, now: Instant
@@ -238,7 +238,7 @@ struct NameLoop: ThreadLoop {
 
     private mutating func accept(_ task: TaskID, _ events: borrowing EventQueue, now: Instant) {
         while let served = containers[task], let socket = InternetSocket.accept(served.container.tcp.descriptor) {
-            // Closed at once: a container that has that many connections waits for its own.
+            // Over the limit, close the connection at once. The container has to wait for its existing ones.
             if served.connections >= NetworkLimits.nameConnectionsPerContainer { continue }
             let shared = SharedDescriptor(socket)
             guard let token = try? watch(.connection(task), shared, events) else { continue }
@@ -248,7 +248,7 @@ struct NameLoop: ThreadLoop {
         }
     }
 
-    /// Reads what is there; nil when the other end is gone.
+    /// Reads the available bytes. Returns nil if the peer has disconnected.
     private mutating func read(_ token: UInt64) -> [UInt8]? {
         guard let socket = channels[token]?.socket else { return nil }
         do throws(Errno) {
@@ -259,7 +259,7 @@ struct NameLoop: ThreadLoop {
         }
     }
 
-    /// Writes what waits and watches for what comes next; false when the stream is broken.
+    /// Writes pending output and updates the socket's event interest. Returns false if the stream is broken.
     private mutating func flush(_ token: UInt64, _ events: borrowing EventQueue, now: Instant) -> Bool {
         guard let socket = channels[token]?.socket, let waiting = channels[token]?.stream?.waitingOutput else {
             return false
@@ -287,13 +287,13 @@ struct NameLoop: ThreadLoop {
             guard let bytes = read(token) else { return close(token, events) }
             channels[token]?.stream?.received(bytes)
         } else if !event.readiness.isDisjoint(with: [.failed, .hungUp]) {
-            // Nobody reads the answers any more, and reported it would be again and again.
+            // The client is gone, and the event would otherwise be reported endlessly.
             return close(token, events)
         }
         unsettled.insert(token)
     }
 
-    /// Takes connections' further queries and writes their answers until each waits for its client or an upstream.
+    /// Processes buffered queries and writes responses, until every connection waits for its client or an upstream.
     private mutating func settle(_ events: borrowing EventQueue, now: Instant) {
         while let token = unsettled.popFirst() {
             guard case .connection(let task) = watched[token] else { continue }
@@ -308,7 +308,7 @@ struct NameLoop: ThreadLoop {
                 close(token, events)
                 continue
             }
-            // What was written may have made room for queries that are here already.
+            // The write may have made room for queries that are already buffered.
             let after = channels[token]?.stream?.waitingOutput.count ?? 0
             if after < before, channels[token]?.stream?.hasMessage == true { unsettled.insert(token) }
         }
@@ -400,7 +400,7 @@ struct NameLoop: ThreadLoop {
             let shared = SharedDescriptor(socket)
             let interest: EventQueue.Interest = isStream ? [.readable, .writable] : .readable
             let token = try watch(.exchange(task, exchange), shared, events, interest)
-            // The resolver has the deadlines of these.
+            // The resolver tracks the deadlines of upstream sockets.
             var channel = Channel(socket: shared)
             if isStream {
                 channel.stream = MessageStream(patience: patience, now: now)

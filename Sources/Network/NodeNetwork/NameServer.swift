@@ -3,30 +3,31 @@ import LinuxSystem
 import NameService
 import Primitives
 
-/// The resolver of all containers of the node: one thread, a socket pair in each container's namespace.
+/// The resolver for all containers of the node: one thread, and a UDP and a TCP socket in each container's namespace.
 final class NameServer: Sendable {
-    /// A container to answer for.
+    /// A container to serve.
     struct Container: Sendable {
         var task: TaskID
         var networks: [NetworkID]
         var udp: SharedDescriptor
         var tcp: SharedDescriptor
-        /// nil: the host's. Others are asked from the container's own place, but for this node's own addresses.
+        /// Nil means the host's resolvers. Others are queried from the container's namespace, unless they are at an
+        /// address of this node.
         var upstreams: [String]?
-        /// Names that it alone knows others by.
+        /// Link aliases, visible only to this container.
         var links: [String: String] = [:]
-        /// That its service belongs to; empty without.
+        /// The stack of its service; empty if there is none.
         var stack = ""
-        /// Domains that names of one word are tried with.
+        /// Search domains for single-label names.
         var search: [String] = []
     }
 
     enum Command: Sendable {
         case serve(Container)
         case forget(TaskID)
-        /// It has other networks or links now.
+        /// The container's networks or links have changed.
         case move(TaskID, networks: [NetworkID], links: [String: String])
-        /// nil: not known yet.
+        /// Nil means not known yet.
         case clusterTables([NetworkID: NameTable]?)
         case localTables([NetworkID: NameTable])
         case upstreams([String])
@@ -38,8 +39,8 @@ final class NameServer: Sendable {
     let figures = NameFigures()
 
     /// - Parameters:
-    ///   - patience: how long a TCP connection may be without a query, or its client without reading.
-    ///   - onRefusal: told of a container that cannot be answered.
+    ///   - patience: how long a TCP client may go without sending a query or reading a response.
+    ///   - onRefusal: called for a container that cannot be served.
     init(
         patience: Duration = .seconds(NetworkLimits.nameConnectionSeconds), onRefusal: @escaping DutyRefusal
     ) throws(Errno) {
@@ -48,7 +49,7 @@ final class NameServer: Sendable {
         thread = try LoopThread()
     }
 
-    /// Starts the thread in the calling thread's namespace, from which other resolvers are asked.
+    /// Starts the thread in the calling thread's namespace, from which it queries upstreams.
     func start() throws(Errno) {
         try thread.start(name: "names") { [patience, figures, onRefusal] in
             NameLoop(patience: patience, figures, onRefusal: onRefusal)

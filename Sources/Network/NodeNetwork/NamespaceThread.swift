@@ -3,9 +3,9 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// A thread that works on the kernel's network state, one job after the other, in any namespace. One makes all changes.
+/// A thread that runs jobs on the kernel's network state in order, in any namespace. A single one makes all changes.
 ///
-/// A thread of its own since setns(2) is a thread's, and since netlink blocks.
+/// It is a dedicated thread because setns(2) is per thread, and because netlink calls block.
 final class NamespaceThread: Sendable {
     private struct Jobs {
         var waiting: [@Sendable () -> Void] = []
@@ -44,7 +44,8 @@ final class NamespaceThread: Sendable {
         }
     }
 
-    /// Runs a job after all that were given before. Its order is that of the calls: nothing is awaited before.
+    /// Runs a job after all earlier ones. Jobs run in call order, because there is no suspension before the job is
+    /// queued.
     func run<Result: Sendable>(_ job: @escaping @Sendable () throws -> Result) async throws -> Result {
         try await withCheckedThrowingContinuation { continuation in
             if !give({ continuation.resume(with: Swift.Result { try job() }) }) {
@@ -53,7 +54,7 @@ final class NamespaceThread: Sendable {
         }
     }
 
-    /// The same without waiting for it; false where the thread was stopped.
+    /// Queues a job without waiting for it. Returns false if the thread was stopped.
     func give(_ job: @escaping @Sendable () -> Void) -> Bool {
         let isTaken = jobs.withLock { jobs in
             if jobs.isStopped { return false }
@@ -64,13 +65,13 @@ final class NamespaceThread: Sendable {
         return isTaken
     }
 
-    /// Lets what was given before finish, then ends the thread.
+    /// Ends the thread after the queued jobs have finished.
     func stop() {
         jobs.withLock { $0.isStopped = true }
         wakeUp.signal()
     }
 
-    /// Runs `body` with the calling thread in a namespace, and returns to the host's. Only for jobs of this thread.
+    /// Runs `body` in a namespace, then returns to the host's. Only jobs of this thread may call it.
     func inside<Result>(_ namespace: SharedDescriptor, _ body: () throws -> Result) throws -> Result {
         try Namespaces.network.enter(namespace.descriptor)
         defer { try? Namespaces.network.enter(host.descriptor) }

@@ -1,7 +1,7 @@
 public import Telemetry
 
 extension NetworkCounters {
-    /// What a process of an earlier version does not count is left out.
+    /// Omits the counters that a network process of an older version lacks.
     public func write(to exposition: inout Exposition) {
         if let sessions = values["sessions"] { exposition.add(NetworkMetric.sessions, sessions) }
         add(.frames, "direction", [("frames_sealed", "sent"), ("frames_opened", "received")], to: &exposition)
@@ -27,7 +27,7 @@ extension NetworkCounters {
         }
     }
 
-    /// All counters whose names begin so; the rest of the name is the label's value.
+    /// Adds all counters with the prefix. The rest of each name is the label's value.
     private func add(
         _ metric: NetworkMetric, _ label: String, under prefix: String, to exposition: inout Exposition
     ) {

@@ -2,14 +2,14 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// The node's own network namespace, held by a bind mount so that the next run of the daemon finds it.
+/// The node's own network namespace. A bind mount keeps it alive for the daemon's next run.
 enum NodeNamespace {
     private static let bind: UInt = 4096
     private static let detach: Int32 = 2
 
     static func path(in folder: String) -> String { folder + "/node.netns" }
 
-    /// Finds the namespace or makes it. Called on the network thread, which is back in the host's namespace afterwards.
+    /// Opens or creates the namespace. Called on the network thread, which is back in the host's namespace afterwards.
     static func open(in folder: String, thread: NamespaceThread) throws -> SharedDescriptor {
         let path = path(in: folder)
         if let existing = try existing(path, host: thread.host) { return existing }
@@ -23,7 +23,7 @@ enum NodeNamespace {
         return namespace
     }
 
-    /// Nil where the file is none, or is no namespace any more but the empty file below the mount.
+    /// Returns nil if the file does not exist, or is only the empty mount point.
     private static func existing(_ path: String, host: SharedDescriptor) throws -> SharedDescriptor? {
         guard File.exists(path) else { return nil }
         let file = SharedDescriptor(try File.open(path, O_RDONLY))
@@ -36,7 +36,7 @@ enum NodeNamespace {
         }
     }
 
-    /// Whether an earlier run may have left one.
+    /// Whether an earlier run may have left a namespace.
     static func isLeft(in folder: String) -> Bool { File.exists(path(in: folder)) }
 
     static func remove(in folder: String) {

@@ -3,13 +3,13 @@ public import LinuxSystem
 public import Primitives
 
 extension NodeNetwork {
-    /// A task and the process whose network namespace is its container's.
+    /// A running task, with a process in its container's network namespace.
     public struct RunningTask: Sendable {
         public var task: ClusterTask
         public var pid: Int32
-        /// What ``NodeNetwork/resolverSockets(of:)`` gave to be kept; empty when nothing was.
+        /// The sockets from ``NodeNetwork/resolverSockets(of:)``; empty if none were kept.
         public var resolver: [SharedDescriptor]
-        /// Whether the ports of this node lead to it.
+        /// Whether this node's published ports forward to the task.
         public var isReady: Bool
 
         public init(task: ClusterTask, pid: Int32, resolver: [SharedDescriptor] = [], isReady: Bool = true) {
@@ -30,7 +30,7 @@ extension NodeNetwork {
         try await attach(local, pid)
     }
 
-    /// Until the managers have told of them.
+    /// Waits until the managers' view contains the networks.
     func wait(for networks: Set<NetworkID>, of local: LocalTask) async throws {
         let deadline = Clock.now + .seconds(NetworkLimits.viewSeconds)
         while true {
@@ -46,7 +46,7 @@ extension NodeNetwork {
         }
     }
 
-    /// Ports lead to a task, or not any more.
+    /// Adds a task to the targets of its published ports, or removes it.
     func admit(_ id: TaskID, _ isReady: Bool) async throws {
         guard let task = tasks[id]?.task, unready.contains(id) == isReady else { return }
         if isReady { unready.remove(id) } else { unready.insert(id) }
@@ -54,9 +54,9 @@ extension NodeNetwork {
     }
 
     func restore(tasks earlier: [RunningTask]) async throws {
-        // A repair meanwhile would take those that are still to be told for left over.
+        // Block repairs, which would treat tasks that are not registered yet as leftovers.
         awaited.insert(.cluster)
-        // Of a time before in this daemon's life; what still runs is among those that are given.
+        // Drop the tasks from earlier in this daemon run. Those still running are in `earlier`.
         for (id, local) in tasks where !local.isPlain {
             tasks.removeValue(forKey: id)
             namespaces.removeValue(forKey: id)
@@ -77,7 +77,8 @@ extension NodeNetwork {
         if let failure { throw failure }
     }
 
-    /// Names first: lookups wait for them. One container's trouble is not the others'.
+    /// Restores the resolver first, because lookups are waiting for it. A failure in one container does not affect the
+    /// others.
     private func serveAgain(
         _ local: LocalTask, _ entry: RunningTask, _ failure: inout (any Error)?
     ) async -> SharedDescriptor? {
@@ -98,14 +99,15 @@ extension NodeNetwork {
     }
 
     func takeFormer() async throws {
-        // A repair may come while the first run is under way: the second would take what the first has taken for detached.
+        // A repair may call this during the first call, and would mistake the tasks that the first has finished for
+        // detached ones.
         if isTakingFormer { return }
         isTakingFormer = true
         defer { isTakingFormer = false }
         while let (task, namespace) = former.first {
             try await take(LocalTask(task: task), namespace)
             if !former.contains(where: { $0.task.id == task.id }) {
-                // It was detached meanwhile.
+                // The task was detached in the meantime.
                 tasks.removeValue(forKey: task.id)
                 namespaces.removeValue(forKey: task.id)
             }
@@ -116,18 +118,18 @@ extension NodeNetwork {
 
     // MARK: Plain containers
 
-    /// Which networks of this machine there are; their bridges come with their first container.
+    /// Sets the local networks. A network's bridge is created with its first container.
     ///
-    /// - Parameter lans: what its config-only networks say, by their names.
+    /// - Parameter lans: the settings of the config-only networks, by name.
     public func update(_ networks: [LocalNetwork], lans: [String: ParentLAN] = [:]) async throws {
         self.lans = lans
         locals = Dictionary(networks.map { ($0.id, $0) }) { first, _ in first }
-        // Before they are told, containers of an earlier run keep their names.
+        // Until the containers of an earlier run are restored, leave their names as they are.
         if !awaited.contains(.machine) { publishLocalNames() }
         try await reconcile()
     }
 
-    /// Gives a plain container its interfaces, names and published ports, before its program starts.
+    /// Sets up a plain container's interfaces, DNS names and published ports before its program starts.
     ///
     /// - Parameter pid: a process in its network namespace.
     /// - Throws: ``Failure``; nothing is left behind then.
@@ -138,11 +140,11 @@ extension NodeNetwork {
         try await attach(local, pid)
     }
 
-    /// A running container has other networks or names than before.
+    /// Applies changed networks or names to a running container.
     public func change(_ container: LocalContainer) async throws {
         let id = container.task.id
         if tasks[id] == nil {
-            // In no network nobody knows it by its name.
+            // A container without networks has no DNS names to update.
             if !container.endpoints.isEmpty { try await connect(container) }
             return
         }
@@ -163,7 +165,7 @@ extension NodeNetwork {
             let new = container.endpoints.map(\.interface).filter { !known.contains($0) }
             if !new.isEmpty, changed.hasParameters { try await setParameters(of: id, interfaces: new, in: namespace) }
         } catch {
-            // What cannot be had must not keep the others from what they need.
+            // Roll back, so that the impossible change does not block other containers.
             place(former)
             try? await reconcile()
             try? await followLANs(of: id)
@@ -182,9 +184,9 @@ extension NodeNetwork {
         return (state.endpoints + state.lanEndpoints).filter { $0.task == id }
     }
 
-    /// Sets the kernel parameters of a container's interfaces, which are there now.
+    /// Sets the sysctls of a container's interfaces, which must exist.
     ///
-    /// - Parameter names: of the interfaces.
+    /// - Parameter names: the interface names.
     private func setParameters(
         of id: TaskID, interfaces names: some Sequence<String>, in namespace: SharedDescriptor
     ) async throws {
@@ -224,7 +226,7 @@ extension NodeNetwork {
             tasks[container.task.id] = LocalTask(task: container.task, place: .plain(container))
             namespaces[container.task.id] = SharedDescriptor(opened)
         }
-        // All are known by name before the first is answered: what is not known here is asked outside.
+        // Publish all names before serving the first container, because unknown names are forwarded upstream.
         publishLocalNames()
         for (container, running) in earlier {
             guard let local = tasks[container.task.id], let namespace = namespaces[container.task.id] else { continue }
@@ -249,7 +251,8 @@ extension NodeNetwork {
 
     // MARK: All containers
 
-    /// Nobody knows which addresses and ports are free before all containers of an earlier run are taken over.
+    /// Waits until all containers of an earlier run are taken over. Before that it is unknown which addresses and ports
+    /// are free.
     func waitUntilRestored(_ task: ClusterTask) async throws {
         let deadline = Clock.now + .seconds(NetworkLimits.restoreSeconds)
         while !isRestored {
@@ -294,17 +297,17 @@ extension NodeNetwork {
         }
     }
 
-    /// Takes the names and ports of a container away that has ended or is about to; its interfaces go with it. One that was never
-    /// attached is no error.
+    /// Removes the DNS names and ports of a container that has exited or is about to. Its interfaces go with its
+    /// namespace. It is no error if the container was never attached.
     public func detach(_ id: TaskID) async throws {
         unconnected.removeValue(forKey: id)
         try await withdraw(id)
     }
 
-    /// The same of one that may go on without a network.
+    /// Like ``detach(_:)``, for a container that may keep running without a network.
     func withdraw(_ id: TaskID) async throws {
         let wasPlain = tasks[id]?.isPlain == true
-        // Those of one that goes on do not go by themselves.
+        // The links of a container that keeps running do not disappear by themselves.
         if unconnected[id] == nil { lingering.links.formUnion(links(of: id)) }
         if case .plain(let container)? = tasks[id]?.place {
             lingering.networks.formUnion(container.endpoints.map(\.network))
@@ -320,8 +323,9 @@ extension NodeNetwork {
         return Set(state.endpoints.map(\.link))
     }
 
-    /// Takes away what is left of links that are about to be made: a container that starts again, or has the address of one that
-    /// has ended, would be taken for the former one, and its link would stay when it leaves the network.
+    /// Removes lingering links with the names of links that are about to be created. Otherwise a restarted container,
+    /// or one that reuses an exited container's address, would be mistaken for the former one, and its link would
+    /// remain after it leaves the network.
     private func removeFormer(_ links: Set<String>) async throws {
         let former = lingering.links.intersection(links)
         if former.isEmpty { return }
@@ -371,7 +375,7 @@ extension NodeNetwork {
 
     private func serveNames(_ local: LocalTask, _ namespace: SharedDescriptor, kept: [SharedDescriptor]) async throws {
         let threads = try started()
-        // Those that the network process listens at since an earlier run are the best: it goes on with them.
+        // Prefer the sockets that the network process already has from an earlier run, so that it keeps using them.
         let used = threads.process.descriptors(of: DutyName.container(local.task.id))
         let services = services
         let sockets = try await threads.thread.run {
@@ -402,7 +406,7 @@ extension ServedContainer {
 }
 
 extension LocalTask {
-    /// For people.
+    /// The name used in messages.
     var title: String { isPlain ? "container \(task.name)" : "task \(task.name)" }
 }
 

@@ -2,9 +2,9 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// Plain containers that run without a network, and may get one all the same.
+/// Plain containers that run without a network, but may be connected to one later.
 extension NodeNetwork {
-    /// To be called in place of ``attach(_:containerPID:)``: nothing is made for it before ``change(_:)``.
+    /// Call instead of ``attach(_:containerPID:)``. Nothing is set up for the container until ``change(_:)``.
     ///
     /// - Parameter pid: a process in its network namespace.
     public func keepUnconnected(_ container: LocalContainer, containerPID pid: Int32) throws {
@@ -12,7 +12,7 @@ extension NodeNetwork {
         unconnected[container.task.id] = SharedDescriptor(try openNamespace(pid, local))
     }
 
-    /// Its first network, while it runs.
+    /// Connects a running container to its first network.
     func connect(_ container: LocalContainer) async throws {
         let id = container.task.id
         guard let namespace = unconnected[id] else {
@@ -24,7 +24,7 @@ extension NodeNetwork {
         try checkRuns(local, in: namespace)
         try await attach(local, namespace)
         do { try checkRuns(local, in: namespace) } catch {
-            // One that has started again meanwhile has interfaces of its own.
+            // If the container has restarted in the meantime, leave its new interfaces alone.
             if namespaces[id] == nil || namespaces[id] === namespace { try await withdraw(id) }
             throw error
         }

@@ -4,14 +4,15 @@ import NameService
 import OverlayDataplane
 public import Primitives
 
-/// What a machine does so that its containers talk: the kernel's links and rules, names, and the overlay while it is in a cluster.
+/// Manages a machine's container networking: the kernel's links and rules, DNS and, in a cluster, the overlay.
 ///
-/// Level-triggered: every call compares the kernel's state with what it should be and repairs it; so does a timer.
-/// A restarted daemon finds what the former one left, without a packet lost but those during the start.
+/// It is level-triggered: every call, and a timer, compares the kernel's state with the desired state and repairs it. A
+/// restarted daemon takes over the existing state, and loses no packets except during its startup.
 ///
-/// The cluster's tasks come by ``ClusterNetwork``, plain containers by `LocalContainer`s. A machine with neither is as it was.
+/// Cluster tasks are attached through ``ClusterNetwork``, plain containers as `LocalContainer`s. A machine with neither
+/// is left unchanged.
 public actor NodeNetwork {
-    /// Whose containers of an earlier run are to be told.
+    /// A component that has to report its containers from an earlier run.
     public enum Party: Hashable, Sendable {
         case cluster
         case machine
@@ -24,19 +25,20 @@ public actor NodeNetwork {
         var repair: Task<Void, Never>
     }
 
-    /// This node's part in a cluster.
+    /// This node's state as a cluster member.
     struct Part {
         var membership: ClusterNetwork.Membership
-        /// Whether the managers are listened to; the network process goes on with what they said last.
+        /// Whether updates from the managers are accepted. If not, the network process continues with the last view.
         var isActive = true
         var view: NetworkView?
-        /// Lost nodes of the view that do not answer here either.
+        /// Lost nodes of the view that do not respond to this node either.
         var silentNodes: Set<NodeID> = []
-        /// Nodes that the network process gets no answer from, lost or not.
+        /// Nodes that do not respond to the network process, whether or not they are lost.
         var unreachableNodes: Set<NodeID> = []
         /// ``NetworkView/abandonedAddresses(after:_:seenFrom:)``.
         var abandonedAddresses: Set<IPv4Address> = []
-        /// A view that the managers gave, not one from the folder: only then links are left over.
+        /// Whether the view came from the managers instead of the file. Only then are unlisted links treated as
+        /// leftovers.
         var isViewCurrent = false
     }
 
@@ -48,42 +50,43 @@ public actor NodeNetwork {
     var part: Part?
     var viewFile: ViewFile
     var locals: [NetworkID: LocalNetwork] = [:]
-    /// By the name of the config-only network that says so.
+    /// The LAN settings, by name of the config-only network.
     var lans: [String: ParentLAN] = [:]
-    /// Who has not told yet which containers run since before: until all have, nothing of theirs may be taken for left over.
+    /// The parties that have not reported their running containers yet. Until all have, nothing may be removed as a
+    /// leftover.
     var awaited: Set<Party> = [.cluster, .machine]
     /// Tasks of an earlier run that are still to be taken over.
     var former: [(task: ClusterTask, namespace: SharedDescriptor)] = []
     var isTakingFormer = false
     var tasks: [TaskID: LocalTask] = [:]
-    /// Those that are not ready: ports lead to none of them.
+    /// Tasks that are not ready, which published ports do not forward to.
     var unready: Set<TaskID> = []
     var namespaces: [TaskID: SharedDescriptor] = [:]
-    /// Names of the interfaces that containers had on LANs of the host's when these were looked at last.
+    /// The names of each container's macvlan interfaces at the last reconciliation.
     var lanInterfaces: [TaskID: Set<String>] = [:]
-    /// Of plain containers that were started without a network.
+    /// The namespaces of plain containers that were started without a network.
     var unconnected: [TaskID: SharedDescriptor] = [:]
     var resolvers: [TaskID: [SharedDescriptor]] = [:]
-    /// Where those of each network lead to; nil until the managers have told.
+    /// The targets of each network's virtual IPs; nil until the managers have sent a view.
     var virtualIPs: VirtualIPs?
     let services = ServiceTranslator()
     var isCallingNodes = false
-    /// What the next repair takes away unless it is needed again. For each link that it is told to delete the kernel waits until no
-    /// processor can have it in use, 20 ms and more: who runs one container after the other does not wait for that each time.
+    /// Resources that the next repair removes unless they are needed again. Deleting a link makes the kernel wait until
+    /// no CPU can be using it, 20 ms or more, which would slow down containers that run one after another.
     var lingering = Lingering()
 
     struct Lingering {
         /// Networks that had a container.
         var networks: Set<NetworkID> = []
-        /// Containers' links, which go by themselves.
+        /// Links of exited containers, which disappear by themselves.
         var links: Set<String> = []
     }
 
     /// - Parameters:
-    ///   - runFolder: on a file system that a restart of the daemon, not of the machine, keeps: `/run/swarm/network`.
+    ///   - runFolder: a directory that survives a daemon restart but not a reboot: `/run/swarm/network`.
     ///   - resolverFile: the host's resolv.conf(5).
-    ///   - cgroup: where the network process belongs; nil: to this process's own.
-    ///   - report: tells people what goes wrong with the network process, each thing once.
+    ///   - cgroup: the cgroup for the network process; nil means that of this process.
+    ///   - report: reports problems of the network process to the user, each one once.
     public init(
         runFolder: String, resolverFile: String = "/etc/resolv.conf", cgroup: Cgroup? = nil,
         report: @escaping @Sendable (String) -> Void = { _ in }
@@ -98,9 +101,9 @@ public actor NodeNetwork {
     var isRestored: Bool { awaited.isEmpty && former.isEmpty }
     private var isNeeded: Bool { part != nil || !tasks.isEmpty }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// First of all calls. The host is left as it is until somebody joins or attaches.
+    /// Call this first. The host is left unchanged until the node joins a cluster or a container is attached.
     public func start() throws {
         guard threads == nil else { return }
         _ = try OverlayThreads.asked()
@@ -136,13 +139,13 @@ public actor NodeNetwork {
         viewFile.repair()
         threads?.process.tellRefusedAgain()
         lingering = Lingering()
-        // What cannot be repaired now is tried again; `check` names it.
+        // Errors are ignored: failed repairs are retried, and `check` reports them.
         try? await takeFormer()
         forgetFormerVirtualIPs()
         try? await reconcile(includingForeignRules: true)
         await repairLANs()
         try? await removeUnneeded()
-        // It takes some seconds.
+        // In a separate task, because it takes several seconds.
         Task { await followLostNodes() }
     }
 
@@ -150,7 +153,8 @@ public actor NodeNetwork {
         if let known = hostResolver.configuration { threads?.process.take(.upstreams(known.nameservers)) }
     }
 
-    /// Ends the threads. Where there are containers the kernel's state stays, and the network process: they talk on.
+    /// Ends the threads. If there are containers, the kernel's state and the network process remain, so that they stay
+    /// connected.
     public func stop() async {
         try? await removeUnneeded()
         guard let threads else { return }
@@ -167,23 +171,23 @@ public actor NodeNetwork {
         return threads
     }
 
-    /// Leaves no link, namespace, rule or setting behind, where nothing needs them.
+    /// Removes all links, rules and the namespace, and restores the host's settings, if nothing needs them.
     func removeUnneeded() async throws {
         guard isRestored, !isNeeded, let threads, !threads.process.isMember else { return }
-        // At once: what it is told from here on stays.
+        // Do this before suspending, so that duties sent from here on are kept.
         threads.process.rest()
-        // Whoever needs it next makes it anew, after this.
+        // A later attach or join recreates the setup after this job.
         try await threads.thread.run { try threads.kernel.remove() }
         await threads.process.settle()
     }
 
-    /// Nobody has claimed what is left of an earlier run's containers once all have been told.
+    /// Drops the resolver duties of an earlier run's containers that no party has restored.
     func forgetUnclaimed() {
         guard isRestored, let process = threads?.process else { return }
         for task in process.containers where tasks[task] == nil { process.drop(DutyName.container(task)) }
     }
 
-    /// What the node's data path has done; zeros while there is none.
+    /// The data path's counters; zeros if there is none.
     public func counters() async throws -> NetworkCounters { try await started().process.counters() }
 
     // MARK: The kernel's state
@@ -193,7 +197,7 @@ public actor NodeNetwork {
         var state = DesiredState(
             view: part?.view, node: node, tasks: tasks, locals: locals, kept: lingering.networks, lans: lans)
         state.departing = lingering.links
-        // A network that is gone from the view while a container still has its address is kept until that ends.
+        // A network that has left the view is kept as long as a container has an address in it.
         let known = Set((part?.view?.networks ?? []).map(\.id))
         let areKnown = tasks.values.allSatisfy { clusterNetworks(of: $0).isSubset(of: known) }
         state.isComplete = part.map { $0.isViewCurrent && areKnown } ?? true
@@ -203,7 +207,7 @@ public actor NodeNetwork {
         return (state, ports)
     }
 
-    /// In which a container is, or is to be.
+    /// The cluster networks that a container is or will be in.
     func clusterNetworks(of local: LocalTask) -> Set<NetworkID> {
         local.isPlain ? local.networks.subtracting(locals.keys) : local.networks
     }
@@ -222,7 +226,7 @@ public actor NodeNetwork {
                 let round = try kernel.reconcile(state, ports: ports, namespaces: namespaces, isRepair: false)
                 return round.map { (kernel: kernel, round: $0) }
             }
-            // Nothing is left unrepaired where they cannot be read.
+            // This only records repairs, so they proceed even if it fails.
             let changes = (try? kernel.changes()) ?? []
             try kernel.connect()
             let round = try kernel.reconcile(state, ports: ports, namespaces: namespaces, isRepair: true)
@@ -230,11 +234,12 @@ public actor NodeNetwork {
             kernel.noteRepairs(after: changes)
             return round.map { (kernel: kernel, round: $0) }
         }
-        // Whoever comes next may want the same ports. The process answers once it has done what it was told before.
+        // Wait until the process has released its ports, which the next container may need. It responds after all
+        // earlier requests are done.
         if let leaving, (try? await threads.process.counters()) != nil { leaving.kernel.relaysFollowed(leaving.round) }
     }
 
-    /// Compares the kernel's state with what it should be, and asks the network process.
+    /// Compares the kernel's state with the desired state, and queries the network process.
     public func check() async throws -> NetworkFindings {
         let threads = try started()
         guard isNeeded else { return NetworkFindings() }
@@ -256,19 +261,19 @@ public actor NodeNetwork {
 
     // MARK: Names
 
-    /// What belongs into the container's /etc/resolv.conf; it is written before the container exists.
+    /// The content of the container's /etc/resolv.conf, which is written before the container exists.
     public nonisolated func resolverFile(for task: ClusterTask) -> String {
         let (search, options) = resolution(for: task)
         return ResolverConfiguration.forContainer(search: search, options: options)
     }
 
-    /// Domains that the container's resolver tries names of one word with.
+    /// The search domains that the container's resolver applies to single-label names.
     func searchedDomains(for task: ClusterTask) -> [String] {
         let (search, options) = resolution(for: task)
         return ResolverConfiguration.searchedByResolver(search: search, options: options)
     }
 
-    /// What is not asked for is the host's, as with Docker.
+    /// The search list and options. As in Docker, they default to the host's.
     private nonisolated func resolution(for task: ClusterTask) -> (search: [String], options: [String]) {
         let (dns, host) = (task.spec.container.dns, hostResolver.configuration)
         return (
@@ -277,8 +282,8 @@ public actor NodeNetwork {
         )
     }
 
-    /// The sockets that a task's resolver listens at. Whoever keeps copies and gives them back in a ``RunningTask`` lets
-    /// lookups wait for the daemon's next life instead of being refused meanwhile.
+    /// The sockets of a task's resolver. If the caller keeps copies and returns them in a ``RunningTask``, lookups
+    /// during a daemon restart are queued instead of refused.
     public func resolverSockets(of task: TaskID) -> [SharedDescriptor] { resolvers[task] ?? [] }
 }
 
@@ -286,7 +291,7 @@ public actor NodeNetwork {
 private struct HostResolver {
     var path: String
 
-    /// nil where it cannot be read.
+    /// Nil if the file cannot be read.
     var configuration: ResolverConfiguration? {
         (try? File.readText(path, maximumBytes: NetworkLimits.resolverFileBytes)).map { ResolverConfiguration($0) }
     }

@@ -4,7 +4,7 @@ import OverlayProtocol
 import Primitives
 
 extension OverlayTables {
-    /// What the data path has to know of a view.
+    /// The data path's tables for a view.
     init(view: NetworkView, node: NodeID) {
         var vnis: [NetworkID: UInt32] = [:]
         var networks: [OverlayNetwork] = []
@@ -14,8 +14,8 @@ extension OverlayTables {
             guard let allocation = network.allocation, network.spec.isOverlay else { continue }
             vnis[network.id] = allocation.vni
             let isIngress = network.spec.isIngress
-            // On the ingress network the bridge has an endpoint's MAC and answers for the gateway itself; no address
-            // and no MAC of the table is then the gateway's.
+            // On the ingress network the bridge has an endpoint's MAC and answers for the gateway itself, so the table
+            // has no gateway address or MAC.
             networks.append(
                 OverlayNetwork(
                     vni: allocation.vni, gateway: isIngress ? IPv4Address(value: 0) : allocation.gateway,
@@ -64,11 +64,11 @@ extension UnderlayEndpoint {
 }
 
 extension NetworkView {
-    /// The names of each network.
+    /// The name table of each network.
     func nameTables() -> [NetworkID: NameTable] {
         var entries: [NetworkID: [NameTable.Entry]] = [:]
         for endpoint in endpoints {
-            // A plain container is of no service.
+            // A plain container has no service name.
             let entry =
                 endpoint.serviceName.isEmpty
                 ? NameTable.Entry(address: endpoint.address, names: [endpoint.taskName] + endpoint.aliases)
@@ -85,7 +85,7 @@ extension NetworkView {
         }
         var tables: [NetworkID: NameTable] = [:]
         for network in networks {
-            // The ingress network is for published ports alone: services of different stacks meet there.
+            // The ingress network is hidden: it only serves published ports, and services of different stacks share it.
             tables[network.id] = NameTable(
                 entries[network.id] ?? [], services: services[network.id] ?? [], networkName: network.spec.name,
                 isInternal: network.spec.isInternal, isHidden: network.spec.isIngress, dualSubnet: network.dualSubnet)

@@ -2,33 +2,34 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// Which of the ports that services publish on all nodes this one leads to them. A port that a program of the host has is the
-/// program's, as long as it has it; one that services had first stays theirs.
+/// Decides which ingress ports this node forwards to services. A port that a host program uses stays with it as long as
+/// it does; a port that a service had first stays with the service.
 struct PortClaims: Sendable {
-    /// Of a program that had a port. One that is missing may only be starting again: twice in a row, and the port is given away.
+    /// Whether a program still listens on its port. A missing one may just be restarting, so it loses the port only
+    /// after two consecutive checks.
     enum Presence: Hashable, Sendable {
         case there
         case missing
     }
 
     enum Holder: Hashable, Sendable {
-        /// But for these addresses of the host, which are programs'.
+        /// Services hold the port, except at these host addresses, where programs listen.
         case services(besides: [IPv4Address: Presence])
         case program(Presence)
 
-        /// Whether a program has something that it may give back.
+        /// Whether a program holds an address that it may release.
         fileprivate var isWatched: Bool { self != .services(besides: [:]) }
     }
 
-    /// Of ports that services publish here. Those that are missing are nobody's yet: who listens there is not known.
+    /// The holder of each ingress port. A port without an entry is unassigned, because its listeners are not known.
     private(set) var holders: [HostPort: Holder] = [:]
-    /// Since when no service publishes a port of `holders`.
+    /// For ports in `holders` that no service publishes: since when.
     private var released: [HostPort: Instant] = [:]
     private var nextLook = Instant(nanoseconds: 0)
 
     init() {}
 
-    /// What an earlier run of the daemon has decided, from the host's rules as nft(8) lists them.
+    /// Recovers the decisions of an earlier daemon run from the host's rules, as nft(8) lists them.
     init(rules: String) { self.init(PortRules(rules)) }
 
     init(_ rules: PortRules) {
@@ -41,9 +42,10 @@ struct PortClaims: Sendable {
         }
     }
 
-    /// Takes what is nobody else's for the services, and leaves the rest to programs.
+    /// Claims the free ports for services, and leaves the others to host programs.
     ///
-    /// - Parameter listeners: of the host; asked for only where that matters. nil: not known. Then all stays as it was.
+    /// - Parameter listeners: returns the host's listeners, and is called only if needed. If it returns nil, nothing
+    ///   changes.
     mutating func claim(
         _ table: PortTable, now: Instant, _ listeners: (PortProtocol) -> Set<HostPort>?
     ) -> PortTable {
@@ -59,7 +61,8 @@ struct PortClaims: Sendable {
         return table.settled(holders)
     }
 
-    /// A task that has crashed leaves its port to nobody until the managers have made the next one.
+    /// Forgets unpublished ports after a delay, because a crashed task's port is unpublished until the managers have
+    /// replaced the task.
     private mutating func forget(besides published: Set<HostPort>, now: Instant) {
         let unpublished = holders.keys.filter { !published.contains($0) }
         released = Dictionary(uniqueKeysWithValues: unpublished.map { ($0, released[$0] ?? now) })
@@ -90,13 +93,13 @@ struct PortClaims: Sendable {
 extension PublishedPort {
     var hostPort: HostPort { HostPort(protocol: `protocol`, number: port, binding: binding) }
 
-    /// What of it the host's rules leave to programs: all, or what these have at single addresses.
+    /// The bindings that the host's rules leave to programs: the whole port, or single addresses.
     var portsOfPrograms: [HostPort] {
         guard let led = hostPort.led else { return [] }
         return isForeign ? [led] : foreignAddresses.map { led.at(.ipv4($0)) }
     }
 
-    /// Whether a program that listens there is called by nobody.
+    /// Whether the rules take all traffic away from a program that listens at `listener`.
     func hides(_ listener: HostPort) -> Bool {
         guard !isForeign, let led = hostPort.led, led.overlaps(listener) else { return false }
         return !foreignAddresses.contains { .ipv4($0) == listener.binding }
@@ -123,14 +126,14 @@ extension PortTable {
 extension PortClaims {
     private static func title(_ port: HostPort) -> String { "port \(port.title) of this node" }
 
-    /// That a service does without a port here, for people.
+    /// The message for a port that a service does not get on this node.
     static func text(_ port: HostPort, isOf owner: String) -> String {
         "\(title(port)) is \(owner)'s: the service that publishes it is not reached by it here"
     }
 
-    /// Published ports that programs of the host have or want, too, for people.
+    /// Messages about published ports that host programs also use or listen on.
     ///
-    /// - Parameter sockets: those of the host, as they are now.
+    /// - Parameter sockets: the host's current server sockets.
     func conflicts(
         _ table: PortTable, _ sockets: [PortProtocol: Result<[BoundSocket], Errno>],
         owner: ([BoundSocket]) -> String?
@@ -153,7 +156,7 @@ extension PortClaims {
         }
     }
 
-    /// - Parameter program: nil where it has ended.
+    /// - Parameter program: nil if the program has exited.
     private static func text(_ port: HostPort, isLeftTo program: String?) -> String {
         if let program { return text(port, isOf: program) }
         return "\(title(port)) was a program's until now: the service that publishes it has it in some seconds"

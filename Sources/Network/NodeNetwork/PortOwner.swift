@@ -3,11 +3,12 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Who of the host listens on a port.
+/// Finds the host process that listens on a port.
 public enum PortOwner {
-    /// A process by name and number, `nginx (pid 812)`; nil where nobody has the port, or nobody knows.
+    /// Returns the process's name and pid, such as `nginx (pid 812)`, or nil if the port is free or the sockets cannot
+    /// be read.
     ///
-    /// Of the calling thread's network namespace. A wildcard socket has all addresses.
+    /// Searches the calling thread's network namespace. A wildcard socket matches all addresses.
     public static func of(
         _ port: UInt16, protocol: PortProtocol = .tcp, at binding: HostBinding = .everywhere
     ) -> String? {
@@ -15,13 +16,13 @@ public enum PortOwner {
         return name(((try? BoundSocket.all(`protocol`)) ?? []).filter { $0.port.overlaps(wanted) })
     }
 
-    /// Of one of these sockets.
+    /// The process that owns one of the sockets.
     static func name(_ sockets: [BoundSocket]) -> String? {
         if sockets.isEmpty { return nil }
         return owner(ofSockets: Set(sockets.map { "socket:[\($0.inode)]" })) ?? "a process of another namespace"
     }
 
-    /// The ports that sockets have, at whatever address.
+    /// The local ports of all sockets, at any address.
     static func all(protocol: PortProtocol) -> Set<UInt16> {
         var ports: Set<UInt16> = []
         for table in [`protocol`.word, `protocol`.word + "6"] {

@@ -1,17 +1,17 @@
 import ClusterModel
 import Primitives
 
-/// What the host's rules do with published ports. All of them are in a few maps: each new connection of the host passes the rules, those
-/// to the outside, too.
+/// The host's rules for published ports. They use a few maps instead of one rule per port, because every new connection
+/// of the host passes them, even an outbound one.
 struct PortRules: Hashable, Sendable {
-    /// With the ports of the node's namespace that they lead to.
+    /// The forwarded ports, with their inner ports in the node's namespace.
     private(set) var led: [HostPort: UInt16] = [:]
-    /// Those that are programs'.
+    /// The ports left to host programs.
     private(set) var left: Set<HostPort> = []
 
     init(_ table: PortTable) {
         let ports = table.ports.filter(\.isLed)
-        // Those of one host address come first: they are the closer match.
+        // Ports bound to a single host address come first, because they are the more specific match.
         for port in ports.filter({ $0.hostAddress != nil }) + ports.filter({ $0.hostAddress == nil }) {
             guard let key = port.hostPort.led else { continue }
             for address in port.foreignAddresses { add(key.at(.ipv4(address)), nil) }
@@ -19,7 +19,7 @@ struct PortRules: Hashable, Sendable {
         }
     }
 
-    /// - Parameter rules: as nft(8) lists them, or as they were written.
+    /// - Parameter rules: as nft(8) lists them, or as ``texts`` writes them.
     init(_ rules: String) {
         for line in rules.split(separator: "\n") {
             let words = line.split(whereSeparator: \.isWhitespace).map(String.init)
@@ -28,7 +28,7 @@ struct PortRules: Hashable, Sendable {
             else { continue }
             let isLed = words.contains("dnat")
             guard isLed || words.last == "accept" else { continue }
-            // Versions before this one wrote a rule for each port: its address and its target are apart then.
+            // Older versions wrote one rule per port, with the address and the target outside of a map.
             let address = words.firstIndex(of: "daddr").flatMap { IPv4Address(words[$0 + 1]) }
             let single = "\(words[index + 1]) : \(words[words.count - 1].split(separator: ":").last ?? "")"
             let elements = line.split(separator: "{").dropFirst().first?.split(separator: "}").first
@@ -46,13 +46,13 @@ struct PortRules: Hashable, Sendable {
         }
     }
 
-    /// The first rule for a port is the one that counts.
+    /// The first rule for a port wins.
     private mutating func add(_ port: HostPort, _ inner: UInt16?) {
         if led[port] != nil || left.contains(port) { return }
         if let inner { led[port] = inner } else { left.insert(port) }
     }
 
-    /// For a chain of the host.
+    /// The rules for a chain of the host.
     var texts: [String] {
         PortProtocol.allCases.flatMap { kind -> [String] in
             let led = led.filter { $0.key.protocol == kind }.map { port, inner in
@@ -67,7 +67,7 @@ struct PortRules: Hashable, Sendable {
             return [
                 rule(left, isWide: false) { "ip daddr . \(port) \($0) accept" },
                 rule(led, isWide: false) { "dnat ip addr . port to ip daddr . \(port) map \($0)" },
-                // The daemon's next run learns from it that these are programs'.
+                // This rule tells the daemon's next run that these ports belong to programs.
                 rule(left, isWide: true) { "\(local) \(port) \($0) accept" },
                 rule(led, isWide: true) { "\(local) dnat ip addr . port to \(port) map \($0)" },
             ].compactMap { $0 }
@@ -78,13 +78,14 @@ struct PortRules: Hashable, Sendable {
 extension HostPort {
     func at(_ binding: HostBinding) -> HostPort { HostPort(protocol: `protocol`, number: number, binding: binding) }
 
-    /// In a map of nft(8).
+    /// The port as a key of an nft(8) map.
     fileprivate var key: String { binding.ipv4Address.map { "\($0) . \(number)" } ?? "\(number)" }
     fileprivate var order: (HostBinding, UInt16) { (binding, number) }
 }
 
 extension PortTable {
-    /// For the node's chain: from its ports on to containers, by chance where there are several. Ports with as many targets share a map.
+    /// The rules for the node's chain, from inner ports to containers, choosing randomly among several. Ports with the
+    /// same number of targets share a map.
     var targetTexts: [String] {
         PortProtocol.allCases.flatMap { kind in
             Dictionary(grouping: ports.filter { $0.protocol == kind }, by: \.targets.count).sorted { $0.key < $1.key }
@@ -94,7 +95,8 @@ extension PortTable {
                             "\(port.innerPort)\(count > 1 ? " . \(index)" : "") : \(target.address) . \(target.port)"
                         }
                     }
-                    // By way of the mark, which ends with this namespace: nft cannot list a map with a random number in its key.
+                    // nft cannot list a map with a random number in its key, so pass it through the mark, which is
+                    // cleared outside this namespace.
                     let (choice, key) =
                         count == 1 ? ("", "") : ("meta mark set numgen random mod \(count) ", " . meta mark")
                     let map = "map { \(elements.joined(separator: ", ")) }"

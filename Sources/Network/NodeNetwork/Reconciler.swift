@@ -2,11 +2,11 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// What a namespace holds.
+/// The observed contents of a network namespace.
 struct ObservedState: Hashable, Sendable {
     var links: [NetworkLink] = []
     var addresses: [LinkAddress] = []
-    /// Of the main table.
+    /// Routes of the main table.
     var routes: [NetworkRoute] = []
     /// TAPs whose descriptor this process holds.
     var openTAPs: Set<UInt32> = []
@@ -43,9 +43,10 @@ enum ReconcileStep: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Compares what is with what should be.
+/// Compares the observed state with the desired state.
 enum Reconciler {
-    /// The steps that can be done now; after them the next call says what they made possible. Empty: all is well.
+    /// The steps that are possible now. After performing them, call again for the steps that they enabled. Empty if the
+    /// states match.
     static func plan(_ desired: DesiredState, _ observed: ObservedState) -> [ReconcileStep] {
         var links: [String: NetworkLink] = [:]
         for link in observed.links { links[link.name] = link }
@@ -73,7 +74,8 @@ enum Reconciler {
                 steps.append(.attach(endpoint, bridge: bridge.index))
                 continue
             }
-            // The alias is written last: a link without it was not finished, one with another was another task's.
+            // The alias is written last, so a link without one is unfinished, and a link with another one belonged to
+            // another task.
             guard link.alias == endpoint.task.description else {
                 steps.append(.deleteLink(link.name))
                 continue
@@ -89,7 +91,8 @@ enum Reconciler {
         wanted.formUnion(desired.endpoints.map(\.link))
         let vnis = Set(desired.networks.compactMap(\.vni))
         let served = desired.isComplete ? observed.openTAPs.subtracting(vnis).sorted() : []
-        // Only what this module makes: the kernel may put devices of its own into a namespace (tunl0, sit0).
+        // Only the link kinds that this module creates: the kernel may add its own devices to a namespace (tunl0,
+        // sit0).
         let unwanted = observed.links.filter {
             !wanted.contains($0.name) && !desired.departing.contains($0.name)
                 && ["bridge", "veth", "tun"].contains($0.kind)
@@ -98,7 +101,7 @@ enum Reconciler {
         return served.map { .closeTAP(vni: $0) } + unwanted.map { .deleteLink($0.name) }
     }
 
-    /// To gateways of local networks that are gone.
+    /// Removes the routes to gateways of local networks that no longer exist.
     private static func leftoverRoutes(
         _ desired: DesiredState, _ observed: ObservedState, _ uplink: NetworkLink
     ) -> [ReconcileStep] {
@@ -109,11 +112,11 @@ enum Reconciler {
         }.map { .removeRoute($0) }
     }
 
-    /// A local network's bridge has no address that would bring them.
+    /// A local network needs explicit routes, because its bridge has no address that would create them.
     private static func missingRoutes(
         of network: DesiredNetwork, _ bridge: NetworkLink, uplink: NetworkLink?, _ observed: ObservedState
     ) -> [ReconcileStep] {
-        // The kernel takes none by a link that is down.
+        // The kernel rejects routes through a link that is down.
         guard let local = network.local, let uplink, bridge.isUp,
             let host = IPv4Network(address: local.gateway, prefixLength: 32)
         else { return [] }

@@ -2,23 +2,23 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// Where the rules of a namespace lead new flows, to find the older ones that still go elsewhere: NAT rules see the first
-/// packet of a flow only, and a client that keeps its port, as syslog's do, never begins another one.
+/// The NAT targets for new flows in a namespace, used to find older flows that still go elsewhere. NAT rules see only
+/// the first packet of a flow, and a client that keeps its source port, such as syslog, never starts a new one.
 struct Redirections: Hashable, Sendable {
     struct Port: Hashable, Sendable {
         var transport: UInt8
         var number: UInt16
-        /// nil is every address.
+        /// Nil means all addresses.
         var address: IPv4Address?
     }
 
     private(set) var targets: [Port: Set<TrackedFlow.End>] = [:]
-    /// Whose connections nobody ends but this node.
+    /// Addresses of lost tasks, whose connections only this node can end.
     private(set) var lost: Set<IPv4Address> = []
-    /// The one address that our rules lead to, where other programs' rules translate too.
+    /// The only target address of our rules, in a namespace where other programs also have NAT rules.
     private(set) var receiver: IPv4Address?
 
-    /// Of the host's namespace.
+    /// The redirections of the host's namespace.
     static func host(_ ports: PortTable) -> Redirections {
         var found = Redirections()
         found.receiver = NetworkLimits.nodeAddress
@@ -33,7 +33,7 @@ struct Redirections: Hashable, Sendable {
         return found
     }
 
-    /// Of the node's own namespace.
+    /// The redirections of the node's namespace.
     static func node(_ ports: PortTable) -> Redirections {
         var found = Redirections()
         found.lost = ports.lostAddresses
@@ -44,30 +44,30 @@ struct Redirections: Hashable, Sendable {
         return found
     }
 
-    /// Whether flows of before may have to be forgotten: a target has gone, or a port that led nowhere has one now.
+    /// Whether existing flows may have become stale: a target was removed, or a port without targets now has one.
     func strand(flowsOf former: Redirections) -> Bool {
         former.targets.contains { port, ends in !ends.isSubset(of: targets[port] ?? []) }
             || targets.contains { port, ends in !ends.isEmpty && former.targets[port]?.isEmpty != false }
-            // An address that a program had goes where the others go.
+            // An address that was left to a program is now forwarded like the others.
             || former.targets.contains { port, ends in ends.isEmpty && targets[port] == nil }
             || strandConnections(of: former)
     }
 
-    /// Whether there may be connections with tasks that have gone with their node.
+    /// Whether there may be connections to newly lost tasks.
     func strandConnections(of former: Redirections?) -> Bool { !lost.isSubset(of: former?.lost ?? []) }
 
-    /// Whether a flow goes elsewhere than a new one would. `local` are the namespace's addresses.
+    /// Whether a flow has another target than a new flow would get. `local` holds the namespace's addresses.
     func isStale(_ flow: TrackedFlow, local: Set<IPv4Address>) -> Bool {
         if flow.transport == TrackedFlow.tcp, flow.isAnswered {
             return flow.isRedirected && lost.contains(flow.receiver.address)
         }
-        // What was answered goes on until its task ends, but for UDP, which has no end to wait for.
+        // An answered flow continues until its task exits, except for UDP, which has no end to wait for.
         guard flow.transport == TrackedFlow.udp || !flow.isAnswered else { return false }
         let wanted = ends(for: flow)
         if flow.isRedirected {
             return (receiver == nil || receiver == flow.receiver.address) && !wanted.contains(flow.receiver)
         }
-        // It began while the port had no target, or belonged to a process of the host.
+        // The flow began while the port had no target or belonged to a host process.
         let address = flow.destination.address
         return !wanted.isEmpty && (local.contains(address) || address.value >> 24 == 127)
     }
@@ -80,7 +80,7 @@ struct Redirections: Hashable, Sendable {
 }
 
 extension PortProtocol {
-    /// In the IP header.
+    /// The protocol number in the IP header.
     fileprivate var number: UInt8 {
         switch self {
         case .tcp: 6

@@ -3,26 +3,26 @@ import LinuxSystem
 public import Primitives
 import Synchronization
 
-/// What a look at a node's network has found.
+/// The result of checking a node's network.
 public struct NetworkFindings: Hashable, Sendable {
-    /// What of the kernel's state is not as it should be, a sentence each; empty when all is well.
+    /// Deviations of the kernel's state, one sentence each.
     public var differences: [String] = []
-    /// Nil where the network process does not answer, or none is needed.
+    /// Nil if the network process does not respond or is not needed.
     public var counters: NetworkCounters?
-    /// The latest one last.
+    /// Oldest first.
     public var repairs: [NetworkRepair] = []
 }
 
-/// What somebody else had changed, and was put right.
+/// An external change that was repaired.
 public struct NetworkRepair: Hashable, Sendable {
-    /// As ``NetworkFindings/differences`` names it.
+    /// The text from ``NetworkFindings/differences``.
     public var difference: String
-    /// Of the last time.
+    /// The time of the latest repair.
     public var time: Timestamp
     public var count: Int
 }
 
-/// The last repairs, each difference once.
+/// The recent repairs, with one entry per difference.
 struct RepairLog: Hashable, Sendable {
     private(set) var repairs: [NetworkRepair] = []
 
@@ -38,7 +38,8 @@ struct RepairLog: Hashable, Sendable {
 
 extension KernelNetwork {
     struct RepairState {
-        /// What the kernel had last: what differs from it was changed by somebody else. Nil while that is not sure.
+        /// The state that the kernel last matched, so that any deviation from it is an external change. Nil while that
+        /// is uncertain.
         var settled: DesiredState?
         var log = RepairLog()
     }
@@ -49,7 +50,7 @@ extension KernelNetwork {
         repairs.withLock { $0.log.note(differences, at: now) }
     }
 
-    /// What somebody else has changed among what is about to be done: most steps are for containers that come and go.
+    /// The external changes among the planned steps. Most steps are instead for containers that start or exit.
     func changes(
         among steps: [ReconcileStep], _ observed: ObservedState, namespaces: [TaskID: SharedDescriptor]
     ) -> [String] {
@@ -61,12 +62,13 @@ extension KernelNetwork {
         return possible(Reconciler.plan(settled, observed), namespaces: namespaces).map(\.description)
     }
 
-    /// What somebody else has changed beside links and rules, which are looked at as they are repaired. Called in the host's namespace.
+    /// External changes other than to links and rules, which are detected as they are repaired. Called in the host's
+    /// namespace.
     func changes() throws -> [String] {
         guard let settled = repairs.withLock({ $0.settled }) else { return [] }
         let found = try linkDifferences(settled.locals) + forwardingLinkDifferences()
         var netlink = try NetlinkSocket()
-        // The other end goes with it.
+        // If the host's link is gone, so is its peer in the node's namespace.
         guard try netlink.link(named: NetworkLimits.hostLink) != nil else { return found }
         let inner = try thread.inside(namespace) {
             try nodeDifferences()
@@ -75,7 +77,7 @@ extension KernelNetwork {
         return try found + inner + ipv6PlaceDifferences(settled)
     }
 
-    /// Notes what is as it should be again, of what ``changes()`` found before.
+    /// Records those of the earlier ``changes()`` that are now repaired.
     func noteRepairs(after changes: [String]) {
         if changes.isEmpty { return }
         guard let left = try? self.changes() else { return }

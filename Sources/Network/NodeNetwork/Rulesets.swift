@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// A port of the node and where its connections go.
+/// A published port of the node and its targets.
 struct PublishedPort: Hashable, Sendable {
     struct Target: Hashable, Comparable, Sendable {
         var address: IPv4Address
@@ -12,26 +12,26 @@ struct PublishedPort: Hashable, Sendable {
 
     var `protocol`: PortProtocol
     var port: UInt16
-    /// Of the host.
+    /// The host address.
     var binding = HostBinding.everywhere
-    /// Where the host leads it to in the node's namespace: see ``InnerPorts``.
+    /// The port in the node's namespace that the host forwards to; see ``InnerPorts``.
     var innerPort: UInt16
     var targets: [Target]
-    /// Of a service, on all nodes alike.
+    /// Whether it is a service's ingress port, published on all nodes.
     var isShared = false
-    /// It is a program's of the host: nothing is led away from there.
+    /// Whether a host program has the port, so that it is not forwarded.
     var isForeign = false
-    /// Of the host, where the port is a program's.
+    /// Host addresses at which a program has the port.
     var foreignAddresses: [IPv4Address] = []
 
-    /// Whether the host's rules lead it; what comes by IPv6 is relayed.
+    /// Whether the host's IPv4 rules forward the port. IPv6 traffic is relayed instead.
     var isLed: Bool { hostPort.led != nil }
-    /// nil: it answers at all of IPv4.
+    /// Nil means all IPv4 addresses.
     var hostAddress: IPv4Address? { binding.ipv4Address }
 }
 
 extension PortProtocol {
-    /// What nft(8) calls it.
+    /// The protocol's name in nft(8).
     var word: String { String(describing: self) }
 }
 
@@ -48,26 +48,26 @@ struct PortTable: Hashable, Sendable {
     }
 
     var ports: [PublishedPort] = []
-    /// What services publish here, also while none of their tasks serves: the next one is to find its port free.
+    /// The ingress ports of services, even those without a serving task, so that the port stays free for the next task.
     private(set) var servicePorts: Set<HostPort> = []
-    /// What services publish on all nodes and plain containers have here, with whose it is.
+    /// Ingress ports that a local plain container holds, with that container's name.
     var containerPorts: [HostPort: String] = [:]
-    /// Of tasks on this node: their connections keep the client's address.
+    /// Addresses of tasks on this node. Connections to them keep the client's address.
     private(set) var localAddresses: [IPv4Address] = []
-    /// Of those on this node that would answer clients past it.
+    /// Addresses of local containers whose replies to clients would bypass this node.
     private(set) var hiddenFromClients: [IPv4Address] = []
-    /// Of tasks that have gone with their node: nobody ends their connections.
+    /// Addresses of tasks that were lost with their node, and cannot close their connections.
     private(set) var lostAddresses: Set<IPv4Address> = []
     private(set) var ingressBridge: String?
-    /// This node's address on the ingress network; nil until the managers have given one.
+    /// This node's address on the ingress network; nil until the managers have allocated one.
     private(set) var ingressAddress: IPv4Address?
 
     init() {}
 
     /// - Parameters:
-    ///   - node: nil where it is in no cluster.
-    ///   - unready: tasks of this node that ports do not lead to.
-    ///   - silent: lost nodes that do not answer here.
+    ///   - node: nil if the node is not in a cluster.
+    ///   - unready: local tasks that ports must not forward to.
+    ///   - silent: lost nodes that do not respond to this node.
     ///   - abandoned: addresses of tasks whose node was removed.
     init(
         view: NetworkView?, node: NodeID?, tasks: [TaskID: LocalTask], unready: Set<TaskID> = [],
@@ -77,7 +77,7 @@ struct PortTable: Hashable, Sendable {
         var collected: [Key: (protocol: PortProtocol, targets: Set<PublishedPort.Target>)] = [:]
         var shared: Set<Key> = []
         func add(_ port: PortConfig, at address: IPv4Address) {
-            // Where the host's address is none, the port is for nobody, not for all.
+            // An invalid host address must not fall back to all addresses, so skip the port.
             guard port.publishedPort != 0, let binding = port.binding else { return }
             let key = Key(protocol: port.protocol.word, port: port.publishedPort, binding: binding)
             if port.mode == .ingress { shared.insert(key) }
@@ -92,7 +92,7 @@ struct PortTable: Hashable, Sendable {
             if ways.isPassed(by: task) { hidden.insert(address) }
             return address
         }
-        // Published by a plain container here: a service that comes later does not take it away.
+        // Ports published by a local plain container. A service that comes later does not take them over.
         let held = tasks.values.filter(\.isPlain).reduce(into: [HostPort: String]()) { held, local in
             for port in local.task.ports where port.mode == .host && port.binding?.covers(.allIPv4) == true {
                 held[HostPort(protocol: port.protocol, number: port.publishedPort)] = local.title
@@ -117,7 +117,7 @@ struct PortTable: Hashable, Sendable {
                     let all = HostPort(protocol: port.protocol, number: port.publishedPort, binding: binding)
                     if let led = all.led { servicePorts.insert(led) }
                 }
-                // A container that is gone, or not yet there, takes no connection.
+                // A container that has exited or not started yet cannot accept connections.
                 let isReached = isLocal ? tasks[endpoint.task] != nil : ingressAddress != nil
                 guard endpoint.isServing, isReached, !unready.contains(endpoint.task) else { continue }
                 let address = (isLocal ? tasks[endpoint.task].flatMap(enter) : nil) ?? endpoint.address
@@ -133,19 +133,19 @@ struct PortTable: Hashable, Sendable {
                 protocol: value.protocol, port: key.port, binding: key.binding, innerPort: key.port,
                 targets: value.targets.sorted(), isShared: shared.contains(key))
         }
-        // Those of before are not known here.
+        // The previous inner ports are not known here.
         var numbers = InnerPorts()
         self = numbers.assign(self)
     }
 }
 
-/// How those outside of their networks come to this node's containers.
+/// Determines the address at which published ports reach each of this node's containers.
 private struct WaysIn {
-    /// The cluster's that have a subnet.
+    /// The cluster networks that have a subnet.
     private let networks: [NetworkID: Network]
-    /// The host does not reach its own containers there.
+    /// Macvlan networks, in which the host cannot reach its own containers.
     private let lans: Set<NetworkID>
-    /// With a way outside.
+    /// The networks with external access, except for macvlan networks.
     private let open: Set<NetworkID>
 
     init(view: NetworkView?, locals: [NetworkID: LocalNetwork]) {
@@ -157,8 +157,8 @@ private struct WaysIn {
         ).subtracting(lans)
     }
 
-    /// In the network of its default route: datagrams to clients outside have that address, and an answer has to come from where the
-    /// question went.
+    /// The address in the network of the container's default route. Its datagrams to external clients have that source,
+    /// and a reply must come from the address that the request was sent to.
     func address(of local: LocalTask) -> IPv4Address? {
         switch local.place {
         case .cluster:
@@ -170,7 +170,7 @@ private struct WaysIn {
         }
     }
 
-    /// Whether answers to clients outside would leave by a LAN's router.
+    /// Whether replies to external clients would leave through a LAN's router.
     func isPassed(by local: LocalTask) -> Bool {
         switch local.place {
         case .cluster: DesiredState.defaultNetwork(of: local.task, networks: networks).map(lans.contains) ?? false
@@ -180,13 +180,13 @@ private struct WaysIn {
     }
 }
 
-/// Texts for nft(8); each is one transaction that replaces the rules of a table and leaves connections alone.
+/// Rulesets for nft(8). Each is one transaction that replaces a table's rules without affecting existing connections.
 enum Rulesets {
     private static let chains = (
         prerouting: "{ type nat hook prerouting priority dstnat; policy accept; }",
         postrouting: "{ type nat hook postrouting priority srcnat; policy accept; }",
         output: "{ type nat hook output priority -100; policy accept; }",
-        // Where the destination is known already.
+        // Runs after DNAT, when the destination is known.
         oversized: "{ type filter hook prerouting priority dstnat + 1; policy accept; }"
     )
 
@@ -198,36 +198,39 @@ enum Rulesets {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Datagrams that do not fit the rest of their way are fragmented, even if their sender forbids it. Linux does that for most programs, and
-    /// would learn of the smaller MTU by losing the first one. All fragments stay within this host and the overlay, where nobody drops them.
+    /// A rule that clears the DF flag of oversized UDP datagrams, so that they are fragmented. Linux sets the flag for
+    /// most programs, which would lose their first large datagram to learn the path MTU. The fragments stay within this
+    /// host and the overlay, where they are not dropped.
     ///
-    /// - Parameter match: which ones.
+    /// - Parameter match: an nft(8) expression that selects the packets.
     private static func fragmentation(_ match: String, above bytes: UInt32) -> String {
-        // Whoever forbids fragments may give all datagrams the same number (RFC 6864). nft takes the upper half of these 32 bits.
+        // A sender that sets DF may use the same id for all datagrams (RFC 6864). nft uses the upper half of these 32
+        // bits.
         let changes = "ip id set numgen random mod 4294967295 ip frag-off set 0"
-        // What costs more comes last: most packets are small.
+        // The expensive match comes last, because most packets are small.
         return "oversized ip length > \(bytes) ip protocol udp ip frag-off & 0x4000 != 0 \(match) \(changes)"
     }
 
     static func removal(of table: String) -> String { "add table \(table)\ndelete table \(table)\n" }
 
-    /// The host's namespace: published ports go to the node's namespace, what comes from there goes out.
+    /// The rules of the host's namespace: published ports go to the node's namespace, and traffic from there is
+    /// masqueraded.
     static func host(_ ports: PortTable, locals all: [LocalNetwork] = [], _ family: AddressFamily = .ipv4) -> String {
         let link = NetworkLimits.hostLink
         let node = family.node
         var rules: [String] = []
         if let loopback = family.loopback {
-            // The kernel drops such packets as well, but after their destination is translated: a port of 127.0.0.1 would
-            // answer neighbours, and the host's own loopback containers.
+            // The kernel drops such packets too, but only after DNAT. Without this rule, LAN neighbours could reach
+            // ports published on 127.0.0.1, and containers could reach the host's loopback.
             rules.append("raw iifname != \"lo\" \(family) daddr \(loopback) drop")
         }
-        // Whoever reached the node's namespace itself would find all ports there, whatever their host address.
+        // Direct access to the node's namespace would expose all ports, regardless of their host address.
         rules.append("raw iifname != { \"lo\", \"\(link)\" } \(family) daddr \(family.uplinkNetwork) drop")
         let locals = all.filter { family.subnet(of: $0) != nil }
         let subnets = set(locals.compactMap(family.subnet))
         let hidden = set(locals.filter(\.isMasqueraded).compactMap(family.subnet))
-        // The host alone reaches containers at their addresses, whoever routes to them through it. Those that go out with their own
-        // get answers there.
+        // Only the host may reach containers at their addresses, even if another machine routes to them through it.
+        // Networks without masquerading are exempt, because replies arrive at those addresses.
         if locals.contains(where: \.isMasqueraded) {
             rules.append("raw iifname != { \"lo\", \"\(link)\" } \(family) daddr \(hidden) drop")
         }
@@ -238,7 +241,8 @@ enum Rulesets {
             rules.append("postrouting oifname \"\(link)\" \(family) saddr \(loopback) masquerade")
         }
         if !locals.isEmpty {
-            // A container that calls a published port: the answer has to come back this way, whoever gives it.
+            // Hairpin: when a container connects to a published port, the reply has to return through the host,
+            // whichever container sends it.
             rules.append("postrouting iifname \"\(link)\" oifname \"\(link)\" \(family) saddr \(subnets) masquerade")
         }
         if locals.contains(where: \.isMasqueraded) {
@@ -259,10 +263,11 @@ enum Rulesets {
 
     static let refused = "refused"
 
-    /// The host's namespace, where forwarding is on for containers' sake: nothing else passes but what comes in by
-    /// `links`.
+    /// The host's rules while forwarding is enabled only for containers. Other traffic is dropped, unless it comes in
+    /// through `links`.
     ///
-    /// - Parameter bridges: of the host, whose own frames the kernel shows to these rules: what stays within one is not forwarded.
+    /// - Parameter bridges: the host's bridges. The kernel passes their frames through these rules, although traffic
+    ///   within one bridge is not routed.
     static func forwarding(
         besides links: [String], bridges: [String] = [], _ family: AddressFamily = .ipv4
     ) -> String {
@@ -279,21 +284,22 @@ enum Rulesets {
                 table, [("forward", "{ type filter hook forward priority filter; policy accept; }")], rules)
     }
 
-    /// The node's own namespace: published ports go to tasks, networks are kept apart and translated to the outside.
+    /// The rules of the node's namespace: published ports go to tasks, networks are isolated, and outbound traffic is
+    /// masqueraded.
     static func node(
         _ ports: PortTable, networks: [DesiredNetwork], _ family: AddressFamily = .ipv4
     ) -> String {
         let uplink = "\"\(NetworkLimits.uplink)\""
         var rules: [String] = []
         let locals = networks.compactMap(\.local)
-        // What the host sends to a container itself is no published port's.
+        // Traffic that the host sends directly to a container is not for a published port.
         if !locals.isEmpty {
             rules.append("prerouting iifname \(uplink) \(family) daddr != \(family.node) accept")
         }
         rules += ports.targetTexts.map { "prerouting iifname \(uplink) \($0)" }
         rules += [
             "forward ct state established,related accept", "forward ct status dnat accept",
-            // Not translated it is of no use to anybody, and shows others the address of a container.
+            // An invalid packet would leave untranslated, which is useless and reveals a container's address.
             "forward oifname \(uplink) ct state invalid drop",
         ]
         let outward = networks.filter { !$0.isInternal }.map { "\"\($0.bridge)\"" }.sorted()
@@ -310,7 +316,7 @@ enum Rulesets {
             let elsewhere = local.isEmpty ? "" : "ip daddr != { \(local) } "
             rules.append("postrouting iifname \(uplink) oifname \"\(bridge)\" \(elsewhere)snat to \(own)")
         }
-        // The host sees plain containers as they are, as with Docker.
+        // As in Docker, the host sees the real addresses of plain containers.
         if !locals.isEmpty {
             let subnets = set(locals.compactMap(family.subnet))
             rules.append("postrouting oifname \(uplink) \(family) saddr \(subnets) accept")
@@ -328,14 +334,14 @@ enum Rulesets {
             ] + (family == .ipv4 ? [("oversized", chains.oversized)] : []), rules)
     }
 
-    /// Between the host and local networks: from there what is the host's own, by the rules there; to there, from an internal network,
-    /// the gateway's address alone.
+    /// Rules between the host and local networks. Inbound, the host's own traffic is accepted, since its rules block
+    /// other machines. Outbound, an internal network may reach only the gateway address.
     private static func passages(_ networks: [DesiredNetwork], _ family: AddressFamily) -> [String] {
         let uplink = "\"\(NetworkLimits.uplink)\""
         return networks.flatMap { network -> [String] in
             guard let local = network.local, let gateway = family.gateway(of: local) else { return [] }
             let bridge = "\"\(network.bridge)\""
-            // Of one whose addresses are seen outside, the host does not keep others away.
+            // Without masquerading the host's rules do not block other machines, so match the source here.
             let host = local.isMasqueraded ? "" : "\(family) saddr \(gateway) "
             let inward = "forward iifname \(uplink) oifname \(bridge) \(host)accept"
             if !local.isInternal { return [inward] }
@@ -343,7 +349,8 @@ enum Rulesets {
         }
     }
 
-    /// A container's namespace: its resolver's port 53 is the node's, and stays free for the container itself.
+    /// The rules of a container's namespace: port 53 of the resolver address is redirected to the node's resolver,
+    /// which leaves the port free for the container itself.
     static func container(udp: UInt16, tcp: UInt16) -> String {
         let address = NetworkLimits.resolverAddress
         return table(

@@ -1,14 +1,16 @@
 import ClusterModel
 import Primitives
 
-/// The last view of the managers, kept so that a restarted daemon knows names and peers before a manager answers.
+/// Encodes the managers' last view, which is stored so that a restarted daemon knows names and peers before a manager
+/// responds.
 enum StoredView {
     private static let version: UInt8 = 4
-    /// Services and endpoints have one virtual IP, or 0.
+    /// In this version, services and endpoints have a single virtual IP, or 0 for none.
     private static let singleVirtualIPVersion: UInt8 = 3
-    /// Networks are without IPv6, ports without host address, all nodes lead to them, and there are no services at the end.
+    /// This version also lacks IPv6, the host address of ports, the endpoint flags, and the list of services at the
+    /// end.
     private static let portsVersion: UInt8 = 2
-    /// Of version 0.1: endpoints are without virtual IP, names of their own and stack, too.
+    /// The format of 0.1, whose endpoints also lack the virtual IP, their own names and the stack.
     private static let firstVersion: UInt8 = 1
     private static let greatestTextBytes = 1 << 16
 
@@ -62,7 +64,7 @@ enum StoredView {
         return Identifier(value: UInt128(high) << 64 | UInt128(try reader.readUInt64()))
     }
 
-    /// Only what this module looks at; a network without an allocation is not kept.
+    /// Writes only the fields that this module uses. The record ends early for a network without an allocation.
     private static func write(_ network: Network, to writer: inout ByteWriter) {
         write(network.id, to: &writer)
         writer.writePrefixed(string: network.spec.name)

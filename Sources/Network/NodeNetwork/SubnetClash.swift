@@ -1,12 +1,12 @@
 import ClusterModel
 import Primitives
 
-/// An overlay and a network of this machine that share addresses, with containers of this node in both: its routes lead to one of them
-/// alone.
+/// An overlay and a local network with overlapping subnets that both have containers on this node. The node can route
+/// to only one of them.
 struct SubnetClash: Hashable, CustomStringConvertible {
     var overlay: NetworkID
     var local: NetworkID
-    /// For people.
+    /// The message for the user.
     var description: String
 
     /// - Parameter used: networks that containers of this node are in.
@@ -16,7 +16,7 @@ struct SubnetClash: Hashable, CustomStringConvertible {
         let own = locals.values.filter { $0.parent == nil && used.contains($0.id) }.sorted { $0.name < $1.name }
         if own.isEmpty { return [] }
         return (view?.networks ?? []).flatMap { network -> [SubnetClash] in
-            // Every node is in the ingress network: to refuse a container would not keep the two apart.
+            // Skip ingress: every node is in it, so rejecting a container would not avoid the overlap.
             guard network.spec.isOverlay, !network.spec.isIngress, used.contains(network.id),
                 let subnet = network.allocation?.subnet
             else { return [] }
@@ -32,7 +32,7 @@ struct SubnetClash: Hashable, CustomStringConvertible {
 }
 
 extension NodeNetwork {
-    /// - Throws: ``Failure`` where a container would come into a network that shares addresses with another one in use.
+    /// - Throws: ``Failure`` if the container would join a network that overlaps another network in use.
     func checkSubnets(of local: LocalTask) throws(Failure) {
         let new = local.networks.subtracting(tasks[local.task.id]?.networks ?? [])
         let others = tasks.values.filter { $0.task.id != local.task.id }
@@ -47,9 +47,9 @@ extension NodeNetwork {
 }
 
 extension DesiredState {
-    /// Where a network of this machine shares addresses with another one, and containers are in one of them alone, the other gives way.
+    /// If a local network overlaps another network and only one of them has containers, drops the unused one.
     ///
-    /// - Parameter needed: in use without a container.
+    /// - Parameter needed: segments that count as used even without a container.
     mutating func leaveOutUnused(besides needed: [Segment]) {
         let (own, others) = (networks.filter { $0.local != nil }, networks.filter { $0.local == nil })
         if own.isEmpty || others.isEmpty { return }

@@ -3,14 +3,14 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// What carries the overlay's datagrams, as this machine knows it.
+/// Local information about the network that carries the overlay's datagrams.
 public enum Underlay {
-    /// The largest packet that leaves for other nodes whole, bytes: the least of the interface with the address and the routes to the
-    /// others. Nil where neither says.
+    /// The MTU towards other nodes in bytes: the minimum over the interface with the address and the routes to the
+    /// nodes. Nil if none of them is known.
     ///
     /// - Parameters:
-    ///   - address: the node's own for the overlay; `0.0.0.0` is any.
-    ///   - others: numeric addresses of other nodes; this one's among them do not count.
+    ///   - address: the node's data path address; `0.0.0.0` means any.
+    ///   - others: numeric addresses of other nodes. This node's own address is ignored.
     public static func mtu(of address: String, toward others: [String]) -> UInt16? {
         let routes = others.prefix(NetworkLimits.probedRoutes).filter { $0 != address }.compactMap(mtu(toward:))
         return ([mtu(of: address)] + routes).compactMap { $0 }.min()
@@ -23,10 +23,10 @@ public enum Underlay {
         return (try? netlink.links())?.first { $0.index == link }.flatMap { usual($0.mtu) }
     }
 
-    /// Whether an address is the machine's own, in the calling thread's namespace.
+    /// Whether the address is local to the calling thread's namespace.
     public static func isOwn(_ text: String) -> Bool {
         guard let address = IPAddress(text) else { return false }
-        // All of 127.0.0.0/8 is, and one address of it is listed.
+        // All of 127.0.0.0/8 is local, although only one address of it is listed.
         if case .v4(let address) = address, address.value >> 24 == 127 { return true }
         guard var netlink = try? NetlinkSocket() else { return false }
         return link(of: address, &netlink) != nil
@@ -43,9 +43,9 @@ public enum Underlay {
         }
     }
 
-    /// Of the route, or less where a router has said so. Nothing is sent.
+    /// The path MTU: that of the route, or less if a router has reported so. Sends no packets.
     private static func mtu(toward other: String) -> UInt16? {
-        // Any port: a datagram socket is connected without a word.
+        // Any port will do, because connecting a datagram socket sends nothing.
         guard let socket = try? InternetSocket.connectUDP(other, port: 9) else { return nil }
         var (value, length) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
         let (level, option) = IPv4Address(other) == nil ? (IPPROTO_IPV6, IPV6_MTU) : (IPPROTO_IP, IP_MTU)
@@ -53,7 +53,7 @@ public enum Underlay {
         return usual(UInt32(clamping: value))
     }
 
-    /// What this machine reaches beside the cluster's networks, without ways out to everything or to a whole private range.
+    /// The host's routes outside the cluster's networks, without default routes and routes to a whole private range.
     static func routes() -> [IPv4Network] {
         guard var netlink = try? NetlinkSocket(), let links = try? netlink.links(), let routes = try? netlink.routes()
         else { return [] }
@@ -62,7 +62,7 @@ public enum Underlay {
             .map(\.destination)
     }
 
-    /// The loopback's would be more than an address of another node has.
+    /// Discards values out of range, such as the loopback's MTU, which no route to another node has.
     private static func usual(_ bytes: UInt32) -> UInt16? {
         let value = UInt16(exactly: bytes)
         return value == 0 ? nil : value
@@ -70,11 +70,11 @@ public enum Underlay {
 }
 
 extension NetworkView {
-    /// Networks whose full packets this node has to send in pieces, for people.
+    /// Messages about networks whose full-size packets this node has to fragment.
     ///
     /// - Parameters:
-    ///   - underlay: the largest packet that leaves the node whole.
-    ///   - isIPv6: whether the nodes' addresses are.
+    ///   - underlay: the MTU towards other nodes.
+    ///   - isIPv6: whether the nodes use IPv6 addresses.
     func fragmentedNetworks(underlay: UInt16, isIPv6: Bool = false) -> [String] {
         let outer = isIPv6 ? NetworkAllocation.outerBytesIPv6 : NetworkAllocation.outerBytesIPv4
         return networks.compactMap { network in
@@ -91,7 +91,7 @@ extension NetworkView {
 }
 
 extension NetworkView {
-    /// Networks whose containers do not get where this node gets, for people.
+    /// Messages about networks whose subnet hides one of this node's routes from their containers.
     func hidden(_ routes: [IPv4Network]) -> [String] {
         networks.flatMap { network -> [String] in
             guard network.spec.isOverlay, let subnet = network.allocation?.subnet else { return [] }
@@ -104,7 +104,7 @@ extension NetworkView {
 }
 
 extension NodeNetwork {
-    /// The warnings about this node's way to the others, and past them.
+    /// Warnings about hidden routes, unreachable nodes, MTUs and overlapping subnets.
     func underlayDifferences() -> [String] {
         guard let part, let view = part.view else { return [] }
         return view.hidden(Underlay.routes()) + view.differences(from: part.unreachableNodes) + widthDifferences()

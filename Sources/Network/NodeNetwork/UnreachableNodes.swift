@@ -1,9 +1,10 @@
 import ClusterModel
 import Primitives
 
-/// The network process hears within a second that a node does not answer here. The managers take longer, and may hear it all the same.
+/// The network process detects within a second that a node does not respond. The managers take longer, and may still
+/// reach that node.
 extension NodeNetwork {
-    /// Leads new flows to tasks on other nodes, and back as soon as the node answers.
+    /// Sends new flows to tasks on other nodes, and back again as soon as the node responds.
     func followUnreachableNodes() async {
         guard let nodes = threads?.process.unreachableNodes, let former = part?.unreachableNodes, nodes != former else {
             return
@@ -12,11 +13,11 @@ extension NodeNetwork {
         await leadAnew()
     }
 
-    /// Who serves has changed, but not what the managers say.
+    /// Reapplies the unchanged view after the set of reachable tasks has changed.
     func leadAnew() async {
         guard let view = virtualIPs?.view else { return }
         await translate(view)
-        // A failure is no matter: the next repair does the same again.
+        // Errors are ignored, because the next repair retries.
         try? await reconcile()
     }
 }
@@ -32,8 +33,8 @@ extension NetworkView {
         }
     }
 
-    /// As new flows are to be led: tasks on unreachable nodes do not serve while others of their service do elsewhere. If there are none,
-    /// they are as good as any: this node may be the one that is cut off.
+    /// The view for new flows, in which tasks on unreachable nodes do not serve if their service has serving tasks
+    /// elsewhere. Otherwise they stay, because this node may be the one that is cut off.
     func leading(past unreachable: Set<NodeID>) -> NetworkView {
         if unreachable.isEmpty { return self }
         let reached = endpoints.lazy.filter { $0.isServing && !unreachable.contains($0.node) }
@@ -45,13 +46,14 @@ extension NetworkView {
                 services.contains(Service(of: endpoint))
             else { continue }
             view.endpoints[index].isServing = false
-            // Members of a database find each other by it: one that answers late must not be missing when others start.
+            // Keep it in `tasks.SERVICE`: database members discover each other by that name, and a slow one must not be
+            // missing when others start.
             view.endpoints[index].ownNames.append("tasks." + endpoint.serviceName)
         }
         return view
     }
 
-    /// Nodes that the managers hear and this one does not, for people.
+    /// Messages about nodes that the managers can reach but this node cannot.
     func differences(from unreachable: Set<NodeID>) -> [String] {
         let serving = Set(endpoints.lazy.filter(\.isServing).map(\.node))
         return peers.filter { unreachable.contains($0.node) && serving.contains($0.node) }.map {

@@ -1,12 +1,12 @@
 import ClusterModel
 import LinuxSystem
 
-/// The managers' last view in the run folder: what a node begins with where its network process is gone, too.
+/// The managers' last view, stored in the run directory. A node starts from it if its network process is gone too.
 ///
-/// It is the last one or none. An older one would lead names and packets to containers that are gone.
+/// The file has the latest view or does not exist. An older view would direct names and packets to removed containers.
 struct ViewFile: Sendable {
     let path: String
-    /// What could not be written, and why.
+    /// The view that could not be written, and the error.
     private var missing: (bytes: [UInt8], reason: Errno)?
 
     init(path: String) { self.path = path }
@@ -15,7 +15,7 @@ struct ViewFile: Sendable {
         (try? File.read(path, maximumBytes: NetworkLimits.storedViewBytes)).flatMap { try? StoredView.decode($0) }
     }
 
-    /// A file that cannot be written is removed, and tried again with ``repair()``.
+    /// Writes the file. On failure it is removed, and ``repair()`` retries.
     mutating func keep(_ bytes: [UInt8]) {
         do throws(Errno) {
             try File.replace(path, with: bytes, mode: 0o600, isDurable: false)
@@ -35,7 +35,7 @@ struct ViewFile: Sendable {
         try File.remove(path)
     }
 
-    /// For people.
+    /// A message if the file could not be written.
     var difference: String? {
         missing.map {
             "the managers' view of the networks cannot be kept in \(path): \($0.reason); should swarmd and its network process both end, "

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 
 extension Network {
-    /// Where its containers get outside by IPv6; nil of one that has no such way.
+    /// The containers' IPv6 gateway, or nil if the network is internal or has no IPv6.
     var ipv6Exit: IPv6Address? {
         guard !spec.isInternal, let allocation else { return nil }
         return dualSubnet?.address(of: allocation.gateway)
@@ -14,7 +14,7 @@ extension LocalNetwork {
 }
 
 extension DesiredNetwork {
-    /// Whose place it is in both subnets.
+    /// The IPv6 address that corresponds to the IPv4 gateway.
     var ipv6Gateway: IPv6Address? {
         guard let gateway = local?.gateway ?? addresses.first?.address else { return nil }
         return dualSubnet?.address(of: gateway)
@@ -22,15 +22,17 @@ extension DesiredNetwork {
 }
 
 extension DesiredEndpoint {
-    /// nil where the network has IPv4 alone.
+    /// Nil if the network is IPv4 only.
     var ipv6: IPv6Address? { dualSubnet.map { givenIPv6 ?? $0.address(of: address) } }
 
-    /// Whether a version without IPv6 may have attached it, which took no kernel parameters of interfaces.
+    /// Whether the endpoint may have been attached by a version without IPv6. Those versions did not support interface
+    /// sysctls.
     var mayLackIPv6: Bool { ipv6 != nil && parameters.isEmpty }
 }
 
 extension [DesiredEndpoint] {
-    /// Those of one container, with one way outside by IPv6 at most: IPv4's where that network has both, else the first.
+    /// One container's endpoints with at most one IPv6 gateway: that of the IPv4 default route's network if it has one,
+    /// else the first.
     var withOneIPv6Exit: [DesiredEndpoint] {
         let exits = indices.filter { self[$0].ipv6Gateway != nil }
         guard exits.count > 1 else { return self }

@@ -3,10 +3,10 @@ import Nftables
 import Primitives
 import Synchronization
 
-/// What the host forwards of IPv6. One setting decides for all links, where IPv4 has one for each: a link's own says only whether it
-/// is a router to its neighbours, which swarmd makes none of.
+/// The host's IPv6 forwarding. Unlike for IPv4, one setting covers all links. A link's own setting only says whether it
+/// acts as a router to its neighbours, which swarmd never enables.
 extension KernelNetwork {
-    /// Any number but 0 is on. Whoever makes the host a router writes 1, and is known by it.
+    /// Any value other than 0 enables forwarding. Other programs write 1, which tells their change apart from ours.
     private enum Forwarding6 {
         static let off = "0"
         static let router = "1"
@@ -16,7 +16,8 @@ extension KernelNetwork {
     private static let links = "/proc/sys/net/ipv6/conf"
     private static let offDifference = "the host does not forward IPv6 for containers"
 
-    /// There while the host forwards for containers: the links that were told to listen to routers all the same, to be put back.
+    /// A file that exists while the host forwards for containers. It lists the links whose `accept_ra` was raised, for
+    /// restoring it.
     private var listenersFile: String { folder + "/host-ipv6-listeners" }
 
     private static func value(_ path: String) -> String? {
@@ -24,19 +25,20 @@ extension KernelNetwork {
     }
 
     private static func set(_ path: String, _ value: String) throws {
-        // The link may have gone meanwhile.
+        // The link may have been removed in the meantime.
         try KernelSetting("\(links)/\(path)", value, isOptional: true).apply()
     }
 
-    /// Whether somebody has made the host a router, or none any more, since it was looked at.
+    /// Whether another program has changed the forwarding setting since it was last read.
     var hasIPv6ForwardingChanged: Bool {
         guard let known = ipv6.withLock({ $0.forwarding }) else { return false }
         return known != KernelNetwork.value("all/forwarding")
     }
 
-    /// Lets the host forward what is the containers' and, unless it is a router by somebody's will, nothing else.
+    /// Makes the host forward container traffic, and nothing else unless it was deliberately made a router.
     ///
-    /// - Parameter isNeeded: from then on it is looked after, as somebody may make the host a router at any time.
+    /// - Parameter isNeeded: once true, the setting is maintained from then on, because the host may be made a router
+    ///   at any time.
     func forwardIPv6(isNeeded: Bool, isRepair: Bool) throws {
         guard isNeeded || File.exists(listenersFile) else { return ipv6.withLock { $0.forwarding = nil } }
         let (present, former) = (KernelNetwork.value("all/forwarding"), ipv6.withLock { $0.forwarding })
@@ -45,13 +47,13 @@ extension KernelNetwork {
             try remove(.forwardingIPv6)
             try File.remove(listenersFile)
         } else {
-            // First the rules, so that nothing slips through.
+            // Set the rules first, so that no packet slips through.
             let rules = Rulesets.forwarding(besides: [], bridges: try KernelNetwork.hostBridges(), .ipv6)
             try apply(rules, to: .forwardingIPv6)
             if present == Forwarding6.off {
                 try keepListening()
                 try KernelNetwork.setForwarding(Forwarding6.containers)
-                // The first time it is off by itself.
+                // Not a repair the first time, when forwarding is off by default.
                 if let former, former != present { noteRepairs(of: [KernelNetwork.offDifference]) }
             }
         }
@@ -59,15 +61,15 @@ extension KernelNetwork {
         ipv6.withLock { $0.forwarding = now }
     }
 
-    /// The kernel forgets what it has from routers, the default route too, when it begins to forward; but not on links that say that they
-    /// listen all the same (2).
+    /// When forwarding is enabled, the kernel drops what it learned from router advertisements, including the default
+    /// route, except on links with `accept_ra` set to 2.
     private func keepListening() throws {
         let listening = try File.names(in: KernelNetwork.links).filter { link in
             !["all", "default", "lo", NetworkLimits.hostLink].contains(link)
                 && KernelNetwork.value("\(link)/accept_ra") == "1"
                 && KernelNetwork.value("\(link)/forwarding") == Forwarding6.off
         }
-        // First the record, so that a crash changes nothing for ever.
+        // Write the record first, so that the change can be undone even after a crash.
         let former = listeners
         let text = former.union(listening).sorted().joined(separator: "\n")
         try File.replace(listenersFile, with: Array(text.utf8))
@@ -78,7 +80,8 @@ extension KernelNetwork {
         Set(((try? File.readText(listenersFile)) ?? "").split(separator: "\n").map(String.init))
     }
 
-    /// The kernel sets all links alike: each gets back what it had, those to come as well.
+    /// Sets the global value. The kernel copies it to all links, so each link's own value and the default are restored
+    /// afterwards.
     private static func setForwarding(_ value: String) throws {
         let former = try File.names(in: links).filter { $0 != "all" }.map { ($0, self.value("\($0)/forwarding")) }
         try File.writeValue("\(links)/all/forwarding", value)
@@ -93,7 +96,7 @@ extension KernelNetwork {
             .sorted()
     }
 
-    /// Puts back what was changed on the host, unless it is a router by now.
+    /// Restores the host's previous settings, unless it has become a router.
     func restoreIPv6() throws {
         let present = KernelNetwork.value("all/forwarding")
         if present == Forwarding6.containers { try KernelNetwork.setForwarding(Forwarding6.off) }
@@ -107,7 +110,8 @@ extension KernelNetwork {
         ipv6.withLock { $0 = IPv6State() }
     }
 
-    /// What keeps containers from getting outside, for people. Other programs' rules for IPv6 are theirs to open.
+    /// Messages about anything that blocks containers' outbound IPv6. Other programs' IPv6 rules are reported, but
+    /// never changed.
     func ipv6ForwardingDifferences() throws -> [String] {
         let present = KernelNetwork.value("all/forwarding")
         var found = ForeignForwarding.additions(try Firewall.ruleset(), families: ["ip6"]).map {

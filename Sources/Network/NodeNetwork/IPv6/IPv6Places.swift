@@ -1,20 +1,20 @@
 import LinuxSystem
 import Primitives
 
-/// What a namespace has of IPv6 so that containers are reached and get outside.
+/// The IPv6 addresses, routes and neighbour proxies of a namespace that connect its containers.
 struct IPv6Places: Hashable, Sendable {
     private static let hostPrefix: UInt8 = 128
 
-    /// Those that this is about.
+    /// The indexes of the links that this value covers.
     var links: Set<Int32>
     var addresses: Set<IPv6LinkAddress> = []
     var routes: Set<IPv6Route> = []
-    /// Addresses of others that a link answers for.
+    /// Addresses for which a link answers neighbour solicitations by proxy.
     var proxies: Set<IPv6LinkAddress> = []
 
-    /// Of the node's own namespace.
+    /// The desired state of the node's namespace.
     ///
-    /// - Parameter links: their indexes, by name.
+    /// - Parameter links: link indexes by name.
     init(node networks: [DesiredNetwork], links: [String: Int32]) {
         self.links = Set(links.values)
         guard let uplink = links[NetworkLimits.uplink] else { return }
@@ -27,7 +27,7 @@ struct IPv6Places: Hashable, Sendable {
             if network.local == nil {
                 add(gateway, subnet.prefixLength, on: bridge)
             } else {
-                // The gateway's address is the host's, for which the bridge answers.
+                // The host has the gateway address, and the bridge answers for it.
                 proxies.insert(IPv6LinkAddress(link: bridge, address: gateway, prefixLength: IPv6Places.hostPrefix))
                 add(subnet, by: nil, on: bridge)
                 add(
@@ -37,9 +37,10 @@ struct IPv6Places: Hashable, Sendable {
         }
     }
 
-    /// Of the host's, which is local networks' gateway and reaches their containers.
+    /// The desired state of the host's namespace, which is the gateway of local networks and routes to their
+    /// containers.
     ///
-    /// - Parameter link: to the node's namespace.
+    /// - Parameter link: the link to the node's namespace.
     init(host locals: [LocalNetwork], link: Int32) {
         links = [link]
         add(NetworkLimits.hostIPv6, NetworkLimits.uplinkIPv6Prefix, on: link)
@@ -50,7 +51,7 @@ struct IPv6Places: Hashable, Sendable {
         }
     }
 
-    /// What is there, but for what the kernel makes by itself.
+    /// Reads the current state, without the entries that the kernel creates itself.
     init(_ netlink: inout NetlinkSocket, links: Set<Int32>) throws(Errno) {
         self.links = links
         addresses = Set(try netlink.ipv6Addresses().filter { links.contains($0.link) && !$0.address.isLinkLocal })
@@ -72,7 +73,8 @@ struct IPv6Places: Hashable, Sendable {
         routes.insert(IPv6Route(destination: destination, gateway: gateway, link: link, source: source))
     }
 
-    /// What makes this of what is there. A route names addresses: it comes after them, and goes before.
+    /// The requests that turn `present` into this state. Routes refer to addresses, so they are removed first and added
+    /// last.
     func requests(after present: IPv6Places) -> [NetlinkRequest] {
         var requests: [NetlinkRequest] = []
         for route in present.routes.subtracting(routes) { requests.append(.removeRoute(route)) }
@@ -88,7 +90,7 @@ struct IPv6Places: Hashable, Sendable {
         return requests
     }
 
-    /// For people.
+    /// Messages about the entries that `present` lacks.
     func missing(in present: IPv6Places) -> [String] {
         let places = addresses.subtracting(present.addresses).union(proxies.subtracting(present.proxies))
         return places.map { "address \($0.address) of the node's networks is missing" }.sorted()

@@ -4,14 +4,15 @@ import Nftables
 import Primitives
 import Synchronization
 
-/// IPv6 for the networks that have it, by the same ways and the same rules as IPv4. A host without such a network stays as it was.
+/// IPv6 for the networks that have it, with the same links and rules as IPv4. A host without such a network is left
+/// unchanged.
 extension KernelNetwork {
     struct IPv6State {
-        /// Whether there is or was a network with it; nil: not looked yet.
+        /// Whether a network with IPv6 exists or has existed; nil if not checked yet.
         var isUsed: Bool?
-        /// The host's setting as it was seen last.
+        /// The host's forwarding setting when it was last read.
         var forwarding: String?
-        /// Containers' links of networks with it that are known to have it.
+        /// Container links in IPv6 networks that are known to be configured.
         var links: Set<String> = []
     }
 
@@ -21,8 +22,8 @@ extension KernelNetwork {
         KernelSetting("\(folder)/\(path)", value, isOptional: true)
     }
 
-    /// Addresses and routes are given, no two the same: a link does not wait until it knows that nobody else has its own, and listens to
-    /// no router.
+    /// Disables duplicate address detection and router advertisements, because addresses are unique and routes are
+    /// static.
     static func quietIPv6(_ link: String) -> [KernelSetting] {
         [setting("conf/\(link)/accept_dad", "0"), setting("conf/\(link)/accept_ra", "0")]
     }
@@ -31,8 +32,8 @@ extension KernelNetwork {
         (isOn ? quietIPv6(link) : []) + [setting("conf/\(link)/disable_ipv6", isOn ? "0" : "1")]
     }
 
-    /// Whether the calling thread's namespace is to have none: the kernel has none, or its user has turned it off for all links, as
-    /// `--sysctl net.ipv6.conf.all.disable_ipv6=1` does in a container.
+    /// Whether the calling thread's namespace has no IPv6: the kernel lacks it, or it is disabled for all links, as by
+    /// `--sysctl net.ipv6.conf.all.disable_ipv6=1` in a container.
     static var isWithoutIPv6: Bool {
         !knowsIPv6 || setting("conf/default/disable_ipv6", "1").difference == nil
     }
@@ -48,15 +49,16 @@ extension KernelNetwork {
             }
     }
 
-    /// The host's end of the uplink, also where the host has no IPv6 otherwise.
+    /// Enables IPv6 on the host's end of the uplink, even if it is otherwise disabled on the host.
     private static let hostIPv6Settings = ipv6Settings(of: NetworkLimits.hostLink, isOn: true)
 
-    /// Whether the kernel knows it at all.
+    /// Whether the kernel supports IPv6.
     static var knowsIPv6: Bool { File.exists(folder) }
 
     // MARK: Containers
 
-    /// Before an interface is up, unless its network has none. These are called in the container's namespace.
+    /// Enables or disables IPv6 on an interface before it is brought up. This and the next two functions are called in
+    /// the container's namespace.
     static func allowIPv6(_ endpoint: DesiredEndpoint) throws {
         let hasIPv6 = endpoint.ipv6 != nil && !isWithoutIPv6
         for setting in ipv6Settings(of: endpoint.name, isOn: hasIPv6) { try setting.apply() }
@@ -79,8 +81,8 @@ extension KernelNetwork {
         try netlink.perform(.setRoute(IPv6Route(destination: everywhere, gateway: gateway, link: link)))
     }
 
-    /// A version without IPv6 may have attached containers that still run: others find their addresses by name and virtual IP, and they
-    /// are to answer there. One container's trouble is not the others', and is tried again with the next repair.
+    /// Adds IPv6 to running containers that a version without IPv6 attached, because DNS names and virtual IPs now lead
+    /// to their IPv6 addresses. A failure affects only that container, and is retried with the next repair.
     func completeIPv6(_ endpoints: [DesiredEndpoint], _ namespaces: [TaskID: SharedDescriptor]) {
         let endpoints = endpoints.filter(\.mayLackIPv6)
         let known = ipv6.withLock { state in
@@ -96,7 +98,8 @@ extension KernelNetwork {
     }
 
     private static func completeIPv6(_ endpoint: DesiredEndpoint) throws {
-        // Whoever has set it up before has written this first. What the container changed since is its own.
+        // IPv6 setup writes this setting first, so it marks a configured interface. Later changes by the container are
+        // left alone.
         let isOlder = setting("conf/\(endpoint.name)/accept_dad", "0").difference != nil
         guard isOlder, !isWithoutIPv6 else { return }
         var netlink = try NetlinkSocket()
@@ -106,14 +109,14 @@ extension KernelNetwork {
         try leadByIPv6(out: endpoint, link: index, &netlink)
     }
 
-    // MARK: Following
+    // MARK: Reconciling
 
-    /// Called in the host's namespace, once links and bridges are as they should be.
+    /// Called in the host's namespace, after links and bridges are reconciled.
     func followIPv6(_ desired: DesiredState, isRepair: Bool) throws {
         let networks = desired.networks.filter { $0.dualSubnet != nil }
         guard try usesIPv6(for: networks) else { return }
         try thread.inside(namespace) {
-            // First the rules, which keep networks apart.
+            // Set the rules first, because they isolate the networks.
             try apply(Rulesets.node(PortTable(), networks: networks, .ipv6), to: .nodeIPv6, looks: isRepair)
             try KernelNetwork.correct(KernelNetwork.nodeIPv6Settings(networks))
             try settle(KernelNetwork.nodePlaces(networks))
@@ -124,7 +127,7 @@ extension KernelNetwork {
         try forwardIPv6(isNeeded: networks.contains { !$0.isInternal }, isRepair: isRepair)
     }
 
-    /// What an earlier network has left is taken away, too.
+    /// Also true if an earlier IPv6 network has left something to clean up.
     private func usesIPv6(for networks: [DesiredNetwork]) throws -> Bool {
         guard KernelNetwork.knowsIPv6 else { return false }
         if networks.isEmpty, let isUsed = ipv6.withLock({ $0.isUsed }) { return isUsed }
@@ -137,7 +140,7 @@ extension KernelNetwork {
         return isUsed
     }
 
-    /// Some have effects each time that they are written.
+    /// Writes only the settings that differ, because some have side effects on every write.
     static func correct(_ settings: [KernelSetting]) throws {
         for setting in settings where setting.difference != nil { try setting.apply() }
     }
@@ -172,7 +175,7 @@ extension KernelNetwork {
 
     // MARK: Differences
 
-    /// What is not as it should be, for people. Called in the host's namespace.
+    /// Messages about deviations from the desired IPv6 state. Called in the host's namespace.
     func ipv6Differences(_ desired: DesiredState) throws -> [String] {
         let networks = desired.networks.filter { $0.dualSubnet != nil }
         guard !networks.isEmpty, KernelNetwork.knowsIPv6 else { return [] }
@@ -182,7 +185,7 @@ extension KernelNetwork {
         return networks.allSatisfy(\.isInternal) ? found : found + (try ipv6ForwardingDifferences())
     }
 
-    /// The same of settings, addresses and routes.
+    /// Messages about deviating settings, addresses and routes.
     func ipv6PlaceDifferences(_ desired: DesiredState) throws -> [String] {
         let networks = desired.networks.filter { $0.dualSubnet != nil }
         guard !networks.isEmpty, KernelNetwork.knowsIPv6 else { return [] }
@@ -193,7 +196,7 @@ extension KernelNetwork {
         }
         let places: Places
         do throws(Errno) { places = try KernelNetwork.hostPlaces(desired.locals) } catch {
-            // A link that is missing is told as such.
+            // A missing link is reported elsewhere.
             if error == .noDevice { return found }
             throw error
         }

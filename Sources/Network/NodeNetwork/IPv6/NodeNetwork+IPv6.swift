@@ -3,7 +3,7 @@ import LinuxSystem
 public import Primitives
 
 extension NodeNetwork {
-    /// What the host has a route to by IPv6, but for the default one and those to its containers.
+    /// The destinations of the host's IPv6 routes, except for the default route and routes to its containers.
     public static func hostIPv6Subnets() throws(Failure) -> [IPv6Network] {
         do throws(Errno) {
             var netlink = try NetlinkSocket()
@@ -13,7 +13,7 @@ extension NodeNetwork {
         } catch { throw Failure(.unavailable, "reading this machine's routes of IPv6", cause: error) }
     }
 
-    /// Of the cluster's networks that this node knows.
+    /// The IPv6 subnets of the cluster networks that this node knows.
     public func clusterIPv6Subnets() -> [(subnet: IPv6Network, name: String)] {
         (part?.view?.networks ?? []).compactMap { network in
             network.dualSubnet.map { ($0.ipv6, network.spec.name) }

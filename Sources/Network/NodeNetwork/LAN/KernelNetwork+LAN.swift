@@ -2,7 +2,8 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// Containers' interfaces on LANs of the host's: their namespaces alone have them, marked with the task as the others' links are.
+/// Macvlan interfaces on the host's LANs. They exist only in the containers' namespaces and, like other links, have the
+/// task id as their alias.
 extension KernelNetwork {
     private func links(of task: TaskID, in container: SharedDescriptor) throws -> Set<String> {
         let links = try thread.inside(container) {
@@ -12,9 +13,9 @@ extension KernelNetwork {
         return Set(links.filter { $0.kind == "macvlan" && $0.alias == task.description }.map(\.name))
     }
 
-    /// Makes a container's interfaces that are missing and takes away those that it is to have no more. Called in the host's namespace.
+    /// Creates a container's missing macvlan interfaces and removes obsolete ones. Called in the host's namespace.
     ///
-    /// - Parameter former: names of those that it has had: somebody else has removed what is missing of them.
+    /// - Parameter former: the names of its previous interfaces. If one is missing, it was removed externally.
     func follow(
         _ wanted: [DesiredEndpoint], of task: TaskID, in container: SharedDescriptor, after former: Set<String>
     ) throws {
@@ -55,7 +56,7 @@ extension KernelNetwork {
         }
         do {
             try thread.inside(container) {
-                // Neighbours may know the address from another node.
+                // Announce the address, because neighbours may have cached it from another node.
                 try KernelSetting("/proc/sys/net/ipv4/conf/\(endpoint.name)/arp_notify", "1").apply()
                 try KernelSetting(
                     "/proc/sys/net/ipv6/conf/\(endpoint.name)/ndisc_notify", "1", isOptional: true
@@ -65,7 +66,7 @@ extension KernelNetwork {
                 try inner.perform(.changeLink(endpoint.name, alias: endpoint.task.description))
             }
         } catch {
-            // Without its mark it is nobody's, and would be in the way of the next attempt.
+            // Without its alias the interface would not be recognized, and would block the next attempt.
             try? thread.inside(container) {
                 var inner = try NetlinkSocket()
                 try inner.perform(.deleteLink(endpoint.name))
@@ -74,7 +75,7 @@ extension KernelNetwork {
         }
     }
 
-    /// What is missing in a container, for people.
+    /// Messages about a container's missing interfaces.
     func differences(_ wanted: [DesiredEndpoint], of task: TaskID, in container: SharedDescriptor) throws -> [String] {
         let present = try links(of: task, in: container)
         return wanted.filter { !present.contains($0.name) }.map(KernelNetwork.difference(missing:))

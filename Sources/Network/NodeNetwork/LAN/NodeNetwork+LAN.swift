@@ -2,9 +2,9 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// Macvlan networks: the managers give their addresses, and each node says by which interface its containers get there.
+/// Macvlan networks. The managers allocate their addresses, and each node configures the parent interface.
 extension NodeNetwork {
-    /// - Throws: ``Failure`` where this node has no way to a network of the container's.
+    /// - Throws: ``Failure`` if this node lacks a matching configuration for one of the container's networks.
     func checkLANs(of local: LocalTask) throws(Failure) {
         let wanted = clusterNetworks(of: local)
         for network in part?.view?.networks ?? [] where wanted.contains(network.id) {
@@ -32,7 +32,7 @@ extension NodeNetwork {
         }
     }
 
-    /// Mostly there is none, and nothing to be looked at in any container.
+    /// Usually false, which avoids inspecting any container.
     private var hasMacvlans: Bool {
         locals.values.contains { $0.parent != nil } || part?.view?.networks.contains { !$0.spec.isOverlay } == true
     }
@@ -42,7 +42,7 @@ extension NodeNetwork {
         return Dictionary(grouping: desired().state.lanEndpoints, by: \.task)
     }
 
-    /// Makes a container's interfaces on LANs what they should be.
+    /// Reconciles a container's macvlan interfaces.
     func followLANs(of task: TaskID) async throws {
         guard hasMacvlans, let namespace = namespaces[task] else { return }
         let threads = try started()
@@ -50,11 +50,11 @@ extension NodeNetwork {
         try await threads.thread.run {
             try threads.kernel.open().follow(wanted, of: task, in: namespace, after: former)
         }
-        // The container may have started again meanwhile.
+        // The container may have restarted in the meantime.
         if namespaces[task] === namespace { lanInterfaces[task] = Set(wanted.map(\.name)) }
     }
 
-    /// One container's trouble is not the others': ``check()`` names it.
+    /// A failure in one container does not affect the others; ``check()`` reports it.
     func repairLANs() async {
         for task in lanEndpoints().keys.sorted() { try? await followLANs(of: task) }
         if let parents = neededParents, let threads {
@@ -62,10 +62,10 @@ extension NodeNetwork {
         }
     }
 
-    /// Interfaces of the host that macvlan networks name; nil where that is not known of all.
+    /// The host interfaces that macvlan networks use as parents, or nil if not all of them are known.
     var neededParents: Set<String>? {
         guard isRestored else { return nil }
-        // Containers may still be on a LAN whose networks are gone: the cluster's, or the config-only one that named the interface.
+        // Containers may still be on a LAN whose cluster network or config-only network was removed.
         let used = tasks.values.reduce(into: Set<NetworkID>()) { $0.formUnion(clusterNetworks(of: $1)) }
         let known = (part?.view?.networks ?? []).filter { used.contains($0.id) }
         let areNamed = known.compactMap(\.spec.configuration).allSatisfy { lans[$0] != nil }

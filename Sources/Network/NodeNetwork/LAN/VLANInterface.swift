@@ -1,37 +1,38 @@
 import LinuxSystem
 import Primitives
 
-/// An interface of the host for one VLAN, by its name: `eth0.50` is the one with the tag 50 on eth0. Macvlan networks that name one as
-/// parent get it made, as with Docker.
+/// A VLAN interface of the host: `eth0.50` has the tag 50 on eth0. As in Docker, it is created when a macvlan network
+/// names it as its parent.
 struct VLANInterface: Hashable {
-    /// The alias of those that were made here: others' are left alone.
+    /// The alias that marks the interfaces created here. Others are left alone.
     private static let mark = "swarm"
-    /// 0 and 4095 are none (IEEE 802.1Q).
+    /// 0 and 4095 are reserved (IEEE 802.1Q).
     private static let ids: ClosedRange<UInt16> = 1...4_094
 
     var parent: String
     var id: UInt16
 
-    /// nil where the name is none of a VLAN's.
+    /// Returns nil if the name is not that of a VLAN interface.
     init?(_ name: String) {
         guard let dot = name.lastIndex(of: "."), dot != name.startIndex,
             let id = UInt16(name[name.index(after: dot)...]),
             VLANInterface.ids.contains(id)
         else { return nil }
         (parent, self.id) = (String(name[..<dot]), id)
-        // `eth0.050` and `eth0.+5` are names of their own.
+        // `eth0.050` and `eth0.+5` are ordinary interface names.
         if self.name != name { return nil }
     }
 
     var name: String { "\(parent).\(id)" }
 
-    /// An interface of the calling thread's namespace, which is made where it is a VLAN's; nil where there is none.
+    /// Finds an interface in the calling thread's namespace, creating it if it has a VLAN name. Returns nil if it does
+    /// not exist.
     static func link(named name: String, _ netlink: inout NetlinkSocket) throws -> NetworkLink? {
         if let present = try netlink.link(named: name) { return present }
         return try VLANInterface(name)?.create(&netlink)
     }
 
-    /// - Returns: nil where there is no parent.
+    /// - Returns: nil if the parent does not exist.
     private func create(_ netlink: inout NetlinkSocket) throws -> NetworkLink? {
         guard let below = try netlink.link(named: parent) else { return nil }
         do throws(Errno) {
@@ -44,14 +45,14 @@ struct VLANInterface: Hashable {
         do throws(Errno) {
             try netlink.perform(.changeLink(name, up: true, alias: VLANInterface.mark))
         } catch {
-            // Without its mark nobody would ever remove it.
+            // Without its alias the interface would never be removed.
             try? netlink.perform(.deleteLink(name))
             throw Failure(.failedPrecondition, "turning on interface \(name) for its macvlan network", cause: error)
         }
         return try netlink.link(named: name)
     }
 
-    /// Those of the calling thread's namespace that were made here and that no network names any more.
+    /// Removes the VLAN interfaces in the calling thread's namespace that were created here and are no longer needed.
     static func remove(besides needed: Set<String>) throws(Errno) {
         var netlink = try NetlinkSocket()
         let links = unneeded(try netlink.links(), needed)
@@ -60,7 +61,7 @@ struct VLANInterface: Hashable {
 
     static func unneeded(_ links: [NetworkLink], _ needed: Set<String>) -> [String] {
         links.filter { link in
-            // One within another goes with it.
+            // Keep the parent of a needed nested VLAN, which would be removed with it.
             link.kind == "vlan" && link.alias == mark
                 && !needed.contains { $0 == link.name || $0.hasPrefix(link.name + ".") }
         }.map(\.name)

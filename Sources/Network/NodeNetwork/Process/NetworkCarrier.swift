@@ -6,16 +6,16 @@ import OverlayProtocol
 import Primitives
 import Synchronization
 
-/// The half of the network process that does the work: the encrypted data path, and the resolver of all containers.
+/// The half of the network process that does the work: the encrypted data path, and the resolver for all containers.
 ///
-/// It ends when something essential fails: the other half starts another one, which is told all duties anew.
+/// It exits on any essential failure. The keeper then starts a new carrier and resends all duties.
 final class NetworkCarrier {
     private struct TAP {
         var descriptor: SharedDescriptor
         var mtu: Int
     }
 
-    /// A container that is told again with the same ones goes on with its lookups.
+    /// If a container's duty is resent with the same values, its pending lookups continue.
     private struct Served: Equatable {
         var socket: FileIdentity
         var upstreams: [String]?
@@ -33,7 +33,7 @@ final class NetworkCarrier {
         }
     }
 
-    /// The threads have news: the data path of its peers, the others of duties that they cannot do.
+    /// Wakes the main thread when the data path has news about peers, or another thread has rejected a duty.
     private final class Bell: Sendable {
         let wakeUp: WakeUp
         private let refusals = Mutex<[String: String]>([:])
@@ -55,7 +55,7 @@ final class NetworkCarrier {
 
     private let channel: ProcessSocket
     private let bell: Bell
-    /// Of the data path.
+    /// The number of data path threads.
     private let threads: Int
     private let names: NameServer
     private let relays: LoopThread<RelayLoop>
@@ -63,15 +63,15 @@ final class NetworkCarrier {
     private var view: NetworkView?
     private var taps: [UInt32: TAP] = [:]
     private var containers: [TaskID: Served] = [:]
-    /// Of the process that this one takes the place of, for the next membership.
+    /// Sessions inherited from the replaced process, for the next membership.
     private var inherited: [PeerHandover] = []
-    /// There should be a data path, and there is none.
+    /// Whether the data path should be running, but is not.
     private var isBroken = false
-    /// Duties that are not done, by name, and why: the other half is still to hear of them.
+    /// Rejected duties that are not reported to the keeper yet: the reasons by name.
     private var refusals: [String: String] = [:]
-    /// Names lead past their tasks.
+    /// Nodes whose tasks are left out of DNS answers.
     private var unreachable: Set<NodeID> = []
-    /// The ``unreachable`` nodes that the other half was told of, and when; nil: it was told nothing yet.
+    /// The ``unreachable`` nodes last reported to the keeper, and when. Nil before the first report.
     private var told: (nodes: Set<NodeID>, at: Instant)?
 
     init(_ channel: ProcessSocket, threads: Int = OverlayThreads.count) throws(Errno) {
@@ -93,18 +93,18 @@ final class NetworkCarrier {
                 try followPeers()
                 let wait = unreachable.isEmpty ? -1 : ProcessLimits.unreachableRepeatMilliseconds
                 guard channel.waitForMessage(or: bell.wakeUp, milliseconds: wait) else { continue }
-                // Without the other half nobody could end this one.
+                // Exit when the keeper is gone, because nothing else could end this process.
                 guard let message = try channel.receive() else { return 0 }
                 try perform(message)
             } catch { return 1 }
         }
     }
 
-    /// `swarmd` tells them again after a while. The other half may be speaking itself and hear nothing meanwhile: it is listened to first
-    /// where there is no room.
+    /// Reports rejected duties, which `swarmd` resends later. The keeper may be blocked sending to us, so if the socket
+    /// is full, its messages are read first.
     private func sayRefusals() throws(Errno) {
         for (name, reason) in bell.takeRefusals() {
-            // Told again, it begins anew.
+            // Forget the container, so that a resent duty starts from scratch.
             if let task = DutyName.task(of: name) { containers[task] = nil }
             refusals[name] = reason
         }
@@ -142,13 +142,13 @@ final class NetworkCarrier {
                 let (bytes, descriptors) = try record.open(message.descriptors)
                 try take(NetworkDuty(name: record.name, bytes: bytes), descriptors)
             } catch {
-                // The next process refuses the others anew.
+                // This process is about to exit, and its successor will reject the other duties again.
                 if isBroken { refusals.removeAll() }
                 refusals[record.name] = "\(error)"
             }
         case .drop(let name): drop(name)
         case .count(let number):
-            // The ports that it has dropped are free then.
+            // Wait for the relays, so that dropped ports are free by the time of the reply.
             try relays.settle()
             try channel.send(ProcessReply.counted(number, counters).bytes)
         case .handOver: if let socket = transferSocket(message) { handOver(to: socket) }
@@ -157,13 +157,14 @@ final class NetworkCarrier {
         }
     }
 
-    /// Without one, and when it breaks, new sessions are made.
+    /// The socket for a handover. If it is missing or breaks, new sessions are negotiated.
     private func transferSocket(_ message: ProcessSocket.Message) -> ProcessSocket? {
         guard let socket = message.descriptors.first, let copy = try? socket.descriptor.duplicate() else { return nil }
         return ProcessSocket(MessageSocket(copy), seconds: ProcessLimits.handoverSeconds)
     }
 
-    /// The successor reads the same sockets: what arrives from now on is its own.
+    /// Hands sessions and connections to the successor. It reads the same sockets, and gets everything that arrives
+    /// from now on.
     private func handOver(to socket: ProcessSocket) {
         names.stop()
         let place = RelayHandoverPlace()
@@ -241,7 +242,7 @@ final class NetworkCarrier {
 
     private func join(_ membership: ClusterNetwork.Membership, _ socket: SharedDescriptor) throws {
         let place = try FileIdentity(socket.descriptor)
-        // Told again because a former process refused it: the sessions go on.
+        // The duty was resent because an earlier process rejected it. Keep the sessions.
         if member?.isDoing(membership, place) == true { return }
         member?.dataplane.stop()
         member = nil
@@ -253,7 +254,7 @@ final class NetworkCarrier {
         ) { [bell] in bell.wakeUp.signal() }
         inherited = []
         member = Member(membership: membership, socket: place, dataplane: dataplane)
-        // Before it starts: datagrams may have waited in the socket.
+        // Set tables and TAPs before starting, because datagrams may already be queued in the socket.
         updateTables()
         for (vni, tap) in taps.sorted(by: { $0.key < $1.key }) {
             do throws(Failure) {

@@ -1,20 +1,20 @@
 import OverlayDataplane
 import OverlayProtocol
 
-/// What a node's data path has done since its process started, by the names of metrics.
+/// The data path's counters since its process started, by metric name.
 public struct NetworkCounters: Hashable, Sendable {
     public var values: [String: UInt64] = [:]
 
     public init() {}
 
-    /// Frames and datagrams that went no further, by reason; empty where there is no data path.
+    /// Dropped frames and datagrams by reason; empty if there is no data path.
     public var dropped: [String: UInt64] {
         let prefix = NetworkCounters.dropped
         let drops = values.filter { $0.key.hasPrefix(prefix) }
         return Dictionary(uniqueKeysWithValues: drops.map { (String($0.key.dropFirst(prefix.count)), $0.value) })
     }
 
-    /// Datagrams that the kernel did not take.
+    /// Datagrams that the kernel refused to send.
     public var failedSends: UInt64? { values["send_failures"] }
 
     static let dropped = "dropped_"

@@ -3,7 +3,7 @@ import OverlayProtocol
 import Primitives
 
 extension NetworkDuty {
-    /// Without the name, which goes beside it.
+    /// The encoded duty without its name, which is sent separately.
     var bytes: [UInt8] {
         var writer = ByteWriter()
         switch self {
@@ -20,7 +20,7 @@ extension NetworkDuty {
         return writer.bytes
     }
 
-    /// - Throws: ``DecodeError``, also for a name that this program does not know.
+    /// - Throws: ``DecodeError``, also for an unknown duty name.
     init(name: String, bytes: [UInt8]) throws(DecodeError) {
         var reader = ByteReader(bytes)
         switch name {

@@ -4,21 +4,22 @@ import NameService
 import OverlayProtocol
 import Primitives
 
-/// What the network process does until it is told otherwise. A later duty of the same name takes the place of the former one.
+/// A job that the network process performs until told otherwise. A new duty replaces an earlier one with the same name.
 enum NetworkDuty: Sendable {
-    /// Takes part in a cluster. The UDP socket comes with it.
+    /// Runs the data path of a cluster. Comes with the UDP socket.
     case membership(ClusterNetwork.Membership)
-    /// Who is where, as the managers say it: peers, endpoints and names.
+    /// The managers' view of peers, endpoints and names.
     case view(NetworkView)
-    /// Carries a network to other nodes. Its TAP comes with it.
+    /// Carries a network's traffic to other nodes. Comes with its TAP.
     case tap(vni: UInt32, mtu: UInt32)
-    /// Answers a container's lookups. Its resolver's sockets come with it: UDP, TCP.
+    /// Answers a container's DNS queries. Comes with its resolver's UDP and TCP sockets, in that order.
     case container(ServedContainer)
-    /// Of this machine's own networks.
+    /// The DNS names of the local networks.
     case localNames([LocalNames])
     /// The host's resolvers.
     case upstreams([String])
-    /// Takes a published port in by IPv6 and leads it to this port of the node's namespace. Its socket comes with it.
+    /// Accepts IPv6 traffic on a published port and forwards it to `port` in the node's namespace. Comes with its
+    /// socket.
     case relay(PortRelay, port: UInt16)
 
     var name: String {
@@ -34,7 +35,7 @@ enum NetworkDuty: Sendable {
     }
 }
 
-/// Called by a thread of the network process for a duty that it cannot do, by name, and why.
+/// Called by a thread of the network process with the name of a duty that it cannot perform, and the reason.
 typealias DutyRefusal = @Sendable (String, Errno) -> Void
 
 /// The names of duties are part of the protocol.
@@ -51,7 +52,8 @@ enum DutyName {
     static func container(_ task: TaskID) -> String { containers + task.description }
     static func relay(_ relay: PortRelay) -> String { relays + relay.description }
 
-    /// The order in which a new process is told: what waits for it in sockets is looked at once it knows names, peers and networks.
+    /// The order in which duties are sent to a new process, so that it knows names, peers and networks before it reads
+    /// queued packets.
     static func precedes(_ first: String, _ second: String) -> Bool { (rank(first), first) < (rank(second), second) }
 
     private static func rank(_ name: String) -> Int {
@@ -71,26 +73,26 @@ enum DutyName {
     }
 }
 
-/// A container whose lookups are answered.
+/// A container whose DNS queries the network process answers.
 struct ServedContainer: Hashable, Sendable {
     var task: TaskID
     var networks: [NetworkID]
-    /// nil: the host's.
+    /// Nil means the host's resolvers.
     var upstreams: [String]?
-    /// Names that it alone knows others by.
+    /// Link aliases, visible only to this container.
     var links: [String: String] = [:]
-    /// That its service belongs to; empty without.
+    /// The stack of its service; empty if there is none.
     var stack = ""
-    /// Domains that names of one word are tried with.
+    /// Search domains for single-label names.
     var search: [String] = []
 }
 
-/// The names of a network of this machine alone.
+/// The DNS names of a local network.
 struct LocalNames: Hashable, Sendable {
     struct Entry: Hashable, Sendable {
         var address: IPv4Address
         var names: [String]
-        /// In place of the address of IPv6 that follows from the other one.
+        /// Overrides the IPv6 address derived from `address`.
         var givenIPv6: IPv6Address?
     }
 
@@ -99,7 +101,7 @@ struct LocalNames: Hashable, Sendable {
     var isInternal: Bool
     var isHidden: Bool
     var entries: [Entry]
-    /// Of a network whose containers have IPv6, too.
+    /// Set if the network has IPv6.
     var dualSubnet: DualSubnet?
 
     var table: NameTable {

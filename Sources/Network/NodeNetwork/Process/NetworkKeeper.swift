@@ -2,15 +2,15 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// The half of the network process that lasts: it keeps what `swarmd` has told, has the other half do it, and starts that one
-/// again when it ends, whether there is a `swarmd` or not.
+/// The long-lived half of the network process. It stores the duties from `swarmd`, passes them to the carrier, and
+/// restarts the carrier when it exits, even while `swarmd` is down.
 ///
-/// One thread and one loop. It knows duties by name, not by meaning: what could make it fail is in the other half.
+/// It is a single-threaded loop and treats duties as opaque, so that everything that could crash is in the carrier.
 final class NetworkKeeper {
     private enum Token {
         static let listener: UInt64 = 1
         static let earlierDaemon: UInt64 = 2
-        /// Above it: clients and carriers, each under a number of its own.
+        /// Higher tokens identify clients and carriers, each with a new number.
         static let firstDynamic: UInt64 = 16
     }
 
@@ -29,9 +29,9 @@ final class NetworkKeeper {
     private let events: EventQueue
     private let listener: OwnedDescriptor
     private let folder: OwnedDescriptor
-    /// Of the listener's name in the folder.
+    /// Identifies the listener's socket file in the directory.
     private let place: FileIdentity
-    /// While there is no `swarmd`.
+    /// Watches the key file while no `swarmd` is connected.
     private var keyWatch: FileWatch?
     private let program: FileIdentity
     private var duties: [String: Duty] = [:]
@@ -40,14 +40,15 @@ final class NetworkKeeper {
     private var pace = RestartPace()
     private var restartAt: Instant?
     private var lastToken = Token.firstDynamic
-    /// Another process carries on with the same sockets: there must be no second one.
+    /// Another process has taken over the sockets, so no new carrier may be started.
     private var hasHandedOver = false
     private var isEnding = false
 
     init(folder: String) throws(Errno) {
         events = try EventQueue()
         program = try FileIdentity(try NetworkProgram.file())
-        // Relative to where swarmd was started, which is not to be held.
+        // Open the directory before leaving swarmd's working directory: the path may be relative, and that directory
+        // must not be kept busy.
         self.folder = try File.open(folder, O_RDONLY | O_DIRECTORY)
         chdir("/")
         try File.remove("\(self.folder.path)/\(NetworkKeeper.socketName)")
@@ -76,7 +77,7 @@ final class NetworkKeeper {
         case Token.earlierDaemon:
             acceptAll()
             if client != nil { break }
-            // It wants port and TAPs for itself. Anybody else has only looked at the file.
+            // An old swarmd needs the port and the TAPs itself. Any other process has merely read the file.
             if isDaemonThere { end() } else { loseClient() }
         case client?.token: readClient()
         case carrier?.peer.token: readCarrier()
@@ -88,17 +89,18 @@ final class NetworkKeeper {
         while let socket = try? MessageSocket.accept(listener) { accept(socket) }
     }
 
-    /// `swarmd` is the only one; a later one has taken its place.
+    /// Accepts `swarmd`, the only client. A new connection replaces the previous one.
     private func accept(_ socket: consuming MessageSocket) {
         client = peer(socket)
         keyWatch = nil
     }
 
-    /// A `swarmd` of before there was a network process does all of this by itself. It is known by its reading the node's key without
-    /// having come here first: so a node can go back to it.
+    /// Starts watching for a downgrade. A `swarmd` that predates the network process does all of this work itself, and
+    /// is recognized by reading the node's key without having connected here first.
     private func loseClient() {
         client = nil
-        // A swarmd ended while it replaced this process. The next one finds the other, and needs the port that this one has.
+        // swarmd exited while replacing this process. The next swarmd will find the replacement, which needs this
+        // process's port.
         if let present = try? NetworkKeeper.place(in: folder), present != place { return end() }
         keyWatch = try? FileWatch(openingOf: "\(folder.path)/\(NetworkLimits.keyFile)")
         if let keyWatch { try? events.add(keyWatch.descriptor, token: Token.earlierDaemon) }
@@ -134,7 +136,7 @@ final class NetworkKeeper {
         do throws(DecodeError) { request = try ProcessRequest(bytes: message.bytes) } catch {
             return try socket.send(ProcessReply.failed("the network process: \(error)").bytes)
         }
-        // Not before the first word: by then swarmd has put this process where it belongs.
+        // Start the carrier only after the first request, when swarmd has moved this process into its cgroup.
         if carrier == nil, restartAt == nil, request != .end { startCarrier() }
         switch request {
         case .take(let record):
@@ -157,7 +159,7 @@ final class NetworkKeeper {
         }
     }
 
-    /// The other half is gone when this one is: whoever waits for that may open the same ports and TAPs.
+    /// Kills the carrier before exiting, so that the ports and TAPs are free once this process is gone.
     private func end() {
         isEnding = true
         guard let carrier else { return }
@@ -165,7 +167,7 @@ final class NetworkKeeper {
         _ = try? ChildProcess.wait(carrier.pid)
     }
 
-    // MARK: The other half
+    // MARK: The carrier
 
     private func startCarrier() {
         restartAt = nil
@@ -183,11 +185,11 @@ final class NetworkKeeper {
     }
 
     private func tellCarrier(_ bytes: [UInt8], _ descriptors: [SharedDescriptor] = [], duty name: String? = nil) {
-        // Without one, the next is told all.
+        // If there is no carrier, the next one receives all duties.
         guard let carrier else { return }
         do throws(Errno) { try carrier.peer.socket.send(bytes, descriptors) } catch {
             guard error.isShortage else { return replaceCarrier(because: "does not listen: \(error)") }
-            // swarmd gives up a question that is lost after a while.
+            // Other lost requests time out in swarmd.
             if let name { try? client?.socket.send(ProcessReply.refused(name, "\(error)").bytes) }
         }
     }
@@ -198,7 +200,7 @@ final class NetworkKeeper {
             guard let message = try carrier.peer.socket.receive(waits: false) else {
                 return replaceCarrier(because: "has ended")
             }
-            // What it says is for swarmd; without one nobody misses it.
+            // Forward the carrier's replies to swarmd, or drop them if it is not connected.
             try? client?.socket.send(message.bytes)
         } catch {
             if error != .tryAgain { replaceCarrier(because: "fails: \(error)") }

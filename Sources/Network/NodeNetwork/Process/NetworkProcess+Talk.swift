@@ -2,9 +2,9 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// What the thread does that speaks with the network process.
+/// The thread that communicates with the network process.
 extension NetworkProcess {
-    /// What it alone touches.
+    /// State that only this thread accesses.
     private struct Talk {
         var link: Link?
         var token: UInt64 = 0
@@ -22,7 +22,7 @@ extension NetworkProcess {
             }
             if demand.isUnneeded {
                 release(&talk)
-                // Not the process itself: its successor's would have the same name.
+                // The process does not remove its socket itself, because its successor's has the same name.
                 try? File.remove("\(folder)/\(NetworkKeeper.socketName)")
             } else if let link = talk.link {
                 tell(link, &talk)
@@ -35,21 +35,23 @@ extension NetworkProcess {
         }
     }
 
-    /// One of another version makes room, once another is ready. Its descriptors are here: what arrives meanwhile waits in them.
+    /// Adopts the process of an earlier run. One of another version is replaced once its successor is ready; packets
+    /// queue in the shared descriptors meanwhile.
     private func takeOver(_ former: Former, _ talk: inout Talk) {
         guard !former.isCurrent, let link = startSuccessor() else {
             return begin(&talk) { () throws(Errno) in former.link }
         }
-        // Where that does not go well, there are new sessions with other nodes, and clients connect anew.
+        // If the handover fails, new sessions are negotiated with other nodes, and clients have to reconnect.
         try? handOver(from: former.link, to: link)
         end(former.link)
         begin(&talk) { () throws(Errno) in link }
     }
 
-    /// One that does all but carry: two must not read from the same sockets. Where it fails, the former one goes on.
+    /// Starts a successor with all duties except the membership, because two data paths must not read the same sockets.
+    /// On failure, the old process continues.
     private func startSuccessor() -> Link? {
         let known = known
-        // The successor takes the name of the former one's socket.
+        // The successor replaces the old process's socket file, so keep a link to restore it.
         let name = "\(folder)/\(NetworkKeeper.socketName)"
         let kept = name + ".former"
         defer { try? File.remove(kept) }
@@ -71,13 +73,13 @@ extension NetworkProcess {
         }
     }
 
-    /// Sessions and connections go over a socket between the two, and a former one that does not know how lets go of its end.
+    /// Transfers sessions and connections over a socket pair. An old process that does not support this closes its end.
     private func handOver(from former: Link, to link: Link) throws(Errno) {
         try connect(former, link)
         try waitUntilDone(link)
     }
 
-    /// No end of the socket is left here: each sees when the other is gone.
+    /// Keeps no end of the socket pair open here, so that each process notices when the other is gone.
     private func connect(_ former: Link, _ link: Link) throws(Errno) {
         let pair = try MessageSocket.makePair()
         let taking = SharedDescriptor(try pair.second.descriptor.duplicate())
@@ -86,7 +88,7 @@ extension NetworkProcess {
         try former.socket.send(ProcessRequest.handOver.bytes, [giving])
     }
 
-    /// What it was told, with all that follows from it.
+    /// Waits until the process has completed all requests sent so far.
     private func waitUntilDone(_ link: Link) throws(Errno) {
         let deadline = Clock.now + .seconds(ProcessLimits.answerSeconds)
         try link.socket.send(ProcessRequest.count(0).bytes)
@@ -94,7 +96,7 @@ extension NetworkProcess {
             let reply = try? ProcessReply(bytes: message.bytes)
             if case .counted(0, _)? = reply { return }
             hear(message)
-            // The question has gone with the half that was to answer.
+            // The request was lost with the carrier that should have answered it, so repeat it.
             if case .failed? = reply { try link.socket.send(ProcessRequest.count(0).bytes) }
         }
         throw .brokenPipe
@@ -114,7 +116,7 @@ extension NetworkProcess {
         }
     }
 
-    /// Ends the process that is spoken with, if there is one.
+    /// Ends the connected process, if any.
     @discardableResult
     private func release(_ talk: inout Talk) -> ProcessEnd? {
         guard let link = talk.link else { return nil }
@@ -128,7 +130,7 @@ extension NetworkProcess {
     }
 
     /// - Parameter held: as in ``nextWord(holding:)``.
-    /// - Throws: where nobody listens any more. What there is no memory or descriptor for now is told again later.
+    /// - Throws: if the connection is broken. A request that fails for lack of memory or descriptors is retried later.
     func tellAll(_ link: Link, holding held: String? = nil) throws(Errno) {
         while let word = nextWord(holding: held) {
             try hearAll(link)
@@ -136,7 +138,7 @@ extension NetworkProcess {
                 guard error.isShortage else { throw error }
                 switch word {
                 case .take(let name, _, _), .drop(let name): refuse(name, "\(error)")
-                // Whoever asks is told after a while that there is no answer.
+                // The caller gets a timeout.
                 case .count: break
                 }
             }
@@ -153,7 +155,7 @@ extension NetworkProcess {
         }
     }
 
-    /// What is there by now: the process cannot listen while nobody reads what it says.
+    /// Reads all pending replies, because the process cannot receive while it is blocked sending.
     private func hearAll(_ link: Link) throws(Errno) {
         do throws(Errno) {
             while let message = try link.socket.receive(waits: false) { hear(message) }
@@ -192,7 +194,7 @@ extension NetworkProcess {
         }
     }
 
-    /// The next one is told all that this one was.
+    /// Handles the loss of the process. Its replacement receives all duties.
     private func lose(_ reason: String, _ talk: inout Talk) {
         let end = release(&talk)
         talk.startAt = Clock.now + talk.pace.onEnd(at: Clock.now)

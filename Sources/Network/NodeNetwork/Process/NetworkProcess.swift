@@ -4,10 +4,11 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// `swarmd`'s end: says what the network process has to do, finds the one of an earlier run, and starts another where it is missing.
+/// `swarmd`'s client of the network process. It sends the duties, finds the process of an earlier run, and starts a new
+/// one if needed.
 ///
-/// Every method may be called from any thread, and what only tells returns at once. A thread does the talking; whatever happens to the
-/// process, the next one is told all duties.
+/// Every method may be called from any thread, and those that only send return at once. A dedicated thread does the
+/// communication. Whatever happens to the process, its replacement receives all duties.
 final class NetworkProcess: Sendable {
     struct Duty: Equatable {
         var bytes: [UInt8]
@@ -18,7 +19,7 @@ final class NetworkProcess: Sendable {
         }
     }
 
-    /// What a process does, but for the untold.
+    /// A snapshot of the duties. The process has all of them except those in `untold`.
     struct Known {
         var duties: [String: Duty]
         var untold: Set<String>
@@ -32,40 +33,40 @@ final class NetworkProcess: Sendable {
 
     private struct State {
         var duties: [String: Duty] = [:]
-        /// Names of duties that have come, changed or gone since the process was told.
+        /// Names of the duties that were added, changed or dropped but not sent yet.
         var untold: Set<String> = []
         var questions: [UInt32: Question] = [:]
         var lastQuestion: UInt32 = 0
         var settling: [CheckedContinuation<Void, Never>] = []
         var isUnneeded = false
         var isClosed = false
-        /// Somebody is spoken with.
+        /// Whether a process is connected.
         var isLinked = false
-        /// Why there is no process, or what it could not do last.
+        /// The reason why there is no process, or its last failure.
         var failure: String?
-        /// What people were told lately, and when.
+        /// Messages recently reported to the user, and when.
         var told: [String: Instant] = [:]
-        /// Duties that it does not do or give up, by name, and why.
+        /// Duties that the process failed to take or drop: the reasons by name.
         var refusals: [String: String] = [:]
-        /// Those that people were told of: each is tried again and again.
+        /// Rejections already reported to the user, so that retries do not repeat the message.
         var reported: [String: String] = [:]
         var unreachableNodes: Set<NodeID> = []
 
-        /// For people: what has been withdrawn nobody misses.
+        /// The rejections to report, which excludes duties that were withdrawn.
         var missing: [(key: String, value: String)] {
             refusals.filter { duties[$0.key] != nil }.sorted { $0.key < $1.key }
         }
 
-        /// Names and resolvers alone are for nobody.
+        /// Whether a process is needed. Views, names and upstreams alone serve no container.
         var isNeeded: Bool {
             duties.keys.contains { ![DutyName.view, DutyName.localNames, DutyName.upstreams].contains($0) }
         }
     }
 
-    /// A process that is spoken with.
+    /// The connection to a process.
     struct Link {
         var socket: ProcessSocket
-        /// Of one that this process has started, and so has to wait for.
+        /// The pid, if this process started it and therefore has to reap it.
         var child: Int32?
     }
 
@@ -78,10 +79,10 @@ final class NetworkProcess: Sendable {
     let events: EventQueue
 
     /// - Parameters:
-    ///   - folder: where the process's socket is.
-    ///   - cgroup: where it belongs; nil: to this process's own.
-    ///   - report: tells people what goes wrong.
-    ///   - onUnreachable: called whenever the process has said which nodes do not answer.
+    ///   - folder: the directory of the process's socket.
+    ///   - cgroup: the cgroup for the process; nil means that of this process.
+    ///   - report: reports problems to the user.
+    ///   - onUnreachable: called whenever the process reports the unreachable nodes.
     init(
         folder: String, cgroup: Cgroup?, report: @escaping @Sendable (String) -> Void,
         onUnreachable: @escaping @Sendable () -> Void = {}
@@ -95,7 +96,7 @@ final class NetworkProcess: Sendable {
         try events.add(wakeUp.descriptor, token: 0)
     }
 
-    /// Finds the process of an earlier run, with its duties. First of all calls.
+    /// Finds the process of an earlier run and loads its duties. Call this first.
     func start() throws(Errno) {
         let former = findFormer()
         try SystemThread.start(name: "network-process") { [self] in talk(former) }
@@ -103,7 +104,7 @@ final class NetworkProcess: Sendable {
 
     // MARK: Duties
 
-    /// Whether it takes part in a cluster.
+    /// Whether there is a membership duty.
     var isMember: Bool { state.withLock { $0.duties[DutyName.membership] != nil } }
     var taps: Set<UInt32> { Set(state.withLock { $0.duties.keys.compactMap(DutyName.vni) }) }
     var containers: Set<TaskID> { Set(state.withLock { $0.duties.keys.compactMap(DutyName.task) }) }
@@ -114,12 +115,12 @@ final class NetworkProcess: Sendable {
         return state.withLock { $0.duties[duty.name]?.bytes == bytes }
     }
 
-    /// What the managers said last: never older than a file of it.
+    /// The managers' last view. It is never older than the view file.
     var view: NetworkView? {
         state.withLock { $0.duties[DutyName.view]?.bytes }.flatMap { try? StoredView.decode($0) }
     }
 
-    /// Those that a duty came with; the same again change nothing.
+    /// The descriptors of a duty. Passing the same ones to `take` again causes no change.
     func descriptors(of name: String) -> [SharedDescriptor] { state.withLock { $0.duties[name]?.descriptors ?? [] } }
 
     /// - Returns: the duty's bytes.
@@ -144,11 +145,11 @@ final class NetworkProcess: Sendable {
         wakeUp.signal()
     }
 
-    /// Nothing needs it: it ends, until there is another duty.
+    /// Lets the process exit, until there is a new duty.
     func rest() {
         state.withLock { state in
             state.isUnneeded = true
-            // Told to a process that another duty keeps alive before it has ended.
+            // Send the drops anyway, in case a new duty keeps the process alive.
             state.untold.formUnion(state.duties.keys.filter { $0 != DutyName.upstreams })
             state.duties = state.duties.filter { $0.key == DutyName.upstreams }
             state.refusals.removeAll()
@@ -156,7 +157,7 @@ final class NetworkProcess: Sendable {
         wakeUp.signal()
     }
 
-    /// Returns when the process was told all, or there is none.
+    /// Returns when all changes have been sent, or there is no process.
     func settle() async {
         await withCheckedContinuation { continuation in
             let isOver = state.withLock { state in
@@ -168,7 +169,7 @@ final class NetworkProcess: Sendable {
         }
     }
 
-    /// Returns when the process has done all that it was told before. Zeros where there is none.
+    /// Returns the counters once the process has completed all earlier requests. Returns zeros if there is no process.
     func counters() async throws -> NetworkCounters {
         try await withCheckedThrowingContinuation { continuation in
             let isAsked = state.withLock { state in
@@ -182,14 +183,14 @@ final class NetworkProcess: Sendable {
         }
     }
 
-    /// Lets go of the process, which goes on.
+    /// Disconnects from the process, which keeps running.
     func close() async {
         await settle()
         state.withLock { $0.isClosed = true }
         wakeUp.signal()
     }
 
-    // MARK: For the thread
+    // MARK: Used by the communication thread
 
     enum Word: Sendable {
         case take(String, bytes: [UInt8], [SharedDescriptor])
@@ -197,9 +198,9 @@ final class NetworkProcess: Sendable {
         case count(UInt32)
     }
 
-    /// What is to be said next; nil where all was. A question comes after all that it asks about.
+    /// The next request to send, or nil if there is none. A count request is sent only after all duty changes.
     ///
-    /// - Parameter held: the name of a duty that has to wait, and questions with it.
+    /// - Parameter held: the name of a duty to hold back. Count requests are then held back too.
     func nextWord(holding held: String? = nil) -> Word? {
         state.withLock { state in
             if let name = state.untold.lazy.filter({ $0 != held }).min(by: DutyName.precedes) {
@@ -220,7 +221,7 @@ final class NetworkProcess: Sendable {
         state.withLock { $0.questions.removeValue(forKey: number) }?.continuation.resume(returning: counters)
     }
 
-    /// Those that have waited too long, or all where nobody is left to answer.
+    /// Fails the count requests that have timed out or, if `all`, also those sent to a process that is gone.
     func refuseQuestions(all: Bool) {
         let now = Clock.now
         let (overdue, reason) = state.withLock { state in
@@ -237,13 +238,13 @@ final class NetworkProcess: Sendable {
 
     func setLinked(_ isLinked: Bool) { state.withLock { $0.isLinked = isLinked } }
 
-    /// - Parameter failure: nil where all is well.
+    /// - Parameter failure: nil clears the failure.
     func note(_ failure: String?, at now: Instant = Clock.now) {
         state.withLock { $0.failure = failure }
         if let failure { tell(failure, at: now) }
     }
 
-    /// People are told the same once in a while: it may come at every start.
+    /// Reports a message to the user. Repeats are suppressed for a while, because it may recur at every restart.
     func tell(_ text: String, at now: Instant = Clock.now) {
         let isNew = state.withLock { state in
             state.told = state.told.filter { now - $0.value < .seconds(ProcessLimits.silenceSeconds) }
@@ -254,11 +255,12 @@ final class NetworkProcess: Sendable {
         if isNew { report(text) }
     }
 
-    /// A duty is not done, or not given up. The process is well, and is told again with ``tellRefusedAgain()``.
+    /// Records that a duty was not taken or dropped. The process is healthy, and ``tellRefusedAgain()`` resends the
+    /// request.
     func refuse(_ name: String, _ reason: String) {
         let isNew = state.withLock { state in
             state.refusals[name] = reason
-            // Of one that has been withdrawn nobody wants to know.
+            // Do not report a duty that was withdrawn.
             guard state.duties[name] != nil else { return false }
             defer { state.reported[name] = reason }
             return state.reported[name] != reason
@@ -278,10 +280,10 @@ final class NetworkProcess: Sendable {
         onUnreachable()
     }
 
-    /// For people.
+    /// Messages about the rejected duties.
     var refusals: [String] { state.withLock { $0.missing }.map { NetworkProcess.text($0.key, $0.value) } }
 
-    /// Whether it may still take in a port that it was to give up, or lead it elsewhere.
+    /// Whether the process may still serve a relay that it should have dropped, or forward it to a stale port.
     var refusesRelays: Bool { state.withLock { $0.refusals.keys.contains { DutyName.relay(of: $0) != nil } } }
 
     func tellRefusedAgain() {
@@ -316,7 +318,7 @@ final class NetworkProcess: Sendable {
 
     var known: Known { state.withLock { Known(duties: $0.duties, untold: $0.untold) } }
 
-    /// To the process that was spoken with then: another was told meanwhile, and is no more.
+    /// Queues the changes since `known` for the old process, after they were sent to a successor that failed.
     func tellChanges(since known: Known) {
         state.withLock { state in
             let names = Set(state.duties.keys).union(known.duties.keys)
@@ -337,7 +339,7 @@ final class NetworkProcess: Sendable {
 
     // MARK: Processes
 
-    /// Starts one, which waits for its first duty: all are told anew.
+    /// Starts a process, and queues all duties for it.
     func launch() throws(Errno) -> Link {
         let pair = try MessageSocket.makePair()
         let pid = try NetworkProgram.start(.keep, folder: folder, channel: pair.second)
@@ -346,8 +348,9 @@ final class NetworkProcess: Sendable {
         return Link(socket: ProcessSocket(pair.first), child: pid)
     }
 
-    /// Not with the daemon's processes, whose limits and end must not reach it, nor with the containers' supervisors: those of containers
-    /// that write much keep the processors busy. Where that is refused it stays where it is.
+    /// Moves the process into its own cgroup, away from the daemon, whose limits and shutdown must not affect it, and
+    /// from the containers' supervisors, which use much CPU for containers with heavy output. On failure it stays where
+    /// it is.
     static func place(_ pid: Int32, in cgroup: Cgroup) {
         try? cgroup.create()
         _ = try? cgroup.apply(CgroupLimits(cpuShares: ProcessLimits.cpuShares))
@@ -356,7 +359,7 @@ final class NetworkProcess: Sendable {
 
     struct Former {
         var link: Link
-        /// Of the same file as this process.
+        /// Whether it runs the same executable as this process.
         var isCurrent: Bool
     }
 
@@ -377,18 +380,18 @@ final class NetworkProcess: Sendable {
                 }
             }
         } catch { note("the network process of an earlier run is replaced: \(error)") }
-        // What it had to do is told by whoever knows of it, as after a start of the machine.
+        // The duties are resent by their owners, as after a reboot.
         state.withLock { $0.duties.removeAll() }
         end(link)
         return nil
     }
 
-    /// Returns when it has let go of ports and TAPs.
+    /// Ends the process, and returns when it has released its ports and TAPs.
     ///
-    /// - Returns: how it ended; nil where this process has not started it.
+    /// - Returns: its exit status, or nil if this process did not start it.
     @discardableResult
     func end(_ link: Link) -> ProcessEnd? {
-        // Its number may be another's by now.
+        // If it has already exited, its pid may have been reused, so do not signal it.
         if link.socket.waitForEnd(milliseconds: 0) { return reap(link) }
         let isTold = (try? link.socket.send(ProcessRequest.end.bytes)) != nil
         if !isTold || !link.socket.waitForEnd(milliseconds: ProcessLimits.endMilliseconds) {
@@ -400,14 +403,14 @@ final class NetworkProcess: Sendable {
 
     private func reap(_ link: Link) -> ProcessEnd? {
         guard let child = link.child else { return nil }
-        // One that goes on for another `swarmd` is not waited for for ever.
+        // Kill it first: a process that now serves another `swarmd` would never exit.
         kill(child, SIGKILL)
         return try? ChildProcess.wait(child)
     }
 }
 
 extension ProcessEnd {
-    /// What has become of a process that nobody ended, for people; nil where somebody did.
+    /// Describes a crash for a message. Nil if the process exited normally or was terminated on purpose.
     var crash: String? {
         switch self {
         case .killed(let signal) where ![SIGKILL, SIGTERM].contains(signal): "crashed (signal \(signal))"

@@ -3,8 +3,8 @@ import LinuxSystem
 import OverlayDataplane
 import Primitives
 
-/// The network process, as a part of the program that needs it: `swarmd` starts its own file under another name. So there is always one
-/// of the same version, and nothing more to install.
+/// The entry point of the network process. `swarmd` runs its own executable under another name, so the versions always
+/// match and there is nothing extra to install.
 public enum NetworkProgram {
     enum Half: String {
         case keep, carry
@@ -13,7 +13,7 @@ public enum NetworkProgram {
     static let name = "swarm-network"
     static let channel: Int32 = 3
 
-    /// Where this process was started to be one, does its work and does not return. To be called first of all.
+    /// If this process was started as the network process, runs it and never returns. Call this first in `main`.
     public static func runIfAsked() {
         let words = CommandLine.arguments
         guard words.first == name else { return }
@@ -27,9 +27,9 @@ public enum NetworkProgram {
         CurrentProcess.tuneHeaps(1, trimBytes: 1 << 20, mappedBytes: 1 << 20)
         try? CurrentProcess.closeDescriptors(from: UInt32(channel) + 1)
         try? CurrentProcess.raiseOpenFiles()
-        // It has the cluster's keys.
+        // The process holds the cluster's keys.
         try? CurrentProcess.setDumpable(false)
-        // Refused without CAP_SYS_RESOURCE: then it is as likely to be killed as anything.
+        // Fails without CAP_SYS_RESOURCE, which leaves the default OOM score.
         try? File.writeValue("/proc/self/oom_score_adj", "\(ProcessLimits.outOfMemoryScore)")
         let socket = MessageSocket(OwnedDescriptor(adopting: channel))
         do throws(Errno) {
@@ -40,17 +40,17 @@ public enum NetworkProgram {
         } catch { return 1 }
     }
 
-    /// The running program, whatever has become of its name since.
+    /// Opens the running executable, even if its file was renamed or replaced.
     static func file() throws(Errno) -> OwnedDescriptor { try File.open("/proc/self/exe", O_RDONLY) }
 
-    /// Starts a half of its own; the caller waits for the returned process.
+    /// Starts the keeper or the carrier. The caller has to reap the returned pid.
     ///
-    /// - Parameter folder: where the socket is that later daemons find it by.
+    /// - Parameter folder: the directory for the socket through which later daemons find the process.
     static func start(
         _ half: Half, folder: String = "-", channel: borrowing MessageSocket
     ) throws(Errno) -> Int32 {
         let null = try File.open("/dev/null", O_RDWR)
-        // All that it needs of the environment. The first says where the libraries are that it is linked with.
+        // The only variables that it needs. The first one locates the libraries that it is linked with.
         let environment = ["LD_LIBRARY_PATH", OverlayThreads.variable].compactMap { name in
             getenv(name).map { name + "=" + String(cString: $0) }
         }

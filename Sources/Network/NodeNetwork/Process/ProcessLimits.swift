@@ -1,35 +1,37 @@
 import Primitives
 
-/// Bounds of the network process and of what `swarmd` and it say to each other.
+/// Limits of the network process and of its protocol with `swarmd`.
 enum ProcessLimits {
     static let version: UInt16 = 1
-    /// A duty that has more goes as a file in memory. A unix socket takes 212,992 bytes by default, and a message has one buffer.
+    /// Larger duties are sent as an in-memory file. A message has to fit into a unix socket's buffer, 212,992 bytes by
+    /// default.
     static let inlineBytes = 64 << 10
     static let messageBytes = inlineBytes + (4 << 10)
-    /// A duty's own bytes: the view of a cluster with a million containers.
+    /// Maximum size of a duty, enough for the view of a cluster with a million containers.
     static let dutyBytes = 256 << 20
     static let textBytes = 1 << 16
     static let keyBytes = 32
-    /// In one message: the tasks of further ones are led to as before.
+    /// Maximum per message. Tasks on further unreachable nodes keep getting traffic.
     static let unreachableNodes = 4_000
-    /// `swarmd` may have started anew since it was told last.
+    /// The report is repeated because `swarmd` may have restarted since the last one.
     static let unreachableRepeatMilliseconds: Int32 = 1_000
-    /// Nobody's other end takes longer to read or to answer, unless it hangs.
+    /// Timeout for the peer to read or reply. A peer that takes longer is hung.
     static let answerSeconds: Int64 = 5
-    /// For the sessions of a former process, before new ones are made: less than an answer may take, since one waits for it.
+    /// Timeout for the old process's sessions, after which new ones are negotiated. It is shorter than `answerSeconds`,
+    /// because a reply waits for it.
     static let handoverSeconds: Int64 = 2
-    /// A former process that is told to end.
+    /// Timeout for an old process to exit after the request.
     static let endMilliseconds: Int32 = 2_000
-    /// The data path starts again at once; one that keeps ending waits twice as long each time, up to the greatest pause.
+    /// Restart backoff. The first restart is immediate, and further delays double up to the maximum.
     static let firstPauseMilliseconds: Int64 = 50
     static let greatestPauseMilliseconds: Int64 = 5_000
-    /// After which a start counts as a good one.
+    /// A process that has run this long resets the backoff.
     static let steadySeconds: Int64 = 10
-    /// Weight against all containers of the node together, which have 1,024: their packets wait for it.
+    /// CPU weight against the 1,024 of all containers together. It is high because their packets wait for this process.
     static let cpuShares: Int64 = 10_240
-    /// As the containers' supervisors: all else goes first when memory runs out.
+    /// The same as for the containers' supervisors, so that the OOM killer picks everything else first.
     static let outOfMemoryScore = -999
     static let failureBytes = 4 << 10
-    /// After which people are told of the same trouble again.
+    /// How long a repeated message to the user is suppressed.
     static let silenceSeconds: Int64 = 300
 }

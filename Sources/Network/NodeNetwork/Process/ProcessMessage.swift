@@ -2,11 +2,11 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// A duty as it goes over a socket: whoever passes it on needs not know what it means.
+/// An encoded duty, which can be passed on without being interpreted.
 struct DutyRecord: Hashable, Sendable {
     enum Content: Hashable, Sendable {
         case inline([UInt8])
-        /// In a file in memory, which is the first of the message's descriptors.
+        /// In an in-memory file, the first of the message's descriptors.
         case attached
     }
 
@@ -14,21 +14,21 @@ struct DutyRecord: Hashable, Sendable {
     var content: Content
 }
 
-/// What `swarmd` asks of the network process.
+/// A request from `swarmd` to the network process.
 enum ProcessRequest: Hashable, Sendable {
-    /// In place of the duty of the same name. All of its descriptors come along.
+    /// Replaces the duty with the same name. The message carries all of its descriptors.
     case take(DutyRecord)
     case drop(String)
-    /// Asks for all duties, to go on from there.
+    /// Requests all duties, so that a restarted daemon can continue from them.
     case list
-    /// Asks for the counters; the answer has the number.
+    /// Requests the counters. The reply echoes the number.
     case count(UInt32)
-    /// Nothing is left to do.
+    /// Tells the process to exit.
     case end
-    /// Another process takes this one's place: its end of a socket comes along, for the sessions with other nodes. Nothing is carried from
-    /// then on.
+    /// Hands the sessions with other nodes to a successor, over the attached socket. The process carries no traffic
+    /// afterwards.
     case handOver
-    /// The other end of that socket. The next membership goes on with what comes from there.
+    /// Receives sessions over the other end of that socket. The next membership continues with them.
     case inherit
 
     private enum Tag: UInt8 {
@@ -78,18 +78,18 @@ enum ProcessRequest: Hashable, Sendable {
     }
 }
 
-/// What the network process says.
+/// A message from the network process.
 enum ProcessReply: Hashable, Sendable {
-    /// One of those that were asked for, with its descriptors.
+    /// One duty of the requested list, with its descriptors.
     case duty(DutyRecord)
-    /// There are no more. The program's file, so that a new one's takes its place.
+    /// Ends the list. It identifies the process's executable, so that another version can replace the process.
     case listed(program: FileIdentity)
     case counted(UInt32, NetworkCounters)
-    /// What cannot be done, for people.
+    /// An error message for the user.
     case failed(String)
-    /// A duty that is not done, by name, and why, for people.
+    /// The name of a rejected duty, and the reason for the user.
     case refused(String, String)
-    /// Nodes that do not answer; unasked, when they change, and again while there are some.
+    /// Nodes that do not respond. Sent unsolicited on every change, and periodically while there are any.
     case unreachable(Set<NodeID>)
 
     private enum Tag: UInt8 {
@@ -190,7 +190,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// It may have been cut within a character.
+    /// Decodes leniently, because the text may have been truncated within a character.
     fileprivate mutating func readFailure() throws(DecodeError) -> String {
         String(decoding: try readPrefixedBytes(maximum: ProcessLimits.failureBytes), as: UTF8.self)
     }

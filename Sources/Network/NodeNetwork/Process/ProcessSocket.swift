@@ -2,9 +2,9 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// One end between `swarmd` and the network process, or between that one's two halves.
+/// One end of a connection between `swarmd` and the network process, or between its keeper and carrier.
 final class ProcessSocket: Sendable {
-    /// A message with descriptors that close with the last who holds them.
+    /// A message with its descriptors, which close when their last reference is released.
     struct Message: Sendable {
         var bytes: [UInt8]
         var descriptors: [SharedDescriptor]
@@ -12,9 +12,9 @@ final class ProcessSocket: Sendable {
 
     private let socket: MessageSocket
 
-    /// Whoever does not read for some seconds hangs, and is given up: sending throws `EAGAIN` then.
+    /// A peer that does not read within `seconds` is considered hung: sending then throws `EAGAIN`.
     ///
-    /// - Parameter isPatient: whether receiving waits for ever, and not as long.
+    /// - Parameter isPatient: whether receiving waits forever instead of having the same timeout.
     init(
         _ socket: consuming MessageSocket, isPatient: Bool = false, seconds: Int64 = ProcessLimits.answerSeconds
     ) {
@@ -26,7 +26,7 @@ final class ProcessSocket: Sendable {
         }
     }
 
-    /// Nil where nobody listens.
+    /// Returns nil if no process is listening.
     convenience init?(connectingTo name: String, in folder: String) {
         guard let folder = try? File.open(folder, O_RDONLY | O_DIRECTORY),
             let socket = try? MessageSocket(connectingTo: name, in: folder)
@@ -38,7 +38,7 @@ final class ProcessSocket: Sendable {
         try events.add(socket.descriptor, token: token)
     }
 
-    /// Closing is not enough where somebody else still holds this object: the other end's end would be reported for ever.
+    /// Needed because another reference may keep the socket open, and its hangup would then be reported forever.
     func unwatch(in events: borrowing EventQueue) { try? events.remove(socket.descriptor) }
 
     func send(_ bytes: [UInt8], _ descriptors: [SharedDescriptor] = []) throws(Errno) {
@@ -46,7 +46,8 @@ final class ProcessSocket: Sendable {
         withExtendedLifetime(descriptors) {}
     }
 
-    /// The next message; nil when the other end is gone. With `waits` false and nothing there, `EAGAIN` is thrown.
+    /// The next message, or nil if the peer has disconnected. Throws `EAGAIN` if `waits` is false and there is no
+    /// message.
     func receive(waits: Bool = true) throws(Errno) -> Message? {
         guard let message = try socket.receive(maximumBytes: ProcessLimits.messageBytes, waits: waits) else {
             return nil
@@ -56,15 +57,15 @@ final class ProcessSocket: Sendable {
             descriptors: message.descriptors.map { SharedDescriptor(OwnedDescriptor(adopting: $0)) })
     }
 
-    /// As ``receive(waits:)``, but `ETIMEDOUT` is thrown when the deadline passes.
+    /// Like ``receive(waits:)``, but throws `ETIMEDOUT` at the deadline.
     func receive(until deadline: Instant) throws(Errno) -> Message? {
         if wait(for: POLLIN, until: deadline) == 0 { throw .timedOut }
         return try receive()
     }
 
-    /// Waits for a message, a wake-up or the end of the time; whether there is a message, or the other end is gone.
+    /// Waits for a message, a wake-up or the timeout. Returns whether there is a message or the peer has disconnected.
     ///
-    /// - Parameter milliseconds: -1: for ever.
+    /// - Parameter milliseconds: -1 waits forever.
     func waitForMessage(or wakeUp: borrowing WakeUp, milliseconds: Int32) -> Bool {
         var polled = [socket.descriptor.number, wakeUp.descriptor.number].map {
             pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
@@ -74,19 +75,19 @@ final class ProcessSocket: Sendable {
         return polled[0].revents != 0
     }
 
-    /// Waits until there is something to read or room for a message; whether there is room.
+    /// Waits until the socket is readable or writable. Returns whether it is writable.
     func waitForRoom() -> Bool { wait(for: POLLIN | POLLOUT, until: .distantFuture) & POLLOUT != 0 }
 
-    /// Nothing more is sent or read: the other end sees it, whoever else still holds this one.
+    /// Shuts down both directions. The peer notices even if other references to this end remain.
     func shutDown() { shutdown(socket.descriptor.number, Int32(SHUT_RDWR)) }
 
-    /// Waits until the other end is gone; false when it is still there after a while.
+    /// Waits until the peer has disconnected. Returns false on timeout.
     func waitForEnd(milliseconds: Int32) -> Bool {
-        // Told without being asked for: POLLHUP.
+        // poll(2) reports POLLHUP without being asked.
         wait(for: 0, until: Clock.now + .milliseconds(Int64(milliseconds))) != 0
     }
 
-    /// What there is of poll(2)'s events; 0 when the deadline passes first.
+    /// Returns the events that poll(2) reports, or 0 at the deadline.
     private func wait(for events: Int32, until deadline: Instant) -> Int32 {
         var polled = pollfd(fd: socket.descriptor.number, events: Int16(events), revents: 0)
         repeat {
@@ -96,7 +97,7 @@ final class ProcessSocket: Sendable {
         return 0
     }
 
-    /// The process that made the other end, by SO_PEERCRED: pid, uid and gid.
+    /// The pid of the process that created the other end. SO_PEERCRED returns pid, uid and gid.
     var peer: Int32? {
         var credentials: (pid: Int32, user: UInt32, group: UInt32) = (0, 0, 0)
         var length = socklen_t(MemoryLayout.size(ofValue: credentials))
@@ -106,27 +107,27 @@ final class ProcessSocket: Sendable {
 }
 
 extension Errno {
-    /// One message could not go for want of something; the other end is well.
+    /// Whether a message failed for lack of resources, while the connection is intact.
     var isShortage: Bool {
         [EMFILE, ENFILE, ENOMEM, ENOBUFS, ENOSPC, EMSGSIZE, ETOOMANYREFS].contains(rawValue)
     }
 }
 
 extension DutyRecord {
-    /// The record of a duty, with its bytes in a file where they are many.
+    /// Creates a duty's record, putting a large payload into an in-memory file.
     static func make(_ name: String, _ bytes: [UInt8]) throws(Errno) -> (DutyRecord, [SharedDescriptor]) {
         if bytes.count <= ProcessLimits.inlineBytes { return (DutyRecord(name: name, content: .inline(bytes)), []) }
         let file = SharedDescriptor(try File.inMemory(named: "duty", bytes))
         return (DutyRecord(name: name, content: .attached), [file])
     }
 
-    /// The duty's bytes, and the descriptors that are its own.
+    /// Returns the duty's bytes and its descriptors, without the payload file.
     func open(_ descriptors: [SharedDescriptor]) throws(Errno) -> ([UInt8], [SharedDescriptor]) {
         switch content {
         case .inline(let bytes): return (bytes, descriptors)
         case .attached:
             guard let file = descriptors.first else { throw .invalidArgument }
-            // Others read the same open file: its position is not used.
+            // Read at explicit offsets, because other processes share the file position.
             var all: [UInt8] = []
             while true {
                 let piece = try file.descriptor.read(upTo: 1 << 20, at: all.count)

@@ -1,6 +1,6 @@
 import Primitives
 
-/// When to start a process again that has ended: at once, and later each time that it does not last.
+/// Restart backoff for a process: no delay at first, then a longer one each time it exits early.
 struct RestartPace: Hashable, Sendable {
     private var startedAt: Instant?
     private var pauseMilliseconds: Int64 = 0

@@ -3,20 +3,19 @@ import LinuxSystem
 import Primitives
 
 extension NodeNetwork {
-    /// Whether the host has an IPv6 address: its loopback's is one, unless IPv6 is turned off.
+    /// Whether the host has an IPv6 address. The loopback address counts, so this is true unless IPv6 is disabled.
     public static var hasIPv6: Bool { (try? File.readText("/proc/self/net/if_inet6"))?.isEmpty == false }
 }
 
 extension NetworkProcess {
-    /// Those of the calling thread's network namespace that programs of the host have: without the ones at which published ports are
-    /// taken in.
+    /// The server sockets of host programs in the calling thread's network namespace, without the relays' own sockets.
     func programSockets(_ kind: PortProtocol) throws(Errno) -> [BoundSocket] {
         let sockets = relays.flatMap { descriptors(of: DutyName.relay($0)) }
         let own = Set(sockets.compactMap { try? FileIdentity($0.descriptor).inode })
         return try BoundSocket.all(kind).filter { !own.contains($0.inode) }
     }
 
-    /// With the ports of the node's namespace that they lead to.
+    /// The current relays, with their inner ports in the node's namespace.
     var ledRelays: [PortRelay: UInt16] {
         known.duties.reduce(into: [:]) { found, duty in
             guard DutyName.relay(of: duty.key) != nil,
@@ -28,9 +27,10 @@ extension NetworkProcess {
 }
 
 extension KernelNetwork {
-    /// Has the network process take published ports in at the host's IPv6 addresses. On the network thread, in the host's namespace.
+    /// Has the network process relay published ports at the host's IPv6 addresses. Runs on the network thread, in the
+    /// host's namespace.
     ///
-    /// - Returns: whether it has some to let go, or to lead elsewhere.
+    /// - Returns: whether any existing relay was removed or got a new target.
     func relay(_ ports: PortTable) -> Bool {
         var wanted = ports.relays
         if !NodeNetwork.hasIPv6 { wanted = wanted.filter { $0.key.address.value != 0 } }
@@ -43,7 +43,7 @@ extension KernelNetwork {
                 let sockets = kept.isEmpty ? [SharedDescriptor(try relay.open())] : kept
                 process.take(.relay(relay, port: port), sockets)
             } catch {
-                // Tried again with the next repair.
+                // The next repair retries it.
                 closed.append("port \(relay.title) of this node does not lead to its container: \(error)")
             }
         }

@@ -2,8 +2,8 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// A published port at the host's IPv6 addresses. Containers have IPv4 alone, so what comes there is taken in and passed on to the port
-/// of the node's namespace that IPv4's rules lead to.
+/// A published port at the host's IPv6 addresses. Published ports reach containers only over IPv4, so a proxy forwards
+/// the traffic to the same inner port as the IPv4 rules.
 struct PortRelay: Hashable, Sendable, LosslessStringConvertible {
     enum Transport: String {
         case tcp, udp
@@ -11,7 +11,7 @@ struct PortRelay: Hashable, Sendable, LosslessStringConvertible {
 
     var transport: Transport
     var port: UInt16
-    /// `::` is all.
+    /// `::` means all addresses.
     var address: IPv6Address
 
     init(_ transport: Transport, _ port: UInt16, at address: IPv6Address) {
@@ -20,7 +20,7 @@ struct PortRelay: Hashable, Sendable, LosslessStringConvertible {
         self.address = address
     }
 
-    /// `tcp 8080 ::`; a part of the network process's protocol.
+    /// For example `tcp 8080 ::`. The format is part of the network process's protocol.
     var description: String { "\(transport.rawValue) \(port) \(address)" }
 
     init?(_ description: String) {
@@ -31,7 +31,7 @@ struct PortRelay: Hashable, Sendable, LosslessStringConvertible {
         self.init(transport, port, at: address)
     }
 
-    /// For people.
+    /// The name used in messages.
     var title: String { "[\(address)]:\(port)/\(transport.rawValue)" }
 
     func open() throws(Errno) -> OwnedDescriptor {
@@ -43,7 +43,7 @@ struct PortRelay: Hashable, Sendable, LosslessStringConvertible {
 }
 
 extension PublishedPort {
-    /// nil where IPv6 does not come to it: there is no relay for SCTP.
+    /// Nil if the port has no IPv6 binding, or is SCTP, which is not relayed.
     var relay: PortRelay? {
         guard let transport = PortRelay.Transport(rawValue: `protocol`.word) else { return nil }
         return switch binding {
@@ -55,10 +55,10 @@ extension PublishedPort {
 }
 
 extension PortTable {
-    /// With the ports of the node's namespace that they lead to.
+    /// The relays, with their inner ports in the node's namespace.
     var relays: [PortRelay: UInt16] {
         let open = ports.filter { !$0.isForeign }
-        // What a container here has published goes before a service.
+        // A port published by a local container takes precedence over a service's.
         let own = open.filter { !$0.isShared } + open.filter(\.isShared)
         return Dictionary(own.compactMap { port in port.relay.map { ($0, port.innerPort) } }) { first, _ in first }
     }

@@ -2,7 +2,8 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// What one network process has taken in by IPv6, on its way to the next: a message for each connection, then for each flow of datagrams.
+/// The relay state that a network process hands to its successor: one message per TCP connection, then one per UDP
+/// flow.
 struct RelayHandover: Sendable {
     var connections: [HandedConnection] = []
     var flows: [HandedFlow] = []
@@ -20,9 +21,9 @@ struct RelayHandover: Sendable {
     }
 }
 
-/// A relayed connection, with what has been read and not passed on yet.
+/// A relayed connection, with the bytes that were read but not forwarded yet.
 struct HandedConnection: Sendable {
-    /// Stands where sessions have their own version, so that a process that knows these alone stops there.
+    /// Takes the place of a session message's version, so that a process that only knows sessions stops reading here.
     static let version: UInt16 = 0x0100
 
     var client: SharedDescriptor
@@ -50,9 +51,9 @@ extension HandedConnection {
     }
 }
 
-/// Datagrams of one sender, which the container knows by the port of this socket.
+/// The UDP flow of one client. The container identifies the client by this socket's port.
 struct HandedFlow: Sendable {
-    /// As ``HandedConnection/version``.
+    /// See ``HandedConnection/version``.
     static let version: UInt16 = 0x0101
 
     var relay: PortRelay
@@ -79,7 +80,7 @@ extension HandedFlow {
     }
 }
 
-/// Where a loop leaves what it hands over.
+/// Passes the handover from the relay loop to the thread that sends it.
 final class RelayHandoverPlace: Sendable {
     private let content = Mutex(RelayHandover())
 

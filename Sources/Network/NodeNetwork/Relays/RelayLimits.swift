@@ -1,19 +1,19 @@
-/// Bounds of what published ports take in by IPv6.
+/// Limits of the IPv6 relays of published ports.
 enum RelayLimits {
-    /// Of all ports of a node; more are closed at once. Each takes two descriptors.
+    /// TCP connections across all ports of a node; further ones are closed at once. Each takes two descriptors.
     static let connections = 8_192
-    /// What is read at once, and the most that waits for a receiver, in each direction.
+    /// The read size, and the maximum buffered per direction.
     static let pieceBytes = 1 << 14
-    /// Before other connections have their turn.
+    /// Steps for one connection before the others get their turn.
     static let piecesAtOnce = 16
-    /// Of all ports of a node; above it the one that was silent longest goes. Each takes a descriptor.
+    /// UDP flows across all ports of a node; above the limit, the longest idle one is dropped. Each takes a descriptor.
     static let flows = 1_024
-    /// How long a flow of UDP may be silent: longer than the kernel remembers one.
+    /// Idle timeout of a UDP flow. It is longer than the conntrack timeout.
     static let flowSeconds = Int64(NetworkLimits.datagramFlowSeconds) + 30
-    /// How often they are looked through.
+    /// Interval for expiring idle flows.
     static let sweepSeconds: Int64 = 10
     static let datagramsAtOnce = 64
     static let datagramBytes = 1 << 16
-    /// A port's name, or the address of a sender, on the way to the next network process.
+    /// Maximum size of a relay's name or a client's address in a handover message.
     static let handedBytes = 64
 }

@@ -1,16 +1,16 @@
 import LinuxSystem
 import Primitives
 
-/// What the thread owns that takes published ports in by IPv6.
+/// The event loop of the thread that relays published ports from IPv6.
 struct RelayLoop: ThreadLoop {
     enum Command: Sendable {
-        /// `port`: of the node's namespace.
+        /// `port` is the inner port in the node's namespace.
         case serve(PortRelay, SharedDescriptor, port: UInt16)
-        /// Connections go on until they end.
+        /// Existing TCP connections continue until they close.
         case forget(PortRelay)
-        /// Another process has all ports from now on, and goes on with what is under way.
+        /// Hands all ports, connections and flows to another process.
         case handOver(RelayHandoverPlace)
-        /// To be told after the ports.
+        /// Must be posted after the `serve` commands.
         case resume(RelayHandover)
     }
 
@@ -26,7 +26,7 @@ struct RelayLoop: ThreadLoop {
         var port: UInt16
     }
 
-    /// Who sends datagrams to which port.
+    /// A UDP client and the relay that it sends to.
     private struct Sender: Hashable {
         var relay: PortRelay
         var caller: IPv6Socket.Caller
@@ -49,8 +49,8 @@ struct RelayLoop: ThreadLoop {
     private var nextSweep: Instant?
 
     /// - Parameters:
-    ///   - target: where the ports are that relays lead to.
-    ///   - onRefusal: told of a port that cannot be served.
+    ///   - target: the address that relays forward to.
+    ///   - onRefusal: called for a port that cannot be served.
     init(target: String = NetworkLimits.nodeAddress.description, onRefusal: @escaping DutyRefusal) {
         self.target = target
         self.onRefusal = onRefusal
@@ -87,7 +87,7 @@ struct RelayLoop: ThreadLoop {
 
     private mutating func forget(_ relay: PortRelay, _ events: borrowing EventQueue) {
         guard let former = served.removeValue(forKey: relay) else { return }
-        // Others may have it open, too.
+        // Remove it explicitly, because other processes may hold the socket open.
         try? events.remove(former.socket.descriptor)
         watched[former.token] = nil
         for (token, flow) in flows where flow.sender.relay == relay { close(flow: token) }
@@ -134,7 +134,7 @@ struct RelayLoop: ThreadLoop {
     }
 
     private mutating func carry(_ number: UInt64, _ events: borrowing EventQueue) {
-        // Taken out, so that what waits in it is not copied.
+        // Take it out of the dictionary, so that its buffers are not copied on write.
         guard var connection = connections.removeValue(forKey: number) else { return }
         do throws(Errno) {
             if try connection.carry(events) {
@@ -156,7 +156,7 @@ struct RelayLoop: ThreadLoop {
             let sender = Sender(relay: relay, caller: caller)
             guard let token = tokens[sender] ?? open(sender, port.port, events, now: now) else { continue }
             flows[token]?.lastUse = now
-            // What cannot be sent is lost, as a datagram may be.
+            // A datagram that cannot be sent is dropped.
             try? flows[token]?.socket.descriptor.write(all: bytes)
         }
     }
@@ -174,7 +174,7 @@ struct RelayLoop: ThreadLoop {
     private mutating func watch(
         _ socket: SharedDescriptor, of sender: Sender, _ events: borrowing EventQueue, now: Instant
     ) -> UInt64? {
-        // The container's answers would be lost: the sender's next datagram makes another flow.
+        // Without a watch the container's replies would be lost. The client's next datagram starts a new flow.
         guard let token = try? watch(.flow, socket, events) else { return nil }
         flows[token] = Flow(sender: sender, socket: socket, lastUse: now)
         tokens[sender] = token
@@ -190,7 +190,7 @@ struct RelayLoop: ThreadLoop {
                 let bytes = try flow.socket.descriptor.read(upTo: RelayLimits.datagramBytes)
                 IPv6Socket.answer(bytes, to: flow.sender.caller, on: port.socket.descriptor)
             } catch {
-                // Also that nobody listens in the container: who sends by UDP is to ask again.
+                // This includes "connection refused" from the container. A UDP client is expected to retry.
                 return
             }
         }
@@ -201,9 +201,10 @@ struct RelayLoop: ThreadLoop {
         if let flow = flows.removeValue(forKey: token) { tokens[flow.sender] = nil }
     }
 
-    // MARK: To the next process
+    // MARK: Handover
 
-    /// Others have the sockets open, too: those that are watched here would be for ever.
+    /// Removes the sockets from the event queue explicitly: other processes hold them open, so closing would not remove
+    /// them.
     private mutating func handOver(_ events: borrowing EventQueue) -> RelayHandover {
         var handover = RelayHandover()
         for (token, flow) in flows {
@@ -230,7 +231,8 @@ struct RelayLoop: ThreadLoop {
         }
         for flow in handover.flows where served[flow.relay] != nil {
             let sender = Sender(relay: flow.relay, caller: flow.caller)
-            // Its next datagram may have come here already: the container knows it by the former socket.
+            // The client's next datagram may have opened a new flow already. Keep the old socket, by which the
+            // container knows the client.
             if let newer = tokens[sender] { close(flow: newer) }
             _ = watch(flow.socket, of: sender, events, now: now)
         }

@@ -1,11 +1,11 @@
 import Primitives
 
-/// What one side of a relayed connection has sent and the other has not taken yet.
+/// The bytes that one side of a relayed connection has sent and the other has not received yet.
 struct RelayedBytes {
     enum Step: Equatable {
         case read
         case write(ArraySlice<UInt8>)
-        /// The sender has said all: its end of the connection is to be closed at the other side, too.
+        /// The sender has closed its side, so the receiver's socket has to be half-closed too.
         case end
     }
 
@@ -13,13 +13,13 @@ struct RelayedBytes {
     private var hasEnded = false
     private(set) var isOver = false
 
-    /// nil: nothing is left to do.
+    /// Nil if this direction is finished.
     var next: Step? {
         if !waiting.isEmpty { return .write(waiting) }
         return isOver ? nil : hasEnded ? .end : .read
     }
 
-    /// Nothing is the end.
+    /// Empty `bytes` mean end of stream.
     mutating func received(_ bytes: [UInt8]) {
         waiting = bytes[...]
         hasEnded = bytes.isEmpty
@@ -27,13 +27,13 @@ struct RelayedBytes {
 
     mutating func wrote(_ count: Int) {
         waiting = waiting.dropFirst(count)
-        // Its memory is not kept for the next time.
+        // Release the buffer's memory.
         if waiting.isEmpty { waiting = [] }
     }
 
     mutating func ended() { isOver = true }
 
-    // MARK: On the way to another process
+    // MARK: Handover encoding
 
     func write(to writer: inout ByteWriter) {
         writer.writePrefixed(bytes: Array(waiting))

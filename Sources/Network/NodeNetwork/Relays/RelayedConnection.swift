@@ -1,16 +1,16 @@
 import Glibc
 import LinuxSystem
 
-/// A client's connection by IPv6 with the one by IPv4 that goes on to the container.
+/// A client's IPv6 connection, paired with the IPv4 connection to the container.
 struct RelayedConnection {
     fileprivate struct Side {
         var socket: SharedDescriptor
         var token: UInt64
         var interest: EventQueue.Interest = []
-        /// What it has sent.
+        /// The bytes received from this side.
         var sent = RelayedBytes()
 
-        /// While it is under way it would be broken off by saying that nothing more will be sent.
+        /// Whether the connection is established. A shutdown while it is still connecting would abort it.
         var isConnected: Bool {
             var address = sockaddr_storage()
             var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
@@ -25,20 +25,20 @@ struct RelayedConnection {
     private var client: Side
     private var container: Side
 
-    /// Tokens are those that the sockets are watched under.
+    /// The tokens identify the sockets in the event queue.
     init(client: (SharedDescriptor, token: UInt64), container: (SharedDescriptor, token: UInt64)) {
         self.client = Side(socket: client.0, token: client.token)
         self.container = Side(socket: container.0, token: container.token)
         for socket in [client.0, container.0] {
-            // Each piece is all that there is to send now, and a client that has gone without a word is not kept for ever.
+            // Send each chunk at once, and use keepalives to detect a client that has vanished.
             RelayedConnection.set(socket, Int32(IPPROTO_TCP), TCP_NODELAY, Int32(1))
             RelayedConnection.set(socket, SOL_SOCKET, SO_KEEPALIVE, Int32(1))
         }
     }
 
-    /// As another process gave it.
+    /// Resumes a connection from a handover.
     ///
-    /// - Parameter token: makes one for each of the sockets.
+    /// - Parameter token: creates a token for each of the sockets.
     init(_ handed: HandedConnection, _ token: () -> UInt64) {
         client = Side(socket: handed.client, token: token(), sent: handed.sentByClient)
         container = Side(socket: handed.container, token: token(), sent: handed.sentByContainer)
@@ -47,7 +47,7 @@ struct RelayedConnection {
         }
     }
 
-    /// Lets go of the sockets as they are. Where they do not get to the other process, they are broken off.
+    /// Releases the open sockets for a handover. If they never reach the other process, the connection is reset.
     func handOver(_ events: borrowing EventQueue) -> HandedConnection {
         for side in [client, container] where !side.interest.isEmpty { try? events.remove(side.socket.descriptor) }
         breakOff()
@@ -58,10 +58,10 @@ struct RelayedConnection {
 
     var tokens: [UInt64] { [client.token, container.token] }
 
-    /// Passes on what is there, and watches for what comes next.
+    /// Forwards the available data, and updates the sockets' event interest.
     ///
-    /// - Returns: whether it goes on.
-    /// - Throws: where one side has broken it off, which the other has to learn as that.
+    /// - Returns: whether the connection is still open.
+    /// - Throws: if one side has reset the connection. The other side must then be reset too.
     mutating func carry(_ events: borrowing EventQueue) throws(Errno) -> Bool {
         try client.pass(to: container)
         try container.pass(to: client)
@@ -75,7 +75,7 @@ struct RelayedConnection {
         for side in [client, container] { RelayedConnection.breakOff(side.socket) }
     }
 
-    /// Whoever is at the other end learns, when it is closed, that something is missing.
+    /// Makes closing the socket send a reset, so that the peer learns that data is missing.
     static func breakOff(_ socket: SharedDescriptor) {
         set(socket, SOL_SOCKET, SO_LINGER, linger(l_onoff: 1, l_linger: 0))
     }
@@ -119,7 +119,7 @@ extension RelayedConnection.Side {
         case .read, nil: break
         }
         if wanted == interest { return }
-        // One that is watched for nothing would still report its end, again and again.
+        // A socket with no interest would still report its hangup endlessly, so remove it.
         if wanted.isEmpty {
             try events.remove(socket.descriptor)
         } else if interest.isEmpty {

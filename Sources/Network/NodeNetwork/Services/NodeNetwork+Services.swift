@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// Of all networks.
+/// The virtual IP tables of all networks.
 struct VirtualIPs {
     private(set) var view: NetworkView
     private let silent: Set<NodeID>
@@ -9,7 +9,7 @@ struct VirtualIPs {
     private(set) var tables: [NetworkID: VirtualIPTable] = [:]
 
     /// - Parameters:
-    ///   - silent: lost nodes that do not answer here.
+    ///   - silent: lost nodes that do not respond to this node.
     ///   - unreachable: see ``NetworkView/leading(past:)``.
     init(
         _ view: NetworkView, silent: Set<NodeID> = [], unreachable: Set<NodeID> = [], after former: VirtualIPs? = nil
@@ -25,17 +25,18 @@ struct VirtualIPs {
                 endpoints[network.id] ?? [], services: services[network.id] ?? [],
                 dualSubnet: KernelNetwork.knowsIPv6 ? network.dualSubnet : nil, silent: silent,
                 after: earlier ?? VirtualIPTable())
-            // The same one again: each container's is compared with it.
+            // Reuse an unchanged table, which makes the comparison with each container's table cheap.
             tables[network.id] = table == earlier ? earlier : table
         }
     }
 
-    /// Nobody has known those of before for a while.
+    /// The tables without former virtual IPs, which clients have had time to forget.
     var withoutFormer: VirtualIPs { VirtualIPs(view, silent: silent, unreachable: unreachable) }
 }
 
 extension NodeNetwork {
-    /// Takes over where services' virtual IPs lead to. Before names lead to them: a flow that began without rules goes nowhere.
+    /// Updates the targets of virtual IPs. This must happen before names resolve to them, because a flow that starts
+    /// without rules goes nowhere.
     func translate(_ view: NetworkView) async {
         virtualIPs = VirtualIPs(
             view, silent: part?.silentNodes ?? [], unreachable: part?.unreachableNodes ?? [], after: virtualIPs)
@@ -46,7 +47,7 @@ extension NodeNetwork {
 
     func forgetFormerVirtualIPs() { virtualIPs = virtualIPs?.withoutFormer }
 
-    /// What each container here has to translate; nil while nobody knows, so that rules of before stay.
+    /// The virtual IP table of each local container. Nil while there is no view, so that existing rules are kept.
     func translations() -> [TaskID: VirtualIPTable]? {
         guard let virtualIPs else { return nil }
         var tables: [Set<NetworkID>: VirtualIPTable] = [:]

@@ -3,11 +3,13 @@ import LinuxSystem
 import Nftables
 import Primitives
 
-/// What a program does to the rules of its own namespace: `nft flush ruleset`, as many firewalls begin, takes ours along.
+/// Repairs rules that a container's program has removed from its own namespace. Many firewall scripts start with `nft
+/// flush ruleset`.
 extension ServiceTranslator {
-    /// Makes a change of ours, and keeps in mind whether somebody else made one before. Called on the network thread.
+    /// Performs one of our changes, keeping track of whether an external change preceded it. Called on the network
+    /// thread.
     ///
-    /// - Parameter ofNames: whether it writes all rules for DNS.
+    /// - Parameter ofNames: whether the change writes all DNS rules.
     func changeRules<Result>(
         of task: TaskID, in namespace: SharedDescriptor, _ thread: NamespaceThread, ofNames: Bool = false,
         _ change: () throws -> Result
@@ -19,10 +21,10 @@ extension ServiceTranslator {
         return result
     }
 
-    /// Writes the rules for DNS anew where others have changed rules, and has those of virtual IPs written with the next
-    /// ``follow(_:_:_:)``. Called on the network thread.
+    /// After an external change, rewrites the DNS rules, and has the next ``follow(_:_:_:)`` rewrite the virtual IP
+    /// rules. Called on the network thread.
     ///
-    /// - Parameter resolvers: of each container, the sockets that its port 53 leads to.
+    /// - Parameter resolvers: for each container, the sockets that its port 53 is redirected to.
     func renew(
         _ namespaces: [TaskID: SharedDescriptor], _ resolvers: [TaskID: [SharedDescriptor]], _ thread: NamespaceThread
     ) {
@@ -31,26 +33,26 @@ extension ServiceTranslator {
                 !isCurrent(found, of: task)
             else { continue }
             let damaged = damagedTables(of: task, in: namespace, isNamed: true, rules(of: task), thread)
-            // What fails is tried again with the next repair.
+            // A failure is retried with the next repair.
             guard (try? thread.inside(namespace) { try KernelNetwork.leadNames(to: sockets) }) != nil else { continue }
             expectAnew(task, generation(in: namespace, thread), damaged)
         }
     }
 
-    /// Tables of a container's namespace that somebody has taken rules of ours from, or taken away. Called on the network thread.
+    /// The tables in a container's namespace that are missing, or lack some of our rules. Called on the network thread.
     ///
     /// - Parameters:
-    ///   - isNamed: whether it has rules for DNS.
-    ///   - rules: for virtual IPs.
+    ///   - isNamed: whether the container has DNS rules.
+    ///   - rules: its virtual IP rules.
     func damagedTables(
         of task: TaskID, in namespace: SharedDescriptor, isNamed: Bool, _ rules: VirtualIPRules?,
         _ thread: NamespaceThread
     ) -> [String] {
-        // Where nobody has changed any, there is no need to read them.
+        // If the ruleset generation is unchanged, there is no need to read the rules.
         if let found = generation(in: namespace, thread), isCurrent(found, of: task) { return [] }
         let services = rules?.table ?? VirtualIPTable()
         let tables = (isNamed ? [NetworkLimits.containerTable] : []) + services.families.map(\.servicesTable)
-        // The ports are no matter here.
+        // Only counts are compared, so the port numbers do not matter.
         let written = Rulesets.container(udp: 0, tcp: 0) + VirtualIPRules.written(for: services).commands
         let damaged = try? thread.inside(namespace) {
             tables.filter { table in

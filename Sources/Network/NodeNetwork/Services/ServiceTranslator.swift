@@ -5,28 +5,30 @@ import Nftables
 import Primitives
 import Synchronization
 
-/// Keeps the rules of containers' namespaces that lead virtual IPs to tasks, and lets flows go whose task serves no more.
+/// Maintains the rules in containers' namespaces that translate virtual IPs to tasks, and deletes flows to tasks that
+/// no longer serve.
 final class ServiceTranslator: Sendable {
     private struct Container {
         var namespace: SharedDescriptor
         var wanted: VirtualIPTable
-        /// What the kernel has; nil where an earlier run of the daemon wrote it, or writing failed.
+        /// The rules in the kernel. Nil if an earlier daemon run wrote them, or if writing failed.
         var rules: VirtualIPRules?
-        /// Of those rules, what others have taken away, for people; until they are written anew.
+        /// Messages about rules that were removed externally, kept until they are rewritten.
         var missing: [String] = []
         var failure: String?
-        /// What its flows were led by since they were last looked through.
+        /// The union of the tables that applied to its flows since the last sweep.
         var unswept: VirtualIPTable?
         var sweepFailure: String?
     }
 
     private struct State {
         var containers: [TaskID: Container] = [:]
-        /// Of all rules in each container's namespace, since ours were right: with another one somebody else has changed some.
+        /// The ruleset generation of each container's namespace when our rules were last correct. Any other value means
+        /// an external change.
         var generations: [TaskID: UInt32] = [:]
-        /// What others had taken away and is there again, for people.
+        /// Messages about externally removed rules that were restored.
         var repaired: [String] = []
-        /// Only there once flows had to be looked through.
+        /// Created on the first sweep.
         var sweeper: NamespaceThread?
         var isSweeping = false
     }
@@ -35,7 +37,7 @@ final class ServiceTranslator: Sendable {
 
     deinit { state.withLock { $0.sweeper?.stop() } }
 
-    /// A container without rules: new, or one that starts again.
+    /// Registers a new or restarted container, which has no rules yet.
     func add(_ task: TaskID, _ namespace: SharedDescriptor) {
         state.withLock { state in
             state.containers[task] = Container(
@@ -44,7 +46,7 @@ final class ServiceTranslator: Sendable {
         }
     }
 
-    /// Its namespace ends with it, once nobody holds it here.
+    /// Forgets a container, which releases its namespace.
     func remove(_ task: TaskID) {
         state.withLock { state in
             state.containers[task] = nil
@@ -52,13 +54,13 @@ final class ServiceTranslator: Sendable {
         }
     }
 
-    /// Writes the rules that are not as they should be; called on the network thread. One container's trouble is not the others',
-    /// and is tried again with the next repair.
+    /// Writes the rules that differ. Called on the network thread. A failure affects only that container, and is
+    /// retried with the next repair.
     func follow(
         _ wanted: [TaskID: VirtualIPTable], _ namespaces: [TaskID: SharedDescriptor], _ thread: NamespaceThread
     ) {
         state.withLock { state in
-            // One may have ended since it was asked for.
+            // A container may have exited since it was added.
             for task in Array(state.containers.keys) where wanted[task] == nil { state.containers[task] = nil }
         }
         for (task, table) in wanted.sorted(by: { $0.key < $1.key }) {
@@ -84,7 +86,7 @@ final class ServiceTranslator: Sendable {
                 state.containers[task]?.failure = nil
                 state.repaired += state.containers[task]?.missing ?? []
                 state.containers[task]?.missing = []
-                // Tasks may have gone while no daemon ran.
+                // If the previous rules are unknown, tasks may have exited while no daemon was running.
                 let mayStrand = applied.map { table.strands(flowsOf: $0.table) } ?? !table.isEmpty
                 guard mayStrand else { return }
                 var unswept = state.containers[task]?.unswept ?? VirtualIPTable()
@@ -95,7 +97,7 @@ final class ServiceTranslator: Sendable {
         beginSweeping()
     }
 
-    /// What differs, or all where nothing is known of the kernel's rules, or not what was.
+    /// Writes only the differences, or all rules if those in the kernel are unknown or not as expected.
     private func write(
         _ table: VirtualIPTable, after applied: VirtualIPRules?, in namespace: SharedDescriptor,
         _ thread: NamespaceThread
@@ -109,7 +111,7 @@ final class ServiceTranslator: Sendable {
         if var rules = applied {
             let commands = rules.follow(table)
             if commands.isEmpty { return rules }
-            // Refused where somebody has changed them.
+            // The update is rejected if the rules were changed externally.
             if (try? apply(commands)) != nil { return rules }
         }
         let (rules, commands) = VirtualIPRules.written(for: table)
@@ -117,10 +119,10 @@ final class ServiceTranslator: Sendable {
         return rules
     }
 
-    /// What is not as it should be, for people; called on the network thread. Rules that somebody took away come back with the next
+    /// Messages about missing rules and failures. Called on the network thread. Removed rules are restored by the next
     /// repair.
     ///
-    /// - Parameter named: containers that have rules for DNS.
+    /// - Parameter named: the containers that have DNS rules.
     func differences(_ thread: NamespaceThread, named: Set<TaskID>) -> [String] {
         let containers = state.withLock { $0.containers }.sorted { $0.key < $1.key }
         return containers.compactMap(\.value.sweepFailure)
@@ -134,7 +136,7 @@ final class ServiceTranslator: Sendable {
             }
     }
 
-    // MARK: Others' changes
+    // MARK: External changes
 
     func isCurrent(_ generation: UInt32, of task: TaskID) -> Bool {
         state.withLock { $0.generations[task] == generation }
@@ -142,18 +144,18 @@ final class ServiceTranslator: Sendable {
 
     func noteChange(of task: TaskID, from before: UInt32?, to after: UInt32?, ofNames: Bool) {
         state.withLock { state in
-            // Where nothing is known of the rules for virtual IPs, they are about to be written anyway.
+            // If the virtual IP rules are unknown, they are about to be rewritten anyway.
             let isAll = ofNames && state.containers[task]?.rules == nil
             if isAll || state.generations[task] == before { state.generations[task] = after }
         }
     }
 
-    /// nil where nothing is known of what the kernel has.
+    /// Nil if the rules in the kernel are unknown.
     func rules(of task: TaskID) -> VirtualIPRules? { state.withLock { $0.containers[task]?.rules } }
 
-    /// All rules are there again but those for virtual IPs, perhaps.
+    /// Records that the DNS rules are restored, and that the virtual IP rules have to be rewritten.
     ///
-    /// - Parameter damaged: tables that others had taken rules from.
+    /// - Parameter damaged: the tables from which rules were removed externally.
     func expectAnew(_ task: TaskID, _ generation: UInt32?, _ damaged: [String]) {
         state.withLock { state in
             state.generations[task] = generation
@@ -169,7 +171,7 @@ final class ServiceTranslator: Sendable {
         }
     }
 
-    /// What others had taken away and is there again since the last call, for people.
+    /// Messages about the rules that were restored since the last call.
     func takeRepaired() -> [String] {
         state.withLock { state in
             defer { state.repaired = [] }
@@ -179,8 +181,8 @@ final class ServiceTranslator: Sendable {
 
     // MARK: Flows
 
-    /// NAT rules see the first packet of a flow only: a client that keeps its port, or its connection, would go on
-    /// sending to a task that has gone.
+    /// Starts deleting stale flows. NAT rules see only the first packet of a flow, so a client that keeps its port or
+    /// connection would keep sending to a removed task.
     private func beginSweeping() {
         let begins = state.withLock { state in
             if state.isSweeping || !state.containers.values.contains(where: { $0.unswept != nil }) { return false }
@@ -204,7 +206,7 @@ final class ServiceTranslator: Sendable {
 
     private func sweepAll(_ thread: NamespaceThread) {
         while true {
-            // No flow to a task that has gone is younger then.
+            // After this delay every flow to a removed task is at least that old.
             usleep(NetworkLimits.sweepDelayMicroseconds)
             let due = state.withLock { state in
                 let due = state.containers.filter { $0.value.unswept != nil }
@@ -226,7 +228,7 @@ final class ServiceTranslator: Sendable {
     private func sweep(_ task: TaskID, _ container: Container) throws {
         let former = container.unswept ?? VirtualIPTable()
         var flows = try NetlinkSocket(.netfilter)
-        // There may be many connections: they matter only where a task has ended.
+        // TCP connections may be numerous, and need sweeping only when a task has exited.
         let connections = container.wanted.hasEnded(containersOf: former) ? [TrackedFlow.tcp] : []
         var stale = try flows.openFlows(of: [TrackedFlow.udp, TrackedFlow.icmp] + connections) {
             container.wanted.isStale($0, former: former)
@@ -237,7 +239,7 @@ final class ServiceTranslator: Sendable {
                 container.wanted.isStale($0, former: former)
             }
         }
-        // Meanwhile there may be new tasks, with flows of their own.
+        // Spare the flows of tasks that were added in the meantime.
         let now = state.withLock { $0.containers[task]?.wanted } ?? container.wanted
         try flows.forget(stale.filter { now.isStale($0.flow, former: former) })
     }

@@ -1,4 +1,5 @@
-/// How many rules the chains of a table have, and how many elements its sets and maps: who empties one leaves the table.
+/// The number of rules in each chain of a table, and of elements in each set and map. It detects a flush, which leaves
+/// the table itself in place.
 struct TableContents: Hashable, Sendable {
     private var counts: [String: Int] = [:]
 
@@ -11,7 +12,7 @@ struct TableContents: Hashable, Sendable {
             if words.count == 3, words[2] == "{", ["chain", "set", "map"].contains(first) {
                 (name, isChain, hasElements) = (String(words[1]), first == "chain", false)
             } else if isChain {
-                // A chain that packets come to by themselves says so first.
+                // The first line of a base chain declares its type, and is not a rule.
                 if first != "type" { counts[name, default: 0] += 1 }
             } else {
                 if first == "elements" {
@@ -24,8 +25,8 @@ struct TableContents: Hashable, Sendable {
     }
 
     /// - Parameters:
-    ///   - commands: for nft(8), as this module writes them: one a line.
-    ///   - table: what they make of it, if nothing was there.
+    ///   - commands: nft(8) commands as this module writes them, one per line.
+    ///   - table: the table whose resulting contents are counted, starting from empty.
     init(commands: String, table: String) {
         for line in commands.split(separator: "\n") {
             let words = line.split(separator: " ", maxSplits: 5)
@@ -36,7 +37,7 @@ struct TableContents: Hashable, Sendable {
         }
     }
 
-    /// Whether somebody has taken something away.
+    /// Whether any rules or elements of `wanted` are missing.
     func lacks(_ wanted: TableContents) -> Bool {
         wanted.counts.contains { name, count in counts[name, default: 0] < count }
     }

@@ -1,34 +1,34 @@
 import Primitives
 
-/// What a container's namespace does with packets to virtual IPs: each flow goes to one of the service's tasks, by
-/// chance.
+/// The rules in a container's namespace that send each flow to a virtual IP to a random task of the service.
 ///
-/// There alone the answer passes the same table of flows, and a task reaches its own service too. What the container
-/// forwards, for a VPN's clients or for namespaces of its own, is led as what it sends itself.
+/// Only in that namespace do replies pass the same conntrack table, and can a task reach its own service. Traffic that
+/// the container forwards, for VPN clients or its own nested namespaces, is translated like its own.
 ///
-/// Equal to what the kernel holds, so that a change costs what differs, not what there is.
+/// The value mirrors the kernel's rules, so that an update only writes the differences.
 struct VirtualIPRules: Hashable, Sendable {
     private(set) var table = VirtualIPTable()
-    /// The tasks behind each virtual IP at their places in the kernel's map: one that goes leaves its to the last.
+    /// The tasks of each virtual IP, by their index in the kernel's map. The last task moves into the index of a
+    /// removed one.
     private var places: [IPv4Address: [IPv4Address]] = [:]
 
-    /// Commands for nft(8) that write rules of which nothing is known, in one transaction: no flow is without rules
-    /// meanwhile.
+    /// nft(8) commands that replace unknown existing rules. They form one transaction, so no flow is ever without
+    /// rules.
     static func written(for table: VirtualIPTable) -> (rules: VirtualIPRules, commands: String) {
         var rules = VirtualIPRules()
         let commands = rules.follow(table)
-        // A kernel without IPv6 is to hear nothing of it.
+        // Do not mention IPv6 unless it is used, because the kernel may lack it.
         let families = table.dualSubnets.isEmpty ? [AddressFamily.ipv4] : [.ipv4, .ipv6]
         return (rules, removal(families) + commands)
     }
 
-    /// Takes another table over.
+    /// Updates the rules to a new table.
     ///
-    /// - Returns: the commands for nft(8) that do the same in the kernel, one transaction; empty where there are none.
+    /// - Returns: the nft(8) commands for the same update in the kernel, as one transaction. Empty if nothing changes.
     mutating func follow(_ new: VirtualIPTable) -> String {
         let former = table
         if former.dualSubnets != new.dualSubnets, !former.isEmpty, !new.isEmpty {
-            // The container has other networks, which is seldom.
+            // The container's networks have changed, which is rare, so rebuild everything.
             let removal = follow(VirtualIPTable())
             return removal + follow(new)
         }
@@ -57,7 +57,7 @@ struct VirtualIPRules: Hashable, Sendable {
         families.map { Rulesets.removal(of: $0.servicesTable) }.joined()
     }
 
-    /// How many tasks services have: those with the same number share a chain.
+    /// The distinct task counts of the services. Services with the same count share a chain.
     private var counts: Set<Int> { Set(places.values.map(\.count)).subtracting([0]) }
 
     private static func arrange(_ before: [IPv4Address], as wanted: Set<IPv4Address>) -> [IPv4Address] {
@@ -83,7 +83,8 @@ struct VirtualIPRules: Hashable, Sendable {
             "add chain \(name) forwarded { type filter hook forward priority filter; policy accept; }",
             "add rule \(name) output \(family) daddr vmap @services",
             "add rule \(name) prerouting \(family) daddr vmap @services",
-            // A client is told at once that nobody answers, instead of asking a network that knows no such address.
+            // Reject at once if a service has no task, instead of sending to an address that does not exist in the
+            // network.
             "add rule \(name) sent \(family) daddr @idle goto refuse",
             "add rule \(name) forwarded \(family) daddr @idle goto refuse",
             "add rule \(name) refuse meta l4proto tcp reject with tcp reset",
@@ -91,7 +92,7 @@ struct VirtualIPRules: Hashable, Sendable {
         ]
     }
 
-    /// Elements of one table that come and go.
+    /// The elements added to and removed from one table.
     private struct Change {
         private enum Collection: String, CaseIterable { case services, tasks, idle }
 

@@ -2,26 +2,26 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// Where a container's new flows to services go: the virtual IPs of its networks, and the tasks that serve behind each.
+/// The virtual IPs of a container's networks, each with its serving tasks.
 ///
-/// By IPv4. Where a network has IPv6, too, the same holds for the addresses that stand for the same hosts there.
+/// It holds IPv4 addresses. In a network with IPv6, it also applies to the corresponding IPv6 addresses.
 struct VirtualIPTable: Hashable, Sendable {
-    /// Nothing behind one: whoever calls it is refused.
+    /// Connections to a virtual IP without tasks are refused.
     private(set) var tasks: [IPv4Address: Set<IPv4Address>] = [:]
-    /// Of all tasks that have not ended, nor gone with their node, serving or not: connections with them go on.
+    /// Addresses of all tasks that have not exited or been lost, serving or not. Connections to them continue.
     private(set) var containers: Set<IPv4Address> = []
-    /// Of the networks that have IPv6.
+    /// The subnets of the networks that have IPv6.
     private(set) var dualSubnets: Set<DualSubnet> = []
 
     init() {}
 
-    /// Of one network.
+    /// The table of one network.
     ///
     /// - Parameters:
-    ///   - services: those that are there, with or without tasks.
-    ///   - silent: lost nodes that do not answer here.
-    ///   - former: somebody may have asked for a name just before it led elsewhere: its virtual IP goes on to those of
-    ///     its tasks that serve.
+    ///   - services: all services in the network, with or without tasks.
+    ///   - silent: lost nodes that do not respond to this node.
+    ///   - former: the previous table. A client may have resolved a name just before its virtual IP was withdrawn, so
+    ///     that address still forwards to those of its tasks that serve.
     init(
         _ endpoints: [NetworkEndpoint], services: [ServiceEndpoint] = [], dualSubnet: DualSubnet? = nil,
         silent: Set<NodeID> = [], after former: VirtualIPTable = VirtualIPTable()
@@ -41,7 +41,7 @@ struct VirtualIPTable: Hashable, Sendable {
         }
     }
 
-    /// Subnets of networks have nothing in common.
+    /// Adds another network's table. Subnets of different networks never overlap.
     mutating func merge(_ other: VirtualIPTable) {
         if self == VirtualIPTable() {
             self = other
@@ -54,16 +54,16 @@ struct VirtualIPTable: Hashable, Sendable {
 
     var isEmpty: Bool { tasks.isEmpty }
 
-    /// By which there are rules.
+    /// The address families that need rules.
     var families: [AddressFamily] { isEmpty ? [] : dualSubnets.isEmpty ? [.ipv4] : [.ipv4, .ipv6] }
 
-    /// As nft(8) writes it; nil in a network without addresses of that kind.
+    /// The address in nft(8) notation, or nil if its network lacks that family.
     func text(of address: IPv4Address, _ family: AddressFamily) -> String? {
         if family == .ipv4 { return address.description }
         return dualSubnets.first { $0.ipv4.contains(address) }?.address(of: address).description
     }
 
-    /// Whether flows may lead to a task that new ones do not go to any more.
+    /// Whether existing flows may point to a task that new flows no longer go to.
     func strands(flowsOf former: VirtualIPTable) -> Bool {
         // A flow that began while an address had no rules goes nowhere.
         tasks.keys.contains { former.tasks[$0] == nil }
@@ -73,8 +73,8 @@ struct VirtualIPTable: Hashable, Sendable {
 
     func hasEnded(containersOf former: VirtualIPTable) -> Bool { !former.containers.isSubset(of: containers) }
 
-    /// Whether a flow is to begin anew: one without an end of its own, or that was never answered, where a new one
-    /// would go elsewhere; a connection where its task has ended, which may have had no time to say so.
+    /// Whether a flow has to be deleted. A connectionless or unanswered flow is stale if a new one would go elsewhere.
+    /// An established connection is stale if its task has exited, possibly without closing it.
     func isStale(_ flow: TrackedFlow, former: VirtualIPTable) -> Bool {
         let (asked, receiver) = (flow.destination.address, flow.receiver.address)
         if flow.transport == TrackedFlow.tcp, flow.isAnswered {
