@@ -1,8 +1,8 @@
 import NIOCore
 
-/// An archive's bytes as they come: from a file, a download or a stream. Used on one thread.
+/// A buffered reader for the bytes of an archive from a file, a download or a stream. Not thread-safe.
 final class ArchiveInput {
-    /// Writes what comes next from the buffer's beginning and returns how many bytes it is; 0 at the end.
+    /// Reads the next bytes into the start of the buffer and returns their count; 0 at the end.
     typealias Source = (UnsafeMutableRawBufferPointer) throws -> Int
 
     private let source: Source
@@ -14,7 +14,7 @@ final class ArchiveInput {
         self.source = source
     }
 
-    /// - Parameter next: blocks until there is more; nil at the end.
+    /// - Parameter next: blocks until more data is available; returns nil at the end.
     convenience init(pieces next: @escaping () throws -> ByteBuffer?) {
         var piece = ByteBuffer()
         self.init { buffer in
@@ -32,7 +32,7 @@ final class ArchiveInput {
 
     deinit { block.deallocate() }
 
-    /// What comes next, valid until the next call; nil at the end.
+    /// The next bytes, valid until the next call; nil at the end.
     func next() throws -> UnsafeRawBufferPointer? {
         if unread.isEmpty { unread = 0..<(try fill(from: 0)) }
         guard !unread.isEmpty else { return nil }
@@ -40,7 +40,8 @@ final class ArchiveInput {
         return UnsafeRawBufferPointer(rebasing: block[unread])
     }
 
-    /// The first bytes, which ``next()`` gives again; fewer where there are no more. To be called before all others.
+    /// Peeks at the first `count` bytes, or fewer if the input is shorter. ``next()`` returns them again. Must be
+    /// called before any other read.
     func beginning(_ count: Int) throws -> [UInt8] {
         while unread.count < count {
             let more = try fill(from: unread.upperBound)

@@ -2,7 +2,7 @@ package import CArchive
 import Glibc
 import Primitives
 
-/// What is wrong with an archive.
+/// An error in an archive.
 package struct ArchiveProblem: Error, CustomStringConvertible {
     package let description: String
 
@@ -10,13 +10,13 @@ package struct ArchiveProblem: Error, CustomStringConvertible {
         self.description = description
     }
 
-    /// What libarchive says.
+    /// Takes libarchive's current error message.
     init(_ archive: OpaquePointer) {
         description = archive_error_string(archive).map { String(cString: $0) } ?? "the archive cannot be read"
     }
 }
 
-/// One member of a tar archive. Names are bytes as the archive has them: nothing in them is trusted.
+/// One entry of a tar archive. Names are the archive's raw bytes, and are untrusted.
 package struct TarEntry {
     package enum Kind {
         case file, directory, fifo
@@ -52,9 +52,10 @@ package struct TarEntry {
     }
 }
 
-/// The members of a tar stream, compressed or not.
+/// Reads the entries of a tar stream, compressed or not.
 ///
-/// Used on one thread. libarchive converts names by the thread's locale, so that is UTF-8 while a reader lives.
+/// Must stay on one thread. libarchive converts names using the thread's locale, so the reader sets it to UTF-8 for its
+/// lifetime.
 package final class TarReader {
     private let source: DecompressedBytes
     private let archive: OpaquePointer
@@ -98,12 +99,12 @@ package final class TarReader {
         }
     }
 
-    /// The next member; nil after the last.
+    /// The next entry; nil after the last.
     package func next() throws -> TarEntry? {
         var entry: OpaquePointer?
         let status = archive_read_next_header(archive, &entry)
         if status == ARCHIVE_EOF { return nil }
-        // A warning is a name in a foreign character set or an attribute that it does not know: the member is whole.
+        // A warning means a name in a foreign character set or an unknown attribute; the entry is still intact.
         guard status == ARCHIVE_OK || status == ARCHIVE_WARN, let entry else {
             throw sourceError ?? ArchiveProblem(archive)
         }
@@ -122,7 +123,7 @@ package final class TarReader {
             xattrs: try xattrs(of: entry))
     }
 
-    /// Calls `body` with each stretch of the member's content; holes of sparse files are left out.
+    /// Calls `body` with each chunk of the entry's content and its offset. Holes of sparse files are skipped.
     package func content(_ body: (UnsafeRawBufferPointer, Int64) throws -> Void) throws {
         while true {
             var block: UnsafeRawPointer?

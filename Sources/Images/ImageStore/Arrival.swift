@@ -3,22 +3,22 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// What a pull puts in place before the disk has it: nobody waits for the disk.
+/// An intent record for the files that a pull puts in place without waiting for them to be synced.
 ///
-/// It is told beforehand, durably, and forgotten once the disk has all of it. What was told when the machine lost its power may be damaged
-/// and goes; the image is pulled again. While the same kernel runs everything is whole, whatever became of this program: then an image
-/// that the index does not know yet is entered.
+/// The record is written durably first, and removed once all files are synced. After a power loss the recorded files
+/// may be corrupt, so they are removed and the image is pulled again. Within the same boot they are intact even if this
+/// process crashed, and an image that is missing from the index is added to it.
 struct Arrival: Codable, Hashable, Sendable {
     static let version = 1
 
     private var version = Arrival.version
-    /// The run of the kernel that was asked to write it.
+    /// The boot id of the kernel that received the writes.
     var boot: String
     var image: StoredImage
-    /// What it was pulled by, and what its registry has for that name.
+    /// The reference that was pulled, and the digest that its registry resolved it to.
     var reference: String
     var target: ContentDigest
-    /// Those that were not here before.
+    /// The blobs and layers that were not in the store before.
     var blobs: Set<ContentDigest>
     var layers: Set<ContentDigest>
 
@@ -34,19 +34,19 @@ struct Arrival: Codable, Hashable, Sendable {
         self.layers = layers
     }
 
-    /// Whether the image needs anything that is told here.
+    /// Whether the image needs any blob or layer of this arrival.
     func concerns(_ image: StoredImage) -> Bool {
         !blobs.isDisjoint(with: image.blobs) || !layers.isDisjoint(with: image.diffIDs)
     }
 
-    /// Of the kernel that runs. Where it says none, each run of this program counts as another one.
+    /// The running kernel's boot id. If it is unavailable, each run of this program counts as a new boot.
     static let currentBoot: String = {
         let text = try? File.readText("/proc/sys/kernel/random/boot_id").split(separator: "\n").joined()
         return text ?? "unknown-\(UInt64.random(in: 0 ... .max))"
     }()
 }
 
-/// Where arrivals are told: `arrivals/NAME`, a file for each. Every method blocks.
+/// Stores arrival records as `arrivals/NAME`, one file each. Every method blocks.
 struct ArrivalFolder: Sendable {
     private let folder: String
     private static let unfinished = ".new"
@@ -65,7 +65,7 @@ struct ArrivalFolder: Sendable {
         for name in try Files.names(in: folder) {
             let path = folder + "/" + name
             if name.hasSuffix(Self.unfinished) {
-                // Nothing was put in place yet.
+                // The record was never completed, so no files were put in place.
                 try Files.removeTree(path)
                 continue
             }
@@ -96,7 +96,7 @@ struct ArrivalFolder: Sendable {
         }
     }
 
-    /// Durably: whatever is told after a power cut is taken for damaged.
+    /// Removes durably, because files that are still recorded after a power loss are treated as corrupt.
     func remove(_ names: [String]) throws(FileError) {
         for name in names { try Files.removeTree(folder + "/" + name) }
         if !names.isEmpty { try Files.syncFolder(folder) }

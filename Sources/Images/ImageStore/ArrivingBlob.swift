@@ -2,39 +2,40 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// A blob that is read while it still comes: whoever reads it waits for the rest.
+/// A blob that is read while it is still being downloaded. The reader blocks until more data arrives.
 ///
-/// Its end is not seen before the digest of all is the expected one. What was made of it until then goes, where it is not.
+/// The reader sees the end only after the digest has been verified. On a mismatch, everything derived from the data is
+/// discarded.
 final class ArrivingBlob: Sendable {
-    /// The registry could not go on where it was broken off: what was read may be nothing of the blob.
+    /// The registry could not resume the download, so the bytes read so far may not belong to the blob.
     struct BegunAnew: Error {}
 
     private let file: OpenFile
     private let arrived: LinuxSystem.Semaphore
     private let end = Mutex<Result<Void, any Error>?>(nil)
 
-    /// - Parameter file: the same one that is written, opened again.
+    /// - Parameter file: a second descriptor for the file being written.
     init(_ file: OpenFile) throws(Errno) {
         self.file = file
         arrived = try LinuxSystem.Semaphore()
     }
 
-    // MARK: The side that writes
+    // MARK: Writer
 
     func noteWrite() { arrived.signal() }
 
-    /// The first end counts.
+    /// Only the first result counts.
     func finish(_ result: Result<Void, any Error>) {
         end.withLock { $0 = $0 ?? result }
         arrived.signal()
     }
 
-    // MARK: The side that reads
+    // MARK: Reader
 
-    /// Blocks until there is something; 0 at the end.
+    /// Blocks until data is available; returns 0 at the end.
     func read(into buffer: UnsafeMutableRawBufferPointer) throws -> Int {
         while true {
-            // Before the file is looked at: what is written until the end is there then.
+            // Check for the end before reading the file, so that the read sees everything written before the end.
             let known = end.withLock { $0 }
             if case .failure(let error)? = known { throw error }
             let count = try file.read(into: buffer, path: "a blob that arrives")

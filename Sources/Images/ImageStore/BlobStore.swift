@@ -5,7 +5,7 @@ import NIOCore
 import Primitives
 import Synchronization
 
-/// Blobs by digest: `blobs/sha256/<hex>`, written aside in `ingest/`, renamed when whole and verified.
+/// Blobs by digest in `blobs/sha256/<hex>`. They are written to `ingest/`, and renamed once complete and verified.
 ///
 /// Every method blocks: call it on the store's own threads.
 struct BlobStore: Sendable {
@@ -13,7 +13,7 @@ struct BlobStore: Sendable {
     private var blobs: String { folder + "/blobs/sha256" }
     private var ingest: String { folder + "/ingest" }
 
-    /// Makes the folders and drops what an earlier process left half-written.
+    /// Creates the directories, and removes partial files left by an earlier process.
     init(folder: String) throws(FileError) {
         self.folder = folder
         try Files.makeFolder(blobs)
@@ -25,13 +25,13 @@ struct BlobStore: Sendable {
 
     func contains(_ digest: ContentDigest) -> Bool { Files.exists(path(digest)) }
 
-    /// The size in bytes, nil where there is no such blob.
+    /// The size in bytes; nil if the blob does not exist.
     func size(_ digest: ContentDigest) -> Int64? {
         var status = stat()
         return stat(path(digest), &status) == 0 ? Int64(status.st_size) : nil
     }
 
-    /// A small blob as a whole, its digest checked again: a disk may have damaged it.
+    /// Reads a small blob, and verifies its digest again to detect disk corruption.
     func read(_ digest: ContentDigest, limit: Int) throws -> [UInt8] {
         guard contains(digest) else { throw Failure(.notFound, "blob \(digest) is not in \(folder)") }
         let bytes = try OpenFile(path(digest), O_RDONLY).readAll(limit: limit, path: path(digest))
@@ -41,9 +41,9 @@ struct BlobStore: Sendable {
         return bytes
     }
 
-    /// Stores bytes that are at hand.
+    /// Stores a blob from memory.
     ///
-    /// - Parameter isDurable: as ``BlobWriter/commit(expecting:isDurable:)`` has it.
+    /// - Parameter isDurable: see ``BlobWriter/commit(expecting:isDurable:)``.
     @discardableResult
     func add(_ bytes: [UInt8], mediaType: String, isDurable: Bool = true) throws -> ContentDescriptor {
         let digest = ContentDigest(hashing: bytes)
@@ -57,7 +57,7 @@ struct BlobStore: Sendable {
 
     func writer() throws(FileError) -> BlobWriter { try BlobWriter(temporary: temporaryPath(), blobs: blobs) }
 
-    /// A path in `ingest/` that nobody else has; what lies there is swept at the next start.
+    /// A unique path in `ingest/`, which is emptied at the next start.
     func temporaryPath() -> String { ingest + "/" + String(UInt64.random(in: 0 ... .max), radix: 36) }
 
     func digests() throws(FileError) -> [ContentDigest] {
@@ -66,11 +66,11 @@ struct BlobStore: Sendable {
 
     func remove(_ digest: ContentDigest) throws(FileError) { try Files.removeTree(path(digest)) }
 
-    /// The disk has all blobs when this returns.
+    /// Syncs all blobs to disk.
     func syncFileSystem() throws(FileError) { try Files.syncFileSystem(of: blobs) }
 }
 
-/// A blob that is being written: hashed on the way, dropped unless committed.
+/// Writes and hashes a blob, which is discarded unless it is committed.
 final class BlobWriter: Sendable {
     private struct State: ~Copyable {
         var hash = SHA256()
@@ -83,7 +83,7 @@ final class BlobWriter: Sendable {
     let temporary: String
     private let blobs: String
     private let file: OpenFile
-    // One thread writes at a time, so the lock is never waited for, although writes block in it.
+    // Writes block while holding the lock, but it is uncontended because only one thread writes at a time.
     private let state = Mutex(State())
 
     init(temporary: String, blobs: String) throws(FileError) {
@@ -115,7 +115,7 @@ final class BlobWriter: Sendable {
         }
     }
 
-    /// Forgets what was written: the source starts again from its beginning.
+    /// Discards the data written so far, because the source restarts from the beginning.
     func restart() throws(FileError) {
         try state.withLock { state throws(FileError) in
             state.reader?.finish(.failure(ArrivingBlob.BegunAnew()))
@@ -128,21 +128,21 @@ final class BlobWriter: Sendable {
     /// A second descriptor at the file's start, to read what was written.
     func reopen() throws(FileError) -> OpenFile { try OpenFile(temporary, O_RDONLY) }
 
-    /// The blob to be read while it is written; once for each writer.
+    /// Returns a reader for the blob while it is being written. Call at most once per writer.
     func arriving() throws -> ArrivingBlob {
         let reader = try ArrivingBlob(try reopen())
         state.withLock { $0.reader = reader }
         return reader
     }
 
-    /// Nothing more comes: whoever reads the blob waits no longer.
+    /// Signals that no more data will come, which wakes the reader with an error.
     func stop() {
         state.withLock { $0.reader?.finish(.failure(Failure(.unavailable, "the rest of the blob did not come"))) }
     }
 
-    /// Makes it a blob under its digest; throws `dataLoss` if that is not the expected one.
+    /// Stores the blob under its digest; throws `dataLoss` if that is not the expected one.
     ///
-    /// - Parameter isDurable: the disk has it when this returns. Where not, an ``Arrival`` must tell of it.
+    /// - Parameter isDurable: syncs the blob before returning. If false, an ``Arrival`` must record it.
     @discardableResult
     func commit(
         expecting expected: ContentDigest? = nil, isDurable: Bool = true

@@ -37,7 +37,7 @@ public struct ContentDigest: Hashable, Comparable, Sendable, CustomStringConvert
 
     public var description: String { "sha256:" + hex }
 
-    /// The 12 digits that people see.
+    /// The 12-digit form shown to users.
     public var short: String { String(hex.prefix(12)) }
 
     public static func < (a: Self, b: Self) -> Bool { a.hex < b.hex }

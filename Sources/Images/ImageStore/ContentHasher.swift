@@ -1,6 +1,6 @@
 import Crypto
 
-/// The digest of bytes that come piece by piece.
+/// Computes a digest incrementally.
 package struct ContentHasher {
     private var hash = SHA256()
 

@@ -4,11 +4,12 @@ package import NIOCore
 import Primitives
 import Synchronization
 
-/// How a layer's bytes are compressed, detected from them.
+/// The compression of a layer, detected from its content.
 package enum Compression: Sendable {
     case none, gzip, zstd, bzip2, xz
 
-    /// The suffix of an OCI layer's media type; nil where the spec has none, so the layer is stored uncompressed.
+    /// The suffix of an OCI layer's media type; nil if the spec has none, in which case the layer is stored
+    /// uncompressed.
     var mediaTypeSuffix: String? {
         switch self {
         case .none: ""
@@ -19,7 +20,8 @@ package enum Compression: Sendable {
     }
 }
 
-/// Finds out how an archive is compressed and decompresses it: gzip with ISA-L, which takes a quarter of zlib's time. Used on one thread.
+/// Detects an archive's compression and decompresses it. gzip uses ISA-L, which takes a quarter of zlib's time. Not
+/// thread-safe.
 private struct Decompressor {
     private enum Way {
         case gzip(GzipDecoder)
@@ -49,39 +51,40 @@ private struct Decompressor {
     }
 }
 
-/// The uncompressed bytes of a layer's file or of a stream.
+/// The uncompressed bytes of a layer file or a stream.
 ///
-/// Used on one thread. A layer is decompressed and hashed on another one: that takes as long as making its files.
+/// Not thread-safe. A layer is decompressed and hashed on a second thread, because that takes as long as creating its
+/// files.
 package final class DecompressedBytes {
     private enum Way {
-        /// Into the same block again and again.
+        /// Decompresses on demand, reusing one block.
         case asked(Decompressor, UnsafeMutableRawBufferPointer)
         case ahead(BlockPipe, Digest)
     }
 
-    /// What is known at a layer's end.
+    /// The results that are available at the end of a layer.
     private final class Digest: Sendable {
         let value = Mutex<(diffID: ContentDigest, compression: Compression)?>(nil)
     }
 
     private let way: Way
 
-    /// Of a stream without an end that is known.
+    /// Decompresses a stream of unknown length.
     ///
-    /// - Parameter next: blocks until there is more; nil at the end.
+    /// - Parameter next: blocks until more data is available; returns nil at the end.
     package init(pieces next: @escaping () throws -> ByteBuffer?) throws {
         let decompressor = try Decompressor(ArchiveInput(pieces: next))
         way = .asked(decompressor, .allocate(byteCount: Limits.archiveBlockBytes, alignment: 64))
     }
 
-    /// Of a layer's file, from where it is read next.
+    /// Decompresses a layer file from its current position.
     convenience init(_ file: OpenFile) throws {
         try self.init { buffer throws in try file.read(into: buffer, path: "the archive") }
     }
 
-    /// Of a layer, read on another thread.
+    /// Decompresses a layer on a second thread.
     ///
-    /// - Parameter source: as ``ArchiveInput`` has it. It is read to its end before ``finish()`` returns.
+    /// - Parameter source: see ``ArchiveInput``. It is read to its end before ``finish()`` returns.
     init(_ source: @escaping @Sendable (UnsafeMutableRawBufferPointer) throws -> Int) throws {
         do throws(Errno) {
             let pipe = try BlockPipe(blocks: Limits.archiveBlocksAhead, ofBytes: Limits.archiveBlockBytes)
@@ -136,7 +139,7 @@ package final class DecompressedBytes {
         }
     }
 
-    /// Reads what is left of a layer, and returns the digest of all.
+    /// Reads the rest of the layer, and returns the digest of the whole.
     func finish() throws -> (diffID: ContentDigest, compression: Compression) {
         while try next() != nil {}
         guard case .ahead(_, let digest) = way, let known = digest.value.withLock({ $0 }) else {

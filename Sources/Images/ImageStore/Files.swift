@@ -2,13 +2,13 @@ import CArchive
 import Glibc
 import Primitives
 
-/// A system call on a file that failed: which, on what, why.
+/// A failed system call on a file: operation, path and error number.
 struct FileError: Error, CustomStringConvertible {
     var operation: String
     var path: String
     var number: Int32
 
-    /// Reads `errno`: make it directly after the call.
+    /// Reads `errno`, so create it directly after the failed call.
     init(_ operation: String, _ path: String, _ number: Int32 = errno) {
         self.operation = operation
         self.path = path
@@ -23,7 +23,7 @@ struct FileError: Error, CustomStringConvertible {
     }
 }
 
-/// An open file or folder, closed with its last reference.
+/// An open file or directory, closed when the last reference is released.
 final class OpenFile: Sendable {
     let descriptor: Int32
 
@@ -33,7 +33,7 @@ final class OpenFile: Sendable {
 
     deinit { close(descriptor) }
 
-    /// Opens `path`, never left open in a program that is started meanwhile.
+    /// Opens `path` with close-on-exec.
     convenience init(_ path: String, _ flags: Int32, mode: mode_t = 0o600) throws(FileError) {
         let descriptor = open(path, flags | O_CLOEXEC, mode)
         guard descriptor >= 0 else { throw FileError("open", path) }
@@ -53,7 +53,7 @@ final class OpenFile: Sendable {
         return Int64(status.st_size)
     }
 
-    /// Everything in it, from its current position; a file longer than `limit` is an error.
+    /// Reads from the current position to the end. More than `limit` bytes is an error.
     func readAll(limit: Int, path: String) throws(FileError) -> [UInt8] {
         var bytes: [UInt8] = []
         while true {
@@ -78,7 +78,7 @@ final class OpenFile: Sendable {
         }
     }
 
-    /// Up to as many bytes as there is room for; 0 at the end.
+    /// Reads up to the buffer's size and returns the count; 0 at the end.
     func read(into buffer: UnsafeMutableRawBufferPointer, path: String) throws(FileError) -> Int {
         while true {
             let result = Glibc.read(descriptor, buffer.baseAddress, buffer.count)
@@ -107,8 +107,8 @@ final class OpenFile: Sendable {
         }
     }
 
-    /// How many bytes may be written beside those that are wanted now. Refuses what would take the last of the disk, and with it the log of
-    /// a manager that keeps its state there.
+    /// Returns how much may be written in addition to `bytes`. Throws if the write would use the disk's reserve, which
+    /// protects the Raft log of a manager on the same disk.
     fileprivate func space(for bytes: Int, path: () -> String) throws(FileError) -> Int {
         var status = statvfs()
         guard fstatvfs(descriptor, &status) == 0 else { throw FileError("statvfs", path()) }
@@ -130,20 +130,20 @@ final class OpenFile: Sendable {
         guard fsync(descriptor) == 0 else { throw FileError("fsync", path) }
     }
 
-    /// Writes out the whole file system that it lies on: one call for a layer's many small files.
+    /// Syncs the whole file system that the file is on: one call instead of one for each of a layer's many small files.
     func syncFileSystem(path: String) throws(FileError) {
         guard image_syncfs(descriptor) == 0 else { throw FileError("syncfs", path) }
     }
 }
 
-/// Room on a disk for many writes: it is looked at now and then, not for each of them.
+/// A budget of free disk space, so that it is checked only occasionally instead of for every write.
 struct DiskSpace {
     private var known = 0
 
-    /// Refuses what would take the last of the disk that the file is on.
+    /// Throws if the write would use the reserve of the file's disk.
     mutating func take(_ bytes: Int, for file: OpenFile, path: @autoclosure () -> String) throws(FileError) {
         if bytes > known {
-            // Several write at the same time.
+            // Take only a share, because other writers run concurrently.
             let more = try file.space(for: bytes, path: path) / Limits.diskWriters
             known = bytes + min(more, Limits.unwatchedBytes)
         }
@@ -161,7 +161,7 @@ func nullTerminated(_ name: some Collection<UInt8>) -> [CChar] {
 }
 
 enum Files {
-    /// Makes the folder and those above it; existing ones are left as they are.
+    /// Creates the directory and its parents. Existing ones are not changed.
     static func makeFolder(_ path: String, mode: mode_t = 0o700) throws(FileError) {
         if mkdir(path, mode) == 0 { return }
         if errno == ENOENT, let slash = path.lastIndex(of: "/"), slash != path.startIndex {
@@ -185,7 +185,7 @@ enum Files {
         guard Glibc.rename(from, to) == 0 else { throw FileError("rename \(from) to", to) }
     }
 
-    /// Writes a new file, which the disk need not have yet.
+    /// Writes a new file without syncing it.
     static func write(_ bytes: [UInt8], to path: String) throws(FileError) {
         let file = try OpenFile(path, O_WRONLY | O_CREAT | O_TRUNC)
         try bytes.withUnsafeBufferPointer { buffer throws(FileError) in
@@ -193,7 +193,7 @@ enum Files {
         }
     }
 
-    /// Replaces `folder/name` as a whole: after a crash it is the old or the new one.
+    /// Replaces `folder/name` atomically: after a crash it has the old or the new content.
     static func replace(_ name: String, in folder: String, with bytes: [UInt8]) throws(FileError) {
         let path = folder + "/" + name
         let temporary = path + ".new"
@@ -211,7 +211,7 @@ enum Files {
         try names(in: OpenFile(path, O_RDONLY | O_DIRECTORY), path: path).map(text).sorted()
     }
 
-    /// As they are, each with a zero at its end.
+    /// The raw, null-terminated names.
     static func names(in folder: OpenFile, path: String) throws(FileError) -> [[CChar]] {
         let copy = dup(folder.descriptor)
         guard copy >= 0, let stream = fdopendir(copy) else {
@@ -229,7 +229,7 @@ enum Files {
         return names
     }
 
-    /// Removes a file or a whole folder, following no symbolic link; absence is success.
+    /// Removes a file or a directory tree without following symlinks. A missing path is not an error.
     static func removeTree(_ path: String) throws(FileError) {
         guard let slash = path.lastIndex(of: "/") else { throw FileError("remove", path, EINVAL) }
         let parent = slash == path.startIndex ? "/" : String(path[..<slash])

@@ -1,13 +1,14 @@
 import CArchive
 import Primitives
 
-/// What libarchive's filters make of an archive's bytes, without its formats; what no filter knows is passed on. Used on one thread.
+/// Decompresses with libarchive's filters, without parsing an archive format. Unrecognized data is passed through. Not
+/// thread-safe.
 final class FilteredBytes {
     private let input: ArchiveInput
     private let archive: OpaquePointer
-    /// Of the input: it says more than what libarchive makes of it.
+    /// The input's error, which is more informative than libarchive's version of it.
     private var error: (any Error)?
-    /// Valid until libarchive is asked for more.
+    /// Valid until the next read from libarchive.
     private var piece = UnsafeRawBufferPointer(start: nil, count: 0)
     private var isAtEnd = false
     private(set) var compression = Compression.none
@@ -16,7 +17,7 @@ final class FilteredBytes {
         guard let archive = archive_read_new() else { throw Failure(.resourceExhausted, "no memory for libarchive") }
         self.input = input
         self.archive = archive
-        // Only filters that libarchive has built in: others would start programs found by PATH (ARCHIVE_WARN).
+        // Use only built-in filters: the others (ARCHIVE_WARN) would run programs found in PATH.
         let filters = [
             archive_read_support_filter_zstd, archive_read_support_filter_xz, archive_read_support_filter_bzip2,
         ]
@@ -58,7 +59,7 @@ final class FilteredBytes {
         }
     }
 
-    /// Fills the buffer as far as there is content; returns how many bytes, 0 at the end.
+    /// Fills the buffer as far as possible and returns the byte count; 0 at the end.
     func read(into buffer: UnsafeMutableRawBufferPointer) throws -> Int {
         var written = 0
         while written < buffer.count, try !piece.isEmpty || fetch() {

@@ -2,20 +2,21 @@ package import CArchive
 import Glibc
 package import Primitives
 
-/// When an archive's folders were changed, kept until all is written: one time for each folder, in bounded memory.
+/// The modification times of an archive's directories, kept until all files are written. One time per directory, in
+/// bounded memory.
 package struct FolderTimes {
     private let bytesMax: Int
     private var bytes = 0
     private var times: [[UInt8]: timespec] = [:]
 
-    /// What an entry takes beside its path: the array's header, its slot and the time.
+    /// Memory per entry in addition to its path: the array header, the dictionary slot and the time.
     private static let entryBytes = 64
 
     package init(bytesMax: Int) {
         self.bytesMax = bytesMax
     }
 
-    /// The folder's last time counts, as with tar.
+    /// The last time given for a directory wins, as in tar.
     package mutating func set(_ time: timespec, of path: [UInt8]) throws(Failure) {
         if times.updateValue(time, forKey: path) != nil { return }
         bytes += path.count + FolderTimes.entryBytes
@@ -24,7 +25,7 @@ package struct FolderTimes {
         }
     }
 
-    /// Folders that share what is above them follow each other.
+    /// Sorted so that directories with a common parent are adjacent.
     package var sorted: [(path: [UInt8], time: timespec)] {
         times.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { ($0.key, $0.value) }
     }

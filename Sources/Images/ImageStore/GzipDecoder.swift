@@ -1,20 +1,20 @@
 import CIsal
 
-/// The content of a gzip stream (RFC 1952): that of all its members, one after the other.
+/// Decompresses a gzip stream (RFC 1952), concatenating all its members.
 ///
-/// Of each the checksum and the length are compared. What is behind the last one and no member, as zeros that fill up a tape's block, is
-/// left alone.
+/// Verifies the checksum and length of each member. Trailing data that is not a member, such as the zero padding of a
+/// tape block, is ignored.
 final class GzipDecoder {
     private let input: ArchiveInput
     private let inflater = UnsafeMutableRawPointer.allocate(byteCount: Int(inflater_size()), alignment: 64)
-    /// What has come and was not used yet; valid until the input is asked for more.
+    /// Input that has not been consumed yet; valid until the next read from the input.
     private var piece = UnsafeRawBufferPointer(start: nil, count: 0)
     private var place = Place.behindMember
-    /// Of the member so far; its trailer has the lowest 32 bits.
+    /// Uncompressed size of the current member so far. The trailer holds its lowest 32 bits.
     private var memberBytes: UInt32 = 0
 
     private enum Place {
-        /// Or before the first one.
+        /// Also the state before the first member.
         case behindMember
         case inMember
         case end
@@ -31,7 +31,7 @@ final class GzipDecoder {
         static let reserved: UInt8 = 0xe0
     }
 
-    /// - Parameter beginning: four bytes at least, if there are so many.
+    /// - Parameter beginning: at least four bytes, unless the input is shorter.
     static func recognizes(_ beginning: [UInt8]) -> Bool {
         beginning.starts(with: magic + [deflate]) && beginning.count > 3 && beginning[3] & Flag.reserved == 0
     }
@@ -42,7 +42,7 @@ final class GzipDecoder {
 
     deinit { inflater.deallocate() }
 
-    /// Fills the buffer as far as there is content; returns how many bytes, 0 at the end.
+    /// Fills the buffer as far as possible and returns the byte count; 0 at the end.
     func read(into buffer: UnsafeMutableRawBufferPointer) throws -> Int {
         var written = 0
         while written < buffer.count {
@@ -72,7 +72,7 @@ final class GzipDecoder {
 
     // MARK: Headers and trailers
 
-    /// False at the end.
+    /// Reads a member header. Returns false if no member follows.
     private func beginMember() throws -> Bool {
         guard try GzipDecoder.magic.allSatisfy({ try nextByte() == $0 }) else { return false }
         let method = try byte()
@@ -80,7 +80,7 @@ final class GzipDecoder {
         guard method == GzipDecoder.deflate, flags & Flag.reserved == 0 else {
             throw ArchiveProblem("the data is compressed in a way that gzip does not have")
         }
-        // Time, hints and system.
+        // Skip the modification time, extra flags and OS.
         try skip(6)
         if flags & Flag.extra != 0 { try skip(Int(try byte()) | Int(try byte()) << 8) }
         for flag in [Flag.name, Flag.comment] where flags & flag != 0 { while try byte() != 0 {} }
@@ -107,7 +107,7 @@ final class GzipDecoder {
         place = .behindMember
     }
 
-    // MARK: The input
+    // MARK: Input
 
     private func fetch() throws -> Bool {
         piece = try input.next() ?? UnsafeRawBufferPointer(start: nil, count: 0)

@@ -2,9 +2,9 @@ import CArchive
 import Glibc
 import Primitives
 
-/// Compresses files, with libarchive's filter and none of its formats.
+/// Compresses files with libarchive's gzip filter, without an archive format.
 enum GzipWriter {
-    /// Blocks. The same bytes become the same bytes.
+    /// Blocks. The output is deterministic.
     static func compress(_ file: OpenFile, into writer: BlobWriter) throws {
         guard let archive = archive_write_new() else { throw Failure(.resourceExhausted, "no memory for libarchive") }
         let output = Output(writer)
@@ -14,7 +14,7 @@ enum GzipWriter {
                 if status != ARCHIVE_OK { throw output.error ?? ArchiveProblem(archive) }
             }
             try check(archive_write_add_filter_gzip(archive))
-            // Most of what more effort saves is not worth its time, and Docker's own pushes do the same.
+            // Higher levels save too little for the time they take, and Docker's own pushes make the same tradeoff.
             try check(archive_write_set_filter_option(archive, "gzip", "compression-level", "\(Limits.gzipLevel)"))
             try check(archive_write_set_filter_option(archive, "gzip", "timestamp", nil))
             try check(archive_write_set_format_raw(archive))

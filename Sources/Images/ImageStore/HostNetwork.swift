@@ -1,6 +1,6 @@
 import Primitives
 
-/// A network of either family in CIDR notation, as people list hosts by it.
+/// An IPv4 or IPv6 network in CIDR notation, as used in host lists.
 enum HostNetwork: Hashable, Sendable {
     case ipv4(IPv4Network)
     case ipv6(IPv6Network)
@@ -15,7 +15,7 @@ enum HostNetwork: Hashable, Sendable {
         }
     }
 
-    /// - Parameter host: an address without brackets; no name is in a network.
+    /// - Parameter host: an address without brackets. A host name never matches.
     func contains(_ host: String) -> Bool {
         switch self {
         case .ipv4(let network): IPv4Address(host).map(network.contains) ?? false

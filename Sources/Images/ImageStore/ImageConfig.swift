@@ -1,9 +1,9 @@
 import FoundationEssentials
 public import Primitives
 
-/// What an image says about how to run it (OCI image spec, config.md).
+/// An image's configuration (OCI image spec, config.md).
 public struct ImageConfig: Hashable, Sendable {
-    /// How a container says whether it is healthy; durations left out are nil.
+    /// The image's health check. Omitted durations are nil.
     public struct Healthcheck: Hashable, Sendable {
         /// `["CMD", …]`, `["CMD-SHELL", line]`, `["NONE"]` or empty for inherited.
         public var test: [String]
@@ -30,7 +30,7 @@ public struct ImageConfig: Hashable, Sendable {
         public var created: Timestamp?
         public var createdBy: String
         public var comment: String
-        /// It changed the configuration only.
+        /// The step changed only the configuration.
         public var isEmptyLayer: Bool
 
         public init(created: Timestamp?, createdBy: String, comment: String = "", isEmptyLayer: Bool) {
@@ -58,9 +58,9 @@ public struct ImageConfig: Hashable, Sendable {
     public var volumes: [String] = []
     public var labels: [String: String] = [:]
     public var healthcheck: Healthcheck?
-    /// What lines of a Dockerfile are run by; empty is `/bin/sh -c`.
+    /// The shell for Dockerfile commands in shell form; empty means `/bin/sh -c`.
     public var shell: [String] = []
-    /// Instructions for the images that are built from this one.
+    /// The ONBUILD instructions, which run in builds based on this image.
     public var triggers: [String] = []
     /// The layers' digests before compression, lowest first.
     public var diffIDs: [ContentDigest] = []
@@ -77,10 +77,10 @@ public struct ImageConfig: Hashable, Sendable {
         }
     }
 
-    /// The config blob, the same bytes for the same value.
+    /// The config blob, encoded deterministically.
     func encoded() throws -> [UInt8] { try canonicalJSON(ConfigDocument(self)) }
 
-    /// Fills in what it leaves open, as Docker does for a container and its image.
+    /// Fills in unset fields from `other`, as Docker merges a container's configuration with its image's.
     public mutating func complete(with other: ImageConfig) {
         func first(_ own: String, _ other: String) -> String { own.isEmpty ? other : own }
         if entrypoint.isEmpty {
@@ -99,7 +99,7 @@ public struct ImageConfig: Hashable, Sendable {
     }
 }
 
-/// The JSON form. Docker writes null for what is empty, so all is optional.
+/// The JSON form. Docker writes null for empty values, so the fields are optional.
 private struct ConfigDocument: Codable {
     struct Empty: Codable {}
 

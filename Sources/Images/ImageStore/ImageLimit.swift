@@ -1,25 +1,25 @@
 import LinuxSystem
 import Primitives
 
-/// How much room images may take, and what goes where that is exceeded. A value, no I/O.
+/// The disk space limit for images, and the choice of images to evict. A value type without I/O.
 struct ImageLimit: Sendable {
     var bytes: Int64
     var users: LocalImages.Users
     var whenRemoved: @Sendable (ContentDigest) -> Void
-    /// Removed images, by id, that the next start of the daemon would find again: the index without them is not saved yet.
+    /// Ids of removed images that would reappear after a restart, because the index has not been saved yet.
     var unsaved: [ContentDigest] = []
 
-    /// What is on the disk of an image.
+    /// The disk usage of one image.
     struct Share: Hashable, Sendable {
         var manifest: ContentDigest
         /// Nanoseconds since 1970.
         var lastUse: Int64
-        /// Blobs and unpacked trees; others may have them, too.
+        /// Sizes of its blobs and unpacked trees, which may be shared with other images.
         var parts: [ContentDigest: Int64]
         var mayGo: Bool
     }
 
-    /// What has to go for the rest to have room, the longest unused first.
+    /// The images to evict so that the rest fits the limit, least recently used first.
     static func excess(of images: [Share], limitBytes: Int64) -> [ContentDigest] {
         var users: [ContentDigest: Int] = [:]
         var total: Int64 = 0
@@ -43,10 +43,10 @@ struct ImageLimit: Sendable {
 }
 
 extension LocalImages {
-    /// From now on images go that nobody uses, the longest unused first, where all of them take more than this. Those that no registry is
-    /// known to have stay.
+    /// Sets a limit on the total size of images. Above it, unused images are removed, least recently used first. Images
+    /// that no registry is known to have are kept.
     ///
-    /// - Parameter whenRemoved: told of each, by its id.
+    /// - Parameter whenRemoved: called with the id of each removed image.
     public func setLimit(
         bytes: Int64, users: @escaping Users, whenRemoved: @escaping @Sendable (ContentDigest) -> Void = { _ in }
     ) async {
@@ -54,7 +54,7 @@ extension LocalImages {
         await keepLimit()
     }
 
-    /// What fails here is tried again with the next image; nobody's pull fails for it.
+    /// Enforces the limit. Errors never fail a pull; the next stored image triggers a retry.
     func keepLimit() async {
         guard let limit else { return }
         let used = Set(await limit.users().keys)
@@ -79,7 +79,7 @@ extension LocalImages {
         try? await collectGarbage()
     }
 
-    /// What each image takes unpacked, by its id.
+    /// The unpacked size of each image, by id.
     public func unpackedBytes() async throws -> [ContentDigest: Int64] {
         try await measureTrees()
         let sizes = index.sorted.map { image in
@@ -88,13 +88,13 @@ extension LocalImages {
         return Dictionary(sizes) { max($0, $1) }
     }
 
-    /// Each is looked through once.
+    /// Measures each tree only once.
     private func measureTrees() async throws {
         let trees = Set(index.sorted.flatMap { $0.diffIDs + ($0.trees ?? []) })
         treeBytes = treeBytes.filter { trees.contains($0.key) }
         let unknown = trees.subtracting(treeBytes.keys)
         let found = try await blocking { [layers] in
-            // One that goes meanwhile takes nothing.
+            // Skip trees that are removed in the meantime.
             unknown.compactMap { tree in (try? layers.bytes(of: tree)).map { (tree, $0) } }
         }
         for (tree, bytes) in found { treeBytes[tree] = bytes }
@@ -106,7 +106,7 @@ extension LocalImages {
         return index.sorted.map { image in
             var parts = [image.config.digest: image.config.size]
             for layer in image.layers { parts[layer.digest] = layer.size }
-            // A plain blob has its tree's digest.
+            // An uncompressed blob has the same digest as its tree, so add both sizes.
             for tree in image.diffIDs + (image.trees ?? []) {
                 parts[tree] = (image.layers.first { $0.digest == tree }?.size ?? 0) + (treeBytes[tree] ?? 0)
             }

@@ -11,7 +11,7 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
     public let tag: String?
     public let digest: ContentDigest?
 
-    /// Reads what a person or a compose file wrote; throws `invalidArgument` saying what is wrong with it.
+    /// Parses a reference from a user or a compose file. Throws `invalidArgument` with the reason.
     public init(parsing text: String) throws(Failure) {
         var rest = Substring(text)
         var digest: ContentDigest?
@@ -72,7 +72,7 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
         name + (tag.map { ":" + $0 } ?? "") + (digest.map { "@\($0)" } ?? "")
     }
 
-    /// As people write it: `busybox:latest`.
+    /// The short form that users write: `busybox:latest`.
     public var familiar: String {
         let suffix = (tag.map { ":" + $0 } ?? "") + (digest.map { "@\($0)" } ?? "")
         guard registry == "docker.io" else { return name + suffix }
@@ -85,12 +85,13 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
         ImageReference(registry: registry, repository: repository, tag: tag, digest: digest)
     }
 
-    /// Whether the text says neither tag nor digest.
+    /// Whether the text has neither a tag nor a digest.
     public static func isRepositoryAlone(_ text: String) -> Bool {
         !text.contains("@") && !(text.split(separator: "/").last?.contains(":") ?? false)
     }
 
-    /// What the local index knows it by: `name@digest` where a digest is given (the tag is then only a remark), else `name:tag`.
+    /// The key in the local index: `name@digest` if there is a digest (the tag is then only informational), otherwise
+    /// `name:tag`.
     var key: ImageReference {
         digest == nil ? self : ImageReference(registry: registry, repository: repository, tag: nil, digest: digest)
     }

@@ -1,9 +1,9 @@
 import Primitives
 
-/// The folders of a layer that it has only because something is in them: what they are like is said by the layers below. The root is none:
-/// a container's is that of what it writes itself.
+/// The directories that a layer has only implicitly, as parents of its entries. Their attributes come from the layers
+/// below. The root is never included: a container's root is that of its writable layer.
 struct ImpliedFolders: Hashable, Sendable {
-    /// Without links on the way.
+    /// Paths with symlinks resolved.
     private var paths: Set<[UInt8]> = []
     private var bytes = 0
     private let bytesMax: Int
@@ -31,15 +31,15 @@ struct ImpliedFolders: Hashable, Sendable {
 
     func contains(_ path: [[UInt8]]) -> Bool { paths.contains(Self.joined(path)) }
 
-    /// - Parameter joined: names with slashes between them.
+    /// - Parameter joined: the components joined by slashes.
     func contains(joined path: [UInt8]) -> Bool { paths.contains(path) }
 
-    /// What is above comes first.
+    /// Parents come before their children.
     var sorted: [[[UInt8]]] {
         paths.sorted { $0.lexicographicallyPrecedes($1) }.map { $0.split(separator: Self.separator).map(Array.init) }
     }
 
-    // MARK: As a file: each path, ended by a zero
+    // MARK: File format: null-terminated paths
 
     var encoded: [UInt8] { paths.sorted { $0.lexicographicallyPrecedes($1) }.flatMap { $0 + [0] } }
 

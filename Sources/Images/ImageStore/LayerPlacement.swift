@@ -2,19 +2,20 @@ import CArchive
 import Glibc
 import Primitives
 
-/// Layers are unpacked alone, for all images that have them. A folder that a layer only implies, by a file in it, is then nobody's: it
-/// would hide what the layers below say of the folder, and where these have a link in its place, all that is behind that.
+/// Each layer is unpacked in isolation and shared between images. A directory that it only implies, as the parent of a
+/// file, then has default attributes. It would hide the attributes from lower layers, or, if they have a symlink at
+/// that path, everything reached through the symlink.
 ///
-/// For images where that matters such a layer gets a tree of its own, which depends on the layers below. Its files are further names of
-/// the first tree's, so that it takes hardly any room.
+/// For images where this matters, the layer gets a separate tree that depends on the layers below. Its files are hard
+/// links into the first tree, so it takes almost no space.
 extension LayerStore {
-    /// The trees to mount for an image with these layers, the lowest first; blocks. Most are the layers' own.
+    /// The trees to mount for an image with these layers, lowest first. Most are the layers' own trees. Blocks.
     func place(_ diffIDs: [ContentDigest]) throws -> [ContentDigest] {
         var placed: [ContentDigest] = []
         for diffID in diffIDs {
             let implied = try self.implied(in: diffID)
             let folders = implied.sorted
-            // Of most layers there is nothing to look for.
+            // Most layers have no implied directories, so the lower layers need not be opened.
             let below = try LowerLayers(folders.isEmpty ? [] : placed.reversed().map(diffPath))
             guard try folders.contains(where: { try Self.matters($0, below) }) else {
                 placed.append(diffID)
@@ -54,28 +55,28 @@ extension LayerStore {
             try Files.syncFolder(folder)
         } catch {
             try? Files.removeTree(temporary)
-            // Another image with the same layers was faster.
+            // Another image with the same layers may have created the tree first.
             if !contains(tree) { throw error }
         }
     }
 }
 
-/// Puts a layer's files where they belong above other layers.
+/// Links a layer's files into a new tree, at the paths that they resolve to on top of the lower layers.
 private struct LayerCopy {
     let root: OpenFile
     let implied: ImpliedFolders
     let below: LowerLayers
 
     /// - Parameters:
-    ///   - path: of the source in its layer.
-    ///   - place: where its content goes, a path without links.
+    ///   - path: the path of `source` in its layer.
+    ///   - place: the destination for its content, with symlinks resolved.
     func fill(from source: OpenFile, at path: [[UInt8]], to place: [[UInt8]]) throws {
         let target = try folder(at: place)
         for name in try Files.names(in: source, path: TreeWriter.name(path.last ?? [])) {
             let component = Array(name.dropLast().map { UInt8(bitPattern: $0) })
             guard let status = TreeWriter.status(source, name) else { continue }
             guard status.st_mode & S_IFMT == S_IFDIR else {
-                // What the layer has at that path under its own name stays.
+                // An entry that the layer has directly at this path takes precedence.
                 guard linkat(source.descriptor, name, target.descriptor, name, 0) == 0 || errno == EEXIST else {
                     throw FileError("link", text(name))
                 }
@@ -93,13 +94,13 @@ private struct LayerCopy {
         try keepTime(of: source, on: target)
     }
 
-    /// Gives a folder what the layer says of it; what it only implies is as below already.
+    /// Copies a directory's attributes from the layer. An implied directory already has those of the lower layers.
     func describe(_ target: OpenFile, as source: OpenFile, at path: [[UInt8]]) throws {
         if TreeWriter.isOpaque(source) { try TreeWriter.makeOpaque(target) }
         if !implied.contains(path) { try FolderAttributes(of: source).set(on: target) }
     }
 
-    /// Missing ones are made as the layers below have them.
+    /// Opens the directory, creating missing components with their attributes from the lower layers.
     private func folder(at place: [[UInt8]]) throws -> OpenFile {
         var folder = root
         for (depth, component) in place.enumerated() {

@@ -4,7 +4,7 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Bytes of layers' files, as programs see them: what Docker calls the size of a layer. Counted while a layer is unpacked.
+/// The apparent size of each layer's files, which Docker calls the layer size. Counted during unpacking.
 final class LayerSizes: Sendable {
     private let known = Mutex<[ContentDigest: Int64]>([:])
 
@@ -13,7 +13,7 @@ final class LayerSizes: Sendable {
         set { known.withLock { $0[layer] = newValue } }
     }
 
-    /// Nil unless each is known.
+    /// Nil unless all sizes are known.
     func all(of layers: [ContentDigest]) -> [Int64]? {
         let sizes = known.withLock { known in layers.compactMap { known[$0] } }
         return sizes.count == layers.count ? sizes : nil
@@ -21,7 +21,7 @@ final class LayerSizes: Sendable {
 }
 
 extension LocalImages {
-    /// Counts what earlier releases did not, beside everything else. Until then the sizes of blobs are shown.
+    /// Counts, in the background, the sizes that earlier releases did not record. Until then blob sizes are shown.
     func countFilesSoon() {
         guard fileCounting == nil, index.images.values.contains(where: { $0.fileBytes == nil }) else { return }
         fileCounting = Task {
@@ -37,16 +37,16 @@ extension LocalImages {
         }
         while !Task.isCancelled, let layer = next() {
             tried.insert(layer)
-            // One that goes meanwhile has no size.
+            // A layer that is removed in the meantime gets no size.
             _ = try? await OwnThread.run("layer size") { [layers] in try layers.countFiles(of: layer) }
             index.noteFileBytes(layers.sizes)
         }
         if !Task.isCancelled { try? await save() }
     }
 
-    /// What is in the files of each of the layers that are here.
+    /// The total file size of each of these layers that is in the store.
     public nonisolated func fileBytes(of wanted: Set<ContentDigest>) async -> [ContentDigest: Int64] {
-        // Of those that no image has, only the process that stored them knows it.
+        // The size of a layer without an image is not persisted, so it may have to be counted again.
         let unknown = wanted.filter { layers.sizes[$0] == nil }
         if !unknown.isEmpty {
             _ = try? await OwnThread.run("layer size") { [layers] in
@@ -60,7 +60,7 @@ extension LocalImages {
 }
 
 extension Files {
-    /// The room that a folder takes with all that is in it. A file with several names counts with its part.
+    /// The disk usage of a directory tree. The usage of a hard-linked file is divided among its links.
     static func bytes(below path: String) throws(FileError) -> Int64 {
         var total: Int64 = 0
         try visit(OpenFile(path, O_RDONLY | O_DIRECTORY), path: path) { status in
@@ -70,7 +70,7 @@ extension Files {
         return total
     }
 
-    /// What is in the files and links below a folder. A file with several names counts once.
+    /// The total size of the files and symlinks in a directory tree. A hard-linked file counts once.
     static func contentBytes(below path: String) throws(FileError) -> Int64 {
         var total: Int64 = 0
         var seen: Set<ino_t> = []

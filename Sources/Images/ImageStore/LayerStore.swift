@@ -1,13 +1,13 @@
 import Glibc
 import Primitives
 
-/// Unpacked layers by diff id, one for all images that have the layer: a folder, `layers/<hex>/diff`, or an image of a file system
-/// (``LayerImages``). Whoever reads them sees no difference.
+/// Unpacked layers by diff id, shared by all images. Each is a directory, `layers/<hex>/diff`, or a file system image
+/// (``LayerImages``); readers see no difference.
 ///
 /// Whiteouts are in overlayfs' form, so a layer does not depend on those below it. Every method blocks.
 struct LayerStore: Sendable {
     let folder: String
-    /// Whether pulled layers become images.
+    /// Whether pulled layers are stored as file system images.
     let makesImages: Bool
     let sizes = LayerSizes()
     private let images: LayerImages
@@ -15,9 +15,9 @@ struct LayerStore: Sendable {
     private static let impliedName = "implied"
     private static let removalPrefix = ".removing-"
 
-    /// Makes the folder and removes what an earlier process left half-done.
+    /// Creates the directory, and removes incomplete work of an earlier process.
     ///
-    /// - Parameter makesImages: where that is possible. Images that are here are used in any case.
+    /// - Parameter makesImages: applies only if the kernel supports it. Existing images are always used.
     init(folder: String, makesImages: Bool = false) throws {
         self.folder = folder + "/layers"
         try Files.makeFolder(self.folder)
@@ -26,33 +26,33 @@ struct LayerStore: Sendable {
         }
         images = try LayerImages(folder: folder + "/layer-images", isWanted: makesImages)
         self.makesImages = makesImages && images.arePossible
-        // A release without images has pulled them again.
+        // A release without layer images has pulled these layers again as directories.
         for diffID in try images.diffIDs() where hasFolder(diffID) { try images.remove(diffID) }
     }
 
     private func hasFolder(_ diffID: ContentDigest) -> Bool { Files.exists("\(folder)/\(diffID.hex)/diff") }
 
-    /// What overlayfs gets as a lower folder.
+    /// The lower directory to pass to overlayfs.
     func diffPath(_ diffID: ContentDigest) -> String { images.tree(diffID) ?? "\(folder)/\(diffID.hex)/diff" }
 
     func contains(_ diffID: ContentDigest) -> Bool { images.tree(diffID) != nil || hasFolder(diffID) }
 
-    /// Nothing of it is mounted for this process any more: the last call.
+    /// Releases all mounts of this process. Must be the last call.
     func close() { images.close() }
 
-    /// What a layer takes on the disk.
+    /// The disk usage of a layer.
     func bytes(of diffID: ContentDigest) throws(FileError) -> Int64 {
         images.tree(diffID) == nil ? try Files.bytes(below: diffPath(diffID)) : try images.bytes(of: diffID)
     }
 
-    /// For a layer that an earlier release has unpacked.
+    /// Counts the file sizes of a layer that an earlier release unpacked.
     func countFiles(of diffID: ContentDigest) throws(FileError) {
         if sizes[diffID] == nil { sizes[diffID] = try Files.contentBytes(below: diffPath(diffID)) }
     }
 
-    /// Unpacks a layer that is pulled, in the form that is best here. The disk need not have it yet: an ``Arrival`` tells of it.
+    /// Unpacks a pulled layer in the best form for this machine. Does not sync, because an ``Arrival`` records it.
     ///
-    /// - Throws: ``LayerImager/Unsuitable`` for a layer that has to become a folder, which takes another look at its bytes.
+    /// - Throws: ``LayerImager/Unsuitable`` if the layer must become a directory, which requires reading it again.
     func unpackPulled(_ bytes: DecompressedBytes, expecting diffID: ContentDigest) throws {
         if makesImages {
             sizes[diffID] = try images.add(bytes, expecting: diffID)
@@ -61,9 +61,9 @@ struct LayerStore: Sendable {
         _ = try unpack(bytes, expecting: diffID, isDurable: false)
     }
 
-    /// The same of a blob that is whole.
+    /// Unpacks a pulled layer from its complete blob.
     ///
-    /// - Parameter asFolder: an image of it was tried already.
+    /// - Parameter asFolder: skips the file system image, because it has already been tried.
     func unpackPulled(_ blob: String, expecting diffID: ContentDigest, asFolder: Bool = false) throws {
         func bytes() throws -> DecompressedBytes { try DecompressedBytes(OpenFile(blob, O_RDONLY)) }
         if !asFolder {
@@ -72,10 +72,10 @@ struct LayerStore: Sendable {
         _ = try unpack(bytes(), expecting: diffID, isDurable: false)
     }
 
-    /// Makes a folder of a layer whose image this kernel cannot show, as it came here under another one.
+    /// Unpacks a layer into a directory if its image was created under another kernel, and this one cannot mount it.
     func restore(_ diffID: ContentDigest, from blob: String) {
         guard images.unusable.contains(diffID) else { return }
-        // Where that fails the layer is missing, as if the disk had lost it.
+        // On failure the layer is missing, as if the disk had lost it.
         if !contains(diffID) { _ = try? unpack(OpenFile(blob, O_RDONLY), expecting: diffID) }
         try? images.remove(diffID)
     }
@@ -84,24 +84,26 @@ struct LayerStore: Sendable {
         Failure(.dataLoss, "the layer unpacks to \(diffID), but the image says \(expected)")
     }
 
-    /// Unpacks a layer aside and puts it in place, durably; throws `dataLoss` if its diff id is not the expected one.
+    /// Unpacks a layer into a temporary directory and renames it into place, durably. Throws `dataLoss` if its diff id
+    /// is not the expected one.
     func unpack(
         _ file: OpenFile, expecting expected: ContentDigest?
     ) throws -> (diffID: ContentDigest, compression: Compression) {
         try unpack(DecompressedBytes(file), expecting: expected)
     }
 
-    /// - Parameter isDurable: the disk has it before it is in place. Where not, an ``Arrival`` must tell of it.
+    /// - Parameter isDurable: syncs the layer before the rename. If false, an ``Arrival`` must record it.
     func unpack(
         _ source: DecompressedBytes, expecting expected: ContentDigest?, isDurable: Bool = true
     ) throws -> (diffID: ContentDigest, compression: Compression) {
         let temporary = temporaryPath()
         do {
-            // 0700 above, so that no user of the host reaches a set-user-id program of an image.
+            // The parent has mode 0700, so that no host user can reach an image's setuid programs.
             try Files.makeFolder(temporary)
             try Files.makeFolder(temporary + "/diff", mode: 0o755)
             let diff = try OpenFile(temporary + "/diff", O_RDONLY | O_DIRECTORY)
-            // Whatever the umask: it is the container's root folder, which every user in it must enter.
+            // Set the mode regardless of the umask: this is the container's root, which all its users must be able to
+            // enter.
             guard fchmod(diff.descriptor, 0o755) == 0 else { throw FileError("chmod", temporary + "/diff") }
             let result = try LayerUnpacker.unpack(source, into: diff, mode: .layer)
             if let expected, expected != result.diffID { throw LayerStore.mismatch(result.diffID, expected) }
@@ -126,22 +128,22 @@ struct LayerStore: Sendable {
         do {
             try Files.rename(temporary, folder + "/" + diffID.hex)
         } catch {
-            // Another build or pull with the same layer was faster.
+            // Another build or pull may have stored the same layer first.
             guard contains(diffID) else { throw error }
             try Files.removeTree(temporary)
         }
     }
 
-    /// A path that nobody else has; what lies there is swept at the next start.
+    /// A unique path, which is removed at the next start if it still exists.
     func temporaryPath() -> String {
         folder + "/" + Self.temporaryPrefix + String(UInt64.random(in: 0 ... .max), radix: 36)
     }
 
-    /// The folders that a layer does not say anything of; none are known of layers that earlier releases unpacked.
+    /// The layer's implied directories; empty for layers that earlier releases unpacked.
     func implied(in diffID: ContentDigest) throws -> ImpliedFolders {
         let path = "\(folder)/\(diffID.hex)/\(Self.impliedName)"
         guard Files.exists(path) else { return ImpliedFolders(decoding: [], bytesMax: 0) }
-        // Beside its bytes each path has its end.
+        // The limit allows for the terminator after each path.
         let bytes = try OpenFile(path, O_RDONLY).readAll(limit: 2 * Limits.maximumFolderTimesBytes, path: path)
         return ImpliedFolders(decoding: bytes, bytesMax: Limits.maximumFolderTimesBytes)
     }
@@ -150,10 +152,10 @@ struct LayerStore: Sendable {
         try Files.names(in: folder).compactMap(ContentDigest.init(hex:)) + images.diffIDs()
     }
 
-    /// The disk has all layers when this returns.
+    /// Syncs all layers to disk.
     func syncFileSystem() throws(FileError) { try Files.syncFileSystem(of: folder) }
 
-    /// Renamed first: a layer is there as a whole or not at all. Absence is success.
+    /// Renames first, so that a layer is never partially present. A missing layer is not an error.
     func remove(_ diffID: ContentDigest) throws(FileError) {
         sizes[diffID] = nil
         try images.remove(diffID)

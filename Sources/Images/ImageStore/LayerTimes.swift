@@ -2,11 +2,11 @@ import CArchive
 import Glibc
 import Primitives
 
-/// Writes a layer again with earlier times.
+/// Rewrites a layer with its modification times clamped to an upper bound.
 enum LayerTimes {
     /// Blocks.
     ///
-    /// - Parameter file: a layer as it is stored.
+    /// - Parameter file: the layer's blob.
     static func rewrite(_ file: OpenFile, into writer: BlobWriter, until time: Timestamp) throws {
         let latest = timespec(tv_sec: Int(time.nanoseconds / 1_000_000_000), tv_nsec: 0)
         let tar = try TarReader(try DecompressedBytes(file))
@@ -30,7 +30,7 @@ enum LayerTimes {
         try bytes.withUnsafeBytes { try writer.write($0) }
     }
 
-    /// Holes are zeros in an archive.
+    /// Writes zeros for the holes of a sparse file.
     private static func fill(upTo end: Int64, _ written: inout Int64, _ writer: BlobWriter) throws {
         while written < end {
             let count = Int(min(end - written, Int64(Limits.archiveBlockBytes)))

@@ -2,26 +2,26 @@ import CArchive
 import Glibc
 import Primitives
 
-/// Unpacks one tar stream below a folder, whiteouts converted to overlayfs' form.
+/// Unpacks one tar stream into a directory, converting whiteouts to the overlayfs format.
 struct LayerUnpacker {
-    /// What the archive's names mean.
+    /// How the archive's entries are interpreted.
     enum Mode {
-        /// A layer: whiteouts, owners, devices.
+        /// A layer, with whiteouts, owners and devices.
         case layer
-        /// A container of files (`docker save`): plain files, folders and links, all owned by this process.
+        /// A bundle of files (`docker save`): only regular files, directories and links, all owned by this process.
         case files
     }
 
     struct Totals {
         var entries = 0
-        /// Of files and links.
+        /// Total size of files and symlinks.
         var bytes: Int64 = 0
     }
 
     private let mode: Mode
     private var tree: TreeWriter
     private(set) var totals = Totals()
-    /// Set when all is written: making files changes their folders' times.
+    /// Applied at the end, because creating files changes the times of their directories.
     private var folderTimes = FolderTimes(bytesMax: Limits.maximumFolderTimesBytes)
     private var space = DiskSpace()
 
@@ -57,7 +57,7 @@ struct LayerUnpacker {
         guard totals.entries <= Limits.maximumLayerEntries else {
             throw Failure(.resourceExhausted, "the archive has more than \(Limits.maximumLayerEntries) members")
         }
-        // Each takes a block, however little is in it.
+        // Every entry takes at least one block.
         try space.take(Limits.smallestFileBytes, for: tree.root, path: TreeWriter.name(entry.path))
         let path = try TreeWriter.components(of: entry.path)
         guard let last = path.last else {
@@ -102,7 +102,7 @@ struct LayerUnpacker {
         }
     }
 
-    /// The folder of `path`, with nothing under its last name.
+    /// Removes any existing entry at `path`, and returns its parent directory.
     private mutating func clear(_ path: [[UInt8]], _ name: [CChar]) throws -> OpenFile {
         let parent = try tree.folder(path.dropLast())
         try Files.removeTree(name, in: parent)
@@ -127,7 +127,7 @@ struct LayerUnpacker {
         let file = try newFile(in: parent, name, mode: mode == .layer ? entry.mode & 0o777 : 0o600)
         var end: Int64 = 0
         try tar.content { bytes, offset in
-            // libarchive has checked offsets against the declared size; a sparse map is the archive's word, so again.
+            // libarchive checks offsets against the declared size, but a sparse map is untrusted, so check again.
             let (sum, overflow) = offset.addingReportingOverflow(Int64(bytes.count))
             guard offset >= 0, !overflow, sum <= entry.size else {
                 throw Failure(.invalidArgument, "\(TreeWriter.name(entry.path)): its content exceeds its size")
@@ -145,7 +145,7 @@ struct LayerUnpacker {
         guard futimens(file.descriptor, times) == 0 else { throw FileError("set times of", text(name)) }
     }
 
-    /// Whatever has the name makes way: in most archives nothing has, so that is not looked for.
+    /// Replaces any existing entry. Tries to create the file first, because most archives have no duplicates.
     private func newFile(in parent: OpenFile, _ name: [CChar], mode: mode_t) throws(FileError) -> OpenFile {
         let flags = O_WRONLY | O_CREAT | O_EXCL
         do throws(FileError) { return try OpenFile(in: parent, name, flags, mode: mode) } catch {
@@ -160,7 +160,7 @@ struct LayerUnpacker {
         guard let targetLast = targetPath.last, targetPath != path else { return }
         let source = try tree.folder(targetPath.dropLast(), creating: false)
         let parent = try clear(path, name)
-        // Without AT_SYMLINK_FOLLOW a link to a symbolic link links the link itself.
+        // Without AT_SYMLINK_FOLLOW, a hard link to a symlink refers to the symlink itself.
         guard linkat(source.descriptor, nullTerminated(targetLast), parent.descriptor, name, 0) == 0 else {
             throw FileError("link to \(TreeWriter.name(target)) from", TreeWriter.name(entry.path))
         }
@@ -169,7 +169,7 @@ struct LayerUnpacker {
     private func addNode(_ entry: TarEntry, type: mode_t, device: dev_t, in parent: OpenFile, _ name: [CChar]) throws {
         guard mknodat(parent.descriptor, name, type | 0o600, device) == 0 else { throw FileError("mknod", text(name)) }
         try setOwnerAndTime(entry, in: parent, name)
-        // Just made here by this process, in a folder nobody else may enter: no link can be in its place.
+        // This process has just created the node in a private directory, so it cannot have been replaced by a symlink.
         guard fchmodat(parent.descriptor, name, entry.mode, 0) == 0 else { throw FileError("chmod", text(name)) }
     }
 
@@ -181,7 +181,7 @@ struct LayerUnpacker {
         case .name(let name): hidden = name
         }
         let name = nullTerminated(hidden)
-        // A whiteout is about lower layers; what this layer has under the name stays, a folder without their content.
+        // A whiteout affects only lower layers. This layer's own entry stays, and becomes opaque if it is a directory.
         if let status = TreeWriter.status(parent, name) {
             if status.st_mode & S_IFMT == S_IFDIR {
                 try TreeWriter.makeOpaque(OpenFile(in: parent, name, O_RDONLY | O_DIRECTORY))
@@ -191,7 +191,7 @@ struct LayerUnpacker {
         guard mknodat(parent.descriptor, name, S_IFCHR, 0) == 0 else { throw FileError("make whiteout", text(name)) }
     }
 
-    /// Most files are as they should be from their beginning: to look costs less than to change what is right.
+    /// Checks before changing, which is cheaper because most files are created with the right owner and mode.
     private func setAttributes(_ entry: TarEntry, of file: OpenFile) throws {
         var path: String { TreeWriter.name(entry.path) }
         var status = stat()
@@ -204,14 +204,15 @@ struct LayerUnpacker {
         }
         for (name, value) in entry.xattrs where Self.isAllowed(text(name)) {
             let status = value.withUnsafeBytes { fsetxattr(file.descriptor, name, $0.baseAddress, $0.count, 0) }
-            // A file system without them is no reason to refuse an image; Docker does the same.
+            // Like Docker, accept the image even if the file system does not support xattrs.
             guard status == 0 || errno == EOPNOTSUPP || errno == EPERM else {
                 throw FileError("set \(text(name)) on", path)
             }
         }
     }
 
-    /// `trusted.overlay.*` of an archive would redirect overlayfs to other folders; `security.selinux` is the host's.
+    /// Excludes `trusted.overlay.*`, with which an archive could redirect overlayfs to other directories, and
+    /// `security.selinux`, which belongs to the host.
     static func isAllowed(_ xattr: String) -> Bool {
         xattr == "security.capability" || xattr == "system.posix_acl_access" || xattr == "system.posix_acl_default"
             || (xattr.hasPrefix("user.") && !xattr.hasPrefix("user.overlay."))
@@ -235,7 +236,7 @@ struct LayerUnpacker {
     private mutating func setFolderTimes() throws {
         for (joined, modified) in folderTimes.sorted {
             let path = joined.split(separator: 47).map(Array.init)
-            // A later member may have taken the folder's place.
+            // A later entry may have replaced the directory.
             guard let folder = try? tree.folder(path[...], creating: false) else { continue }
             let times = [modified, modified]
             guard futimens(folder.descriptor, times) == 0 else {

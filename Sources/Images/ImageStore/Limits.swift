@@ -1,105 +1,108 @@
-/// Every bound of the module, with its unit in its name.
+/// The limits of this module. Each name includes its unit.
 enum Limits {
     /// A repository name, registry included (distribution spec, as Docker's reference grammar).
     static let maximumNameCharacters = 255
     static let maximumTagCharacters = 128
 
-    /// The distribution spec asks registries for at least 4 MiB; more is taken for an attack.
+    /// The distribution spec requires registries to accept at least 4 MiB. Anything larger is treated as an attack.
     static let maximumManifestBytes = 4 << 20
     static let maximumConfigBytes = 8 << 20
     static let maximumIndexFileBytes = 64 << 20
-    /// What a registry may say in an error's body.
+    /// Maximum size of a registry's error response.
     static let maximumErrorBodyBytes = 64 << 10
-    /// Docker's own limit is 127; overlayfs takes 500 lower folders.
+    /// Docker's own limit is 127; overlayfs accepts 500 lower directories.
     static let maximumLayersPerImage = 400
     static let maximumManifestsPerIndex = 1_000
 
     static let maximumLayerEntries = 4_000_000
-    /// Of one layer, uncompressed; also the bound of one file, sparse ones included.
+    /// Maximum uncompressed size of a layer, and of a single file, including sparse ones.
     static let maximumLayerBytes: Int64 = 128 << 30
-    /// A compressed layer, as its descriptor says.
+    /// Maximum compressed size of a layer, according to its descriptor.
     static let maximumBlobBytes: Int64 = 64 << 30
     static let maximumPathBytes = 4_096
     /// NAME_MAX of Linux.
     static let maximumFileNameBytes = 255
-    /// The names of a layer that becomes an image, and what folders have beside them: kept until it is written. One with more becomes a
-    /// folder.
+    /// Memory for the names and directory attributes of a layer while it is converted to a file system image. A layer
+    /// that needs more is unpacked into a directory.
     static let maximumTreeBytes = 32 << 20
-    /// Inodes that are written together.
+    /// Inodes are written in batches of this size.
     static let inodeStretchBytes = 256 << 10
-    /// From here on it costs less to write a piece by itself than to copy it to others.
+    /// From this size on, writing a chunk directly is cheaper than copying it into the write buffer.
     static let largePieceBytes = 64 << 10
-    /// The paths of a layer's folders, kept until all of it is written.
+    /// Memory for the paths of a layer's directories, which are kept until it is fully written.
     static let maximumFolderTimesBytes = 64 << 20
     static let maximumPathDepthComponents = 256
-    /// Symbolic links on the way of one path, as Linux has it.
+    /// Maximum symlinks followed in one path, as in Linux.
     static let maximumPathLinkHops = 40
     /// XATTR_SIZE_MAX of Linux.
     static let maximumXattrBytes = 64 << 10
     /// Symbolic links followed inside an archive of `docker save`.
     static let maximumArchiveLinkHops = 8
 
-    /// What images leave free of the disk that they are on: 256 MiB, or a twentieth of a small one.
+    /// The disk space that images leave free: 256 MiB or a twentieth of the disk, whichever is smaller.
     static func reservedBytes(ofDisk bytes: UInt64) -> UInt64 { min(256 << 20, bytes / 20) }
 
-    /// What a file or folder takes on most file systems, however little is in it.
+    /// The minimum disk usage of a file or directory on most file systems.
     static let smallestFileBytes = 4 << 10
-    /// What may be written before the free space is looked at again.
+    /// Maximum bytes written between two checks of the free space.
     static let unwatchedBytes = 16 << 20
-    /// Share the free space between two looks at it: more than layers and blobs that are written at the same time.
+    /// The number of shares that free space is divided into between checks. Exceeds the number of layers and blobs
+    /// written concurrently.
     static let diskWriters = 16
 
-    /// An image that has just come is about to be used: a limit leaves it alone for so long.
+    /// A new image is about to be used, so the size limit does not evict it for this long.
     static let limitGrace = Duration.seconds(600)
 
     static let concurrentLayersPerPull = 3
-    /// On threads of their own; others are unpacked once they are whole.
+    /// Maximum layers unpacked during their download, each on its own thread. Others are unpacked after the download.
     static let layersUnpackedOnArrival = 6
-    /// From an image's arrival until it is written to the disk, unless somebody needs it there before.
+    /// Delay before a pulled image is synced to disk, unless an operation needs it synced earlier.
     static let settleDelay = Duration.seconds(3)
     /// Unpacking and hashing run here, off the cooperative pool: one for each layer of a pull and one to spare.
     static let blockingThreads = 4
     static let fileChunkBytes = 1 << 20
     static let archiveBlockBytes = 256 << 10
-    /// What is decompressed of a layer before its files are made.
+    /// Blocks of a layer that are decompressed ahead of unpacking.
     static let archiveBlocksAhead = 4
-    /// Of 1 to 9: how hard layers are compressed that are made here.
+    /// Compression level, from 1 to 9, for layers created on this node.
     static let gzipLevel = 3
 
     static let registryAttempts = 5
     static let firstRetryDelayMilliseconds: Int64 = 250
     static let maximumRetryDelayMilliseconds: Int64 = 5_000
-    /// What a registry may ask for before the next attempt; whoever waits is told where it is more.
+    /// The longest `Retry-After` that is honored. A longer one is reported to the caller.
     static let maximumRetryAfter = Duration.seconds(120)
-    /// Tags of one repository, and in one answer.
+    /// Maximum tags per repository, and per response.
     static let maximumTagsPerRepository = 10_000
     static let tagsPerAnswer = 1_000
     static let maximumTagListBytes = 4 << 20
-    /// How long it is remembered whether a name leads to a network that needs no certificates.
+    /// How long to cache whether a host name resolves into an insecure network.
     static let addressLifetimeSeconds: Int64 = 60
     /// How long a registry's certificates are used before their files are read again.
     static let certificateLifetimeSeconds: Int64 = 10
     static let connectTimeoutSeconds: Int64 = 10
-    /// Without a byte in this time the connection is given up.
+    /// A connection is closed after this long without data.
     static let idleTimeoutSeconds: Int64 = 60
-    /// In a row.
+    /// Maximum consecutive redirects.
     static let redirects = 5
     static let responseHeadTimeoutSeconds: Int64 = 60
-    /// For what a tag means now, which services can do without.
+    /// Timeout for resolving a tag to a digest, which is optional for services.
     static let digestTimeoutSeconds: Int64 = 5
-    /// For what an image runs on, which services can do without.
+    /// Timeout for looking up an image's platforms, which is optional for services.
     static let platformsTimeoutSeconds: Int64 = 10
-    /// The registry answers an upload only when it has all of it.
+    /// The registry responds to an upload only after receiving all of it.
     static let uploadTimeoutHours: Int64 = 12
-    /// Of a blob that another node has, asked for at once: as much as is on its way there without an answer.
+    /// Size of one read of a blob from another node, which is also the maximum in flight.
     static let peerReadBytes = 4 << 20
-    /// A token without `expires_in` lives 60 s (distribution token spec); renewed this much earlier.
+    /// A token without `expires_in` is valid for 60 s (distribution token spec). Tokens are renewed early by the
+    /// margin.
     static let defaultTokenLifetimeSeconds: Int64 = 60
     static let tokenRenewalMarginSeconds: Int64 = 10
-    /// For a manifest to come after its blobs, and a name after a manifest: then what nothing leads to goes.
+    /// Time allowed between pushing blobs and their manifest, and between a manifest and its name. Unreferenced content
+    /// is then removed.
     static let pushTime = Duration.seconds(3600)
-    /// Indexes that have indexes.
+    /// Maximum nesting depth of indexes.
     static let maximumIndexDepth = 8
-    /// Fewest hexadecimal digits that name an image by its id.
+    /// Minimum hexadecimal digits in an image id prefix.
     static let minimumIDPrefixDigits = 4
 }

@@ -24,7 +24,7 @@ struct LoadedArchive: Sendable {
     private struct DockerEntry: Decodable {
         var config: String
         var repoTags: [String]?
-        /// Docker writes null where there are none.
+        /// Docker writes null for an empty list.
         var layers: [String]?
 
         enum CodingKeys: String, CodingKey {
@@ -34,18 +34,18 @@ struct LoadedArchive: Sendable {
         }
     }
 
-    /// Unpacks the archive below `folder`, which is made; nothing in it can reach outside.
+    /// Creates `folder` and unpacks the archive into it. No entry can escape it.
     init(_ archive: OpenFile, folder: String) throws {
         self.folder = folder
         try Files.makeFolder(folder)
         try LayerUnpacker.unpack(archive, into: OpenFile(folder, O_RDONLY | O_DIRECTORY), mode: .files)
     }
 
-    /// The index of a layout, which Docker writes as null where none of its images has a name.
+    /// The index of an OCI layout. Docker writes `manifests` as null if none of the images has a name.
     private struct LayoutIndex: Decodable { var manifests: [ContentDescriptor]? }
 
-    /// What `manifest.json` lists is there whatever `index.json` says, from which Docker leaves out images without a name. Where an
-    /// archive is both, an image comes from the layout, which keeps its manifest's digest.
+    /// Includes everything in `manifest.json`, because Docker omits unnamed images from `index.json`. An image that is
+    /// in both is loaded from the layout, which preserves its manifest digest.
     func images() throws -> [Image] {
         let entries = try json([DockerEntry].self, "manifest.json")
         let layout = try json(LayoutIndex.self, "index.json")?.manifests ?? []
@@ -60,7 +60,7 @@ struct LoadedArchive: Sendable {
         var images: [Image] = []
         for descriptor in layout {
             let configs = try configs(of: descriptor)
-            // Some write the tag alone in a layout.
+            // Some tools write only the tag in a layout, so take the names from `manifest.json` too.
             let names = listed.filter { configs.contains($0.config) }.flatMap { $0.entry.repoTags ?? [] }
             images.append(.layout(descriptor, names: Self.names(descriptor.annotations ?? [:]) + names))
             known.formUnion(configs)
@@ -75,7 +75,7 @@ struct LoadedArchive: Sendable {
         ContentDigest(hashing: try open(path).readAll(limit: Limits.maximumConfigBytes, path: path))
     }
 
-    /// The configurations of the images that a descriptor leads to, as far as the archive has them.
+    /// The configuration digests of the images under a descriptor, as far as the archive contains them.
     private func configs(of top: ContentDescriptor) throws -> [ContentDigest] {
         var configs: [ContentDigest] = []
         var next = try manifest(top).map { [$0] } ?? []
@@ -87,7 +87,7 @@ struct LoadedArchive: Sendable {
             case .list(let list, _):
                 for descriptor in list.manifests
                 where descriptor.platform?.os != "unknown" && seen.insert(descriptor.digest).inserted {
-                    // What else an index lists, such as artifacts, need not be readable.
+                    // Other index entries, such as artifacts, need not be readable.
                     if let document = try? manifest(descriptor) { next.append(document) }
                 }
             }
@@ -103,7 +103,7 @@ struct LoadedArchive: Sendable {
         return try ManifestDocument.decode(bytes, contentType: descriptor.mediaType)
     }
 
-    /// containerd writes the whole name, others the tag alone, which names nothing.
+    /// containerd writes the full name. Other tools write only the tag, which is not a usable name.
     private static func names(_ annotations: [String: String]) -> [String] {
         if let name = annotations["io.containerd.image.name"] { return [name] }
         guard let name = annotations["org.opencontainers.image.ref.name"],
@@ -124,7 +124,8 @@ struct LoadedArchive: Sendable {
         }
     }
 
-    /// Opens a member; links that older `docker save` writes for repeated layers are followed inside the archive only.
+    /// Opens a file of the archive. Older `docker save` writes symlinks for repeated layers; they are followed only
+    /// within the archive.
     func open(_ path: String) throws -> OpenFile {
         var path = path
         for _ in 0..<Limits.maximumArchiveLinkHops {
@@ -147,7 +148,7 @@ struct LoadedArchive: Sendable {
         throw Failure(.invalidArgument, "\(path) in the archive: too many symbolic links")
     }
 
-    /// `..` is taken off here; what would go above the archive's top stays at it.
+    /// Resolves `..` lexically, never going above the archive's root.
     private static func resolve(_ target: String, from folder: [String]) -> String {
         var result = target.hasPrefix("/") ? [] : folder
         for part in target.split(separator: "/") where part != "." {

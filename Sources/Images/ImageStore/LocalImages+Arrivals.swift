@@ -2,16 +2,17 @@ import LinuxSystem
 import NIOPosix
 import Primitives
 
-/// Pulled images come into place at once, and onto the disk soon afterwards.
+/// Pulled images become usable at once, and are synced to disk ("settled") soon afterwards.
 extension LocalImages {
-    /// An ``Arrival`` that the disk may not have.
+    /// An ``Arrival`` whose files may not be synced yet.
     struct Unsettled {
         var arrival: Arrival
-        /// All of it is in place that will be.
+        /// The pull has ended, so no more files will be added.
         var hasEnded = false
     }
 
-    /// Tells what is about to come for an image. Nil where all of it is here.
+    /// Records the blobs and layers that a pull is about to add. Returns the record's name, or nil if nothing is
+    /// missing.
     func beginArrival(
         of image: StoredImage, _ reference: ImageReference, target: ContentDigest
     ) async throws -> String? {
@@ -31,26 +32,26 @@ extension LocalImages {
         return name
     }
 
-    /// Whatever became of it: what is in place stays told until the disk has it.
+    /// Called when the pull succeeds or fails. The record stays until the files are synced.
     func endArrival(_ name: String) {
         unsettled[name]?.hasEnded = true
         settleSoon()
     }
 
-    /// The containers that somebody waits for begin first.
+    /// Syncs after a delay, so that the containers waiting for the image start first.
     func settleSoon() {
         guard settleTimer == nil else { return }
         settleTimer = Task {
             try? await Task.sleep(for: Limits.settleDelay)
             settleTimer = nil
-            // What fails stays told, and is tried again with the next image and at the end.
+            // On failure the records stay, and the sync is retried with the next image and at shutdown.
             if !Task.isCancelled { try? await settle() }
         }
     }
 
-    /// Returns once the disk has all that is in place now.
+    /// Returns once everything stored so far is synced.
     func settle() async throws {
-        // One that runs may have begun before the last of it came.
+        // A sync in progress may have started before the latest files were written.
         while let running = settlement { _ = await running.result }
         guard !unsettled.isEmpty else { return }
         let task = Task {
@@ -75,7 +76,7 @@ extension LocalImages {
             try layers.syncFileSystem()
         }
         try await save()
-        // Of those that still come only the rest is in doubt: others may use what is here already.
+        // For pulls in progress, reduce the record to the missing files: other images may use the synced ones.
         for (name, item) in known where !item.hasEnded {
             var rest = item.arrival
             rest.blobs.formIntersection(missingBlobs)
@@ -89,21 +90,23 @@ extension LocalImages {
         for name in ended { unsettled[name] = nil }
     }
 
-    /// To be called before an image is told of that is nowhere else: it must not go with something that was pulled.
+    /// Syncs pulled content that the image uses. Call it before reporting an image that exists nowhere else, so that a
+    /// power loss cannot take it along with a pulled one.
     func settle(for image: StoredImage) async throws {
         if unsettled.values.contains(where: { $0.arrival.concerns(image) }) { try await settle() }
     }
 
-    /// Returns once the disk has an image: to be called for what outlives a power cut, and needs it then.
+    /// Returns once the image is synced. Call it for anything that survives a power loss and needs the image
+    /// afterwards.
     ///
     /// - Parameter id: the digest of its configuration or manifest.
     public func keepOnDisk(_ id: ContentDigest) async throws {
         if let image = index.image(id: id) { try await settle(for: image) }
     }
 
-    /// What an earlier run of this program has left told. Blocks.
+    /// Recovers the arrival records left by an earlier run. Blocks.
     ///
-    /// - Returns: what the disk may still not have.
+    /// - Returns: the arrivals that may still not be synced.
     static func review(
         _ arrivals: ArrivalFolder, _ blobs: BlobStore, _ layers: LayerStore, _ index: inout ReferenceIndex
     ) throws -> [String: Unsettled] {
@@ -119,13 +122,13 @@ extension LocalImages {
             try layers.syncFileSystem()
             try arrivals.remove(Array(doubtful.keys))
         }
-        // A name means the image that came last.
+        // Process in pull order, so that a name refers to the most recent image.
         let pulled = whole.values.sorted { $0.image.storedAtNanoseconds < $1.image.storedAtNanoseconds }
         for arrival in pulled where index.images[arrival.image.manifest.digest] == nil {
             guard (arrival.image.blobs + [arrival.target]).allSatisfy(blobs.contains),
                 arrival.image.diffIDs.allSatisfy(layers.contains)
             else { continue }
-            // One that cannot be read is pulled again.
+            // An unreadable image is pulled again.
             guard let image = try? describe(arrival.image, blobs, layers),
                 let reference = try? ImageReference(parsing: arrival.reference)
             else { continue }

@@ -3,14 +3,14 @@ public import NIOCore
 import Primitives
 
 extension LocalImages {
-    /// Makes an image of another one's layers and one more above them.
+    /// Creates an image by adding one layer on top of another image.
     ///
     /// - Parameters:
-    ///   - layer: a plain tar archive.
-    ///   - parent: the other image, by the digest of its configuration or manifest.
-    ///   - config: what the image says; its layers and history are filled in.
-    ///   - createdBy: the command that the layer is the result of.
-    ///   - whenRead: called once all of the layer has been read, which is long before the image is made.
+    ///   - layer: an uncompressed tar archive.
+    ///   - parent: the configuration or manifest digest of the base image.
+    ///   - config: the image configuration; its layers and history are filled in.
+    ///   - createdBy: the command that produced the layer.
+    ///   - whenRead: called once the layer has been read completely, which is long before the image is ready.
     public func commit(
         _ layer: any AsyncSequence<ByteBuffer, any Error> & Sendable, onto parent: ContentDigest, _ config: ImageConfig,
         createdBy: String = "", comment: String = "", as reference: ImageReference? = nil,
@@ -31,7 +31,7 @@ extension LocalImages {
                 }
                 let plain = try await spool(.stream(layer))
                 try await whenRead()
-                // Whoever pulls the image gets what is stored here.
+                // Compress the layer, because pulls of the image transfer the blob as stored.
                 let packed = try await blocking { [blobs] in
                     let packed = try blobs.writer()
                     try GzipWriter.compress(plain.reopen(), into: packed)
@@ -57,7 +57,7 @@ extension LocalImages {
 }
 
 extension ContentDescriptor {
-    /// The same layer under the name that a manifest of OCI's has for it.
+    /// The same layer with the corresponding OCI media type.
     var asOCILayer: ContentDescriptor {
         var layer = self
         switch mediaType {

@@ -2,7 +2,7 @@ import LinuxSystem
 import NIOPosix
 import Primitives
 
-/// What a pull does.
+/// The steps of a pull.
 extension LocalImages {
     func performPull(
         _ reference: ImageReference, _ platform: ImagePlatform?, from target: RegistryClient.Target, _ hub: ProgressHub
@@ -38,15 +38,16 @@ extension LocalImages {
         try await fetchLayers(Array(zip(manifest.layers, config.diffIDs)), target, hub)
         let entered = try await enter(image)
         index.name(entered, reference, target: top.digest)
-        // A name alone costs no wait for the disk.
+        // Without an arrival, save now. With one, the later sync saves the name, so the pull does not wait for the
+        // disk.
         if arrival == nil { try await save() }
         return try await summary(of: entered)
     }
 
     /// Finds the platform's image in an index.
     ///
-    /// - Returns: also the indexes that it read within this one, including those that have nothing for the platform: other nodes read them
-    ///   in the same order.
+    /// - Returns: the image, and all nested indexes that were read, including those without the platform, because other
+    ///   nodes read them in the same order.
     private func choose(
         from top: FetchedManifest, _ platform: ImagePlatform?, _ target: RegistryClient.Target
     ) async throws -> (image: FetchedManifest, innerIndexes: [FetchedManifest]) {
@@ -94,7 +95,8 @@ extension LocalImages {
     private func ensureLayer(
         _ descriptor: ContentDescriptor, _ diffID: ContentDigest, _ target: RegistryClient.Target, _ hub: ProgressHub
     ) async throws {
-        // Another image's pull may fail for its own reasons (credentials, a cancelled store): then this one tries itself.
+        // Another image's pull may fail for its own reasons (credentials, cancellation). This pull then fetches the
+        // layer itself.
         while let running = layerWork[diffID] {
             if case .success = await running.result { break }
             try Task.checkCancellation()
@@ -123,18 +125,18 @@ extension LocalImages {
         }
     }
 
-    /// What is left to do once a blob is here.
+    /// The unpacking that remains after a blob is downloaded.
     private enum Rest {
         case nothing
-        /// Many others were unpacked while it came, or the registry had to begin anew.
+        /// The layer was not unpacked during the download: too many others were, or the download restarted.
         case all
-        /// It cannot become an image.
+        /// The layer cannot become a file system image.
         case folder
     }
 
-    /// Downloads a layer, and unpacks it while it comes.
+    /// Downloads a layer, and unpacks it during the download.
     ///
-    /// - Parameter diffID: nil where it is unpacked already.
+    /// - Parameter diffID: nil if the layer is already unpacked.
     private func fetch(
         _ descriptor: ContentDescriptor, _ target: RegistryClient.Target, unpackingTo diffID: ContentDigest?,
         _ hub: ProgressHub
@@ -158,7 +160,7 @@ extension LocalImages {
         } catch is ArrivingBlob.BegunAnew { return .all } catch is LayerImager.Unsuitable { return .folder }
     }
 
-    /// Nil where enough are unpacked already.
+    /// Nil if the limit of concurrently unpacked layers is reached.
     private func unpackOnArrival(
         _ writer: BlobWriter, expecting diffID: ContentDigest
     ) throws -> Task<Void, any Error>? {

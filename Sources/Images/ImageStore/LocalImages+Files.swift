@@ -7,7 +7,7 @@ import Primitives
 import Synchronization
 
 extension LocalImages {
-    /// What each layer of an image has of files, as lines of text (``ContentLine``), made as they are read.
+    /// Streams the files of each layer of an image as lines of text (``ContentLine``), generated on demand.
     public func files(
         of image: String, platform: ImagePlatform? = nil
     ) async throws -> AsyncThrowingStream<ByteBuffer, any Error> {
@@ -27,7 +27,7 @@ extension LocalImages {
     }
 }
 
-/// Goes through unpacked layers, a piece at a time.
+/// Walks unpacked layers, producing one chunk of lines at a time.
 private final class FileLines: Sendable {
     struct Layer: Sendable {
         var diffID: ContentDigest
@@ -36,7 +36,7 @@ private final class FileLines: Sendable {
 
     private struct Folder {
         var folder: OpenFile
-        /// With a slash at its end, unless it is the root.
+        /// Ends with a slash, except for the root.
         var prefix: [UInt8]
         var names: ArraySlice<[CChar]>
     }
@@ -46,13 +46,13 @@ private final class FileLines: Sendable {
         var layers: ArraySlice<Layer>
         var open: [Folder] = []
         var implied = ImpliedFolders(decoding: [], bytesMax: 0)
-        /// The first path of each file that has several.
+        /// The first path of each hard-linked inode.
         var paths: [UInt64: PrintableText] = [:]
         var isAtEnd = false
     }
 
     private let store: LayerStore
-    // One reads at a time, so the lock is never waited for.
+    // The lock is uncontended, because there is one reader at a time.
     private let rest: Mutex<Rest>
 
     init(_ first: ContentLine, _ layers: [Layer], in store: LayerStore) {

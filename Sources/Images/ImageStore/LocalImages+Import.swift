@@ -3,21 +3,22 @@ public import NIOCore
 import NIOPosix
 import Primitives
 
-/// Where an archive's bytes come from.
+/// The source of an archive.
 public enum ArchiveSource: Sendable {
     case file(path: String)
     /// `http://` or `https://`, fetched by this node.
     case url(String)
-    /// A request's body, or anything else that arrives piece by piece.
+    /// A request body or any other stream.
     case stream(any AsyncSequence<ByteBuffer, any Error> & Sendable)
 }
 
 extension LocalImages {
-    /// Makes an image of one layer from the tar archive of a root folder, plain or compressed with gzip, zstd, xz or bzip2.
+    /// Creates a single-layer image from a tar archive of a root file system, uncompressed or compressed with gzip,
+    /// zstd, xz or bzip2.
     ///
     /// Without a reference the image has an id only.
     ///
-    /// - Parameter config: what the image says; its layer and history are filled in.
+    /// - Parameter config: the image configuration; its layer and history are filled in.
     public func importRootfs(
         _ source: ArchiveSource, as reference: ImageReference? = nil, _ config: ImageConfig = ImageConfig(),
         message: String = ""
@@ -44,7 +45,7 @@ extension LocalImages {
         }
     }
 
-    /// Gives errors that are not for people yet the operation's name.
+    /// Converts errors into user-facing failures that name the operation.
     static func naming<Value>(_ operation: String, _ body: () async throws -> Value) async throws -> Value {
         do {
             return try await body()
@@ -79,7 +80,8 @@ extension LocalImages {
         }
     }
 
-    /// Unpacks a spooled layer and stores its blob; what OCI has no media type for is stored uncompressed.
+    /// Unpacks a spooled layer and stores its blob. If OCI has no media type for its compression, it is stored
+    /// uncompressed.
     func addLayer(
         _ spooled: BlobWriter, expecting diffID: ContentDigest?
     ) async throws -> (ContentDescriptor, ContentDigest) {
@@ -115,7 +117,7 @@ extension LocalImages {
         }
     }
 
-    /// Enters an image that is whole, under these names.
+    /// Adds a complete image to the index under these names, and saves the index.
     func record(_ image: StoredImage, target: ContentDigest? = nil, names: [ImageReference]) async throws
         -> ImageSummary
     {
@@ -128,12 +130,12 @@ extension LocalImages {
         return try await summary(of: image)
     }
 
-    /// From here on what it needs stays.
+    /// Adds the image to the index, which protects its blobs and layers from garbage collection.
     func enter(_ image: StoredImage) async throws -> StoredImage {
         var entered = try await blocking { [blobs, layers] in try Self.describe(image, blobs, layers) }
         let known = index.images[image.manifest.digest]
         entered.usedAtNanoseconds = known?.usedAtNanoseconds
-        // Names that it already has may stand for other indexes.
+        // Keep known inner indexes, because the image's existing names may refer to other indexes.
         let innerIndexes = Set((image.innerIndexes ?? []) + (known?.innerIndexes ?? []))
         entered.innerIndexes = innerIndexes.isEmpty ? nil : innerIndexes.sorted()
         index.add(entered)
@@ -141,7 +143,7 @@ extension LocalImages {
         return entered
     }
 
-    /// With what follows from its content: its platform, and where its files are. Blocks.
+    /// Returns the image with the fields derived from its content: platform, trees and file sizes. Blocks.
     static func describe(_ image: StoredImage, _ blobs: BlobStore, _ layers: LayerStore) throws -> StoredImage {
         let bytes = try blobs.read(image.config.digest, limit: Limits.maximumConfigBytes)
         var described = image

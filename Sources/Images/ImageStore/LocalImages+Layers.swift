@@ -3,16 +3,16 @@ public import NIOCore
 import NIOPosix
 public import Primitives
 
-/// A layer that the store has, unpacked and as a blob.
+/// A layer that is in the store both unpacked and as a blob.
 public struct StoredLayer: Codable, Hashable, Sendable {
     public var blob: ContentDescriptor
     /// The digest before compression.
     public var diffID: ContentDigest
 }
 
-/// Layers by themselves: what builds make and images are put together from.
+/// Individual layers, which builds create and images are assembled from.
 extension LocalImages {
-    /// Those of an image, the lowest first.
+    /// The layers of an image, lowest first.
     ///
     /// - Parameter image: the digest of its configuration or manifest.
     public func layers(of image: ContentDigest) throws -> [StoredLayer] {
@@ -20,8 +20,8 @@ extension LocalImages {
         return zip(found.layers, found.diffIDs).map { StoredLayer(blob: $0, diffID: $1) }
     }
 
-    /// The folders for overlayfs' `lowerdir`, topmost first, as those of an image with these layers; a layer that is there several
-    /// times counts where it is uppermost. To be called within ``undisturbed(_:)``.
+    /// The directories for overlayfs' `lowerdir` for these layers, topmost first. A repeated layer appears only at its
+    /// topmost position. Call it within ``undisturbed(_:)``.
     public nonisolated func folders(of layers: [StoredLayer]) async throws -> [String] {
         let diffIDs = layers.map(\.diffID)
         let trees = try await blocking { [store = self.layers] in try store.place(diffIDs) }
@@ -29,19 +29,20 @@ extension LocalImages {
         return trees.reversed().filter { seen.insert($0).inserted }.map(self.layers.diffPath)
     }
 
-    /// Which of the layers are here as a whole.
+    /// The given layers that are completely in the store.
     public func present(among wanted: [StoredLayer]) async throws -> Set<StoredLayer> {
         try await blocking { [blobs, layers] in
             Set(wanted.filter { blobs.contains($0.blob.digest) && layers.contains($0.diffID) })
         }
     }
 
-    /// Stores a plain tar archive as a layer. It belongs to no image: ``keep(_:)`` or ``undisturbed(_:)`` say that it stays.
+    /// Stores an uncompressed tar archive as a layer. It belongs to no image, so protect it with ``keep(_:)`` or
+    /// ``undisturbed(_:)``.
     public func addLayer(_ archive: any AsyncSequence<ByteBuffer, any Error> & Sendable) async throws -> StoredLayer {
         try await Self.naming("store the layer") { try await addLayer(spooled: try await spool(.stream(archive))) }
     }
 
-    /// Each on a thread of its own: compressing takes as long as writing the files.
+    /// Compresses and unpacks on separate threads, because both take about as long.
     func addLayer(spooled: BlobWriter) async throws -> StoredLayer {
         async let packed = blocking { [blobs] in
             let packed = try blobs.writer()
@@ -55,7 +56,7 @@ extension LocalImages {
         return StoredLayer(blob: blob, diffID: diffID)
     }
 
-    /// The same layer without a time later than the given one: so that two builds of the same files give the same bytes.
+    /// Returns the layer with its times clamped to `time`, so that two builds of the same files give the same bytes.
     public func layer(_ layer: StoredLayer, until time: Timestamp) async throws -> StoredLayer {
         let path = blobs.path(layer.blob.digest)
         let rewritten = try await blocking { [blobs] in
@@ -66,7 +67,7 @@ extension LocalImages {
         return try await addLayer(spooled: rewritten)
     }
 
-    /// Makes an image of layers that are here.
+    /// Creates an image from stored layers.
     ///
     /// - Parameter config: without layers; these are filled in.
     public func addImage(
@@ -84,32 +85,32 @@ extension LocalImages {
                 var image = try await compose(
                     config.encoded(), layers: layers.map(\.blob.asOCILayer), diffIDs: config.diffIDs)
                 image.isOnlyHere = index.isAtRegistry(image.manifest.digest) ? nil : true
-                // Services are pinned to digests, also where no registry has the image.
+                // Add names by digest, because services are pinned to digests even if no registry has the image.
                 let pinned = names.map { $0.pinned(to: image.manifest.digest) }
                 return try await record(image, names: names + pinned)
             }
         }
     }
 
-    // MARK: What stays
+    // MARK: Retention
 
-    /// Layers that stay although no image has them, in place of those that were named before.
+    /// Replaces the set of layers that are kept although no image uses them.
     public func keep(_ layers: Set<StoredLayer>) { keptLayers = layers }
 
     public var layersOfCache: Set<ContentDigest> { Set(keptLayers.map(\.diffID)) }
 
-    /// Whether an image has the layer.
+    /// The layers that any image uses.
     public var layersOfImages: Set<ContentDigest> { index.needed.layers }
 
-    /// Removes what nobody needs any more.
+    /// Removes unreferenced blobs and layers.
     public func removeUnneeded() async throws { try await collectGarbage() }
 
-    /// Runs `body` while nothing is removed from the disk: it uses what may belong to no image.
+    /// Runs `body` with garbage collection blocked, so that it can use content that belongs to no image.
     public func undisturbed<Value: Sendable>(_ body: @Sendable () async throws -> Value) async throws -> Value {
         try await storing(body)
     }
 
-    /// What images need, and what is kept beside them.
+    /// The blobs and layers that images need, and those kept for pushes and the build cache.
     var needed: (blobs: Set<ContentDigest>, layers: Set<ContentDigest>) {
         var needed = index.needed
         needed.blobs.formUnion(awaited.keys)

@@ -3,9 +3,9 @@ import LinuxSystem
 import Primitives
 
 extension LocalImages {
-    /// Takes in all images of an archive of `docker save` or an OCI layout, under the names they have there.
+    /// Loads all images from a `docker save` archive or an OCI layout, under the names they have there.
     ///
-    /// - Parameter platform: of an image that is there for several; nil for this machine's, or the only one.
+    /// - Parameter platform: selects from a multi-platform image; nil selects this machine's platform, or the only one.
     public func load(_ source: ArchiveSource, platform: ImagePlatform? = nil) async throws -> [ImageSummary] {
         try await Self.naming("load the archive") {
             try await storing {
@@ -37,16 +37,16 @@ extension LocalImages {
                     try await load(archive, descriptor, platform, names: names)
                 }
             loaded.formUnion(image.names.compactMap { try? ImageReference(parsing: $0).key })
-            // What else it is called here is no news.
+            // Report only the tags that came from the archive.
             summary.tags = summary.tags.filter(loaded.contains)
-            // An index has an image once for each of its names; the last answer knows them all.
+            // An index lists an image once per name; the last summary has all the names.
             summaries.removeAll { $0.id == summary.id }
             summaries.append(summary)
         }
         return summaries
     }
 
-    /// `docker save` stores no manifest, so one is made.
+    /// `docker save` stores no manifest, so one is created.
     private func load(
         _ archive: LoadedArchive, config path: String, layers paths: [String], _ platform: ImagePlatform?,
         names: [String]
@@ -117,7 +117,7 @@ extension LocalImages {
         for (layer, diffID) in zip(manifest.layers, config.diffIDs) {
             let spooled = try await copy(archive, archive.path(layer.digest))
             try await blocking { [layers] in
-                // As it is, whatever its compression: the manifest names this blob.
+                // Store the blob unchanged, whatever its compression, because the manifest refers to its digest.
                 let file = try spooled.reopen()
                 try spooled.commit(expecting: layer.digest)
                 if !layers.contains(diffID) { _ = try layers.unpack(file, expecting: diffID) }

@@ -1,12 +1,13 @@
 import Primitives
 
 extension LocalImages {
-    /// As ``inspect(_:)``, of those that the name brought here the image for a platform; nil for any.
+    /// Like ``inspect(_:)``, but selects a platform among the images pulled under this name; nil accepts any.
     public func inspect(_ image: String, platform: ImagePlatform?) async throws -> ImageSummary {
         try await summary(of: find(image, platform: platform))
     }
 
-    /// What is here to be run on this machine; nil where the name brought another platform's image, and its registry may have this one's.
+    /// The local image to run on this machine. Nil if the name was pulled for another platform, and its registry may
+    /// have one for this machine.
     public func runnable(_ image: String) async throws -> ImageSummary? {
         let stored = try index.find(image)
         if let reference = try? ImageReference(parsing: image), index.references[reference.key] != nil,
@@ -17,9 +18,9 @@ extension LocalImages {
         return try await summary(of: stored)
     }
 
-    /// By reference, id or the beginning of one.
+    /// Finds an image by reference, id or id prefix.
     ///
-    /// - Throws: ``Failure`` with code `notFound` where there is no such image, or none for the platform.
+    /// - Throws: ``Failure`` with code `notFound` if there is no such image, or none for the platform.
     func find(_ text: String, platform: ImagePlatform?) async throws -> StoredImage {
         let image = try index.find(text)
         guard let platform, !image.isFor(platform) else { return image }
@@ -32,13 +33,13 @@ extension LocalImages {
             "image with reference \(text) was found but does not provide the specified platform (\(platform))")
     }
 
-    /// The images of an index that are here; none if the digest is a single manifest's.
+    /// The stored images of an index; empty if the digest is that of a single manifest.
     private func images(in target: ContentDigest) async throws -> [StoredImage] {
         let manifests = try await blocking { [blobs] in try Self.manifests(in: target, blobs, depth: 0) }
         return manifests.compactMap { index.images[$0] }
     }
 
-    /// Also in the index's inner indexes, if they are here. Blocks.
+    /// Also searches the nested indexes that are stored. Blocks.
     private static func manifests(
         in target: ContentDigest, _ blobs: BlobStore, depth: Int
     ) throws -> [ContentDigest] {

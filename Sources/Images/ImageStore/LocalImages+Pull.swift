@@ -4,22 +4,22 @@ import Primitives
 import Synchronization
 import Telemetry
 
-/// One step of a pull or push.
+/// A progress event of a pull or push.
 public enum ImageProgress: Hashable, Sendable {
     case resolved(ContentDigest)
-    /// Bytes so far of the blob's total.
+    /// The bytes transferred so far, and the blob's size.
     case transferring(layer: ContentDigest, bytes: Int64, total: Int64)
     case unpacking(layer: ContentDigest)
     case complete(layer: ContentDigest)
     case alreadyExists(layer: ContentDigest)
-    /// The registry took it from another of its repositories.
+    /// The registry mounted the blob from another of its repositories.
     case mounted(layer: ContentDigest, from: String)
 }
 
 /// Called from any thread, in order for each layer.
 public typealias ImageProgressHandler = @Sendable (ImageProgress) -> Void
 
-/// All who wait for the same pull.
+/// Distributes progress events to all callers that wait for the same pull.
 final class ProgressHub: Sendable {
     private let handlers = Mutex<[ImageProgressHandler]>([])
 
@@ -31,10 +31,10 @@ final class ProgressHub: Sendable {
 }
 
 extension LocalImages {
-    /// Fetches the image, verified and unpacked; pulls of the same image are one.
+    /// Downloads, verifies and unpacks an image. Concurrent pulls of the same image are merged.
     ///
-    /// A reference with a digest that is here already costs no request. A pull goes on when its asker is cancelled:
-    /// the next one finds it done. Throws ``Failure`` saying which image, which registry and why.
+    /// A reference whose digest is already stored needs no request. A pull continues when its caller is cancelled, so
+    /// the next caller finds it done. Throws ``Failure`` naming the image, the registry and the reason.
     ///
     /// - Parameter platform: nil for this machine's.
     @discardableResult
@@ -68,7 +68,7 @@ extension LocalImages {
         return try await LocalImages.outcome(of: task)
     }
 
-    /// Waits no longer than the asker wants to know; a task's own `value` does not hear that its asker is cancelled.
+    /// Waits for the task until the caller is cancelled. `Task.value` alone ignores the caller's cancellation.
     private static func outcome<Value: Sendable>(of task: Task<Value, any Error>) async throws -> Value {
         let (outcomes, source) = AsyncStream.makeStream(of: Result<Value, any Error>.self)
         Task {
@@ -79,9 +79,11 @@ extension LocalImages {
         throw CancellationError()
     }
 
-    /// The digest that the registry resolves the reference to now: of the index where there is one. For pinning.
+    /// The digest that the registry currently resolves the reference to, for pinning. It is the index's digest if there
+    /// is an index.
     ///
-    /// - Parameter patience: 5 s where it is nil: whoever creates a service waits for it, and can do without.
+    /// - Parameter patience: the timeout, 5 s by default. Creating a service waits for the result, but works without
+    ///   it.
     public nonisolated func resolve(
         _ reference: ImageReference, credentials: RegistryCredentials? = nil,
         within patience: Duration? = nil
@@ -108,7 +110,7 @@ extension LocalImages {
         }
     }
 
-    /// The manifest, or the index of several, as its registry has it.
+    /// The raw manifest or index from the registry.
     public nonisolated func manifest(
         of reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async throws -> (bytes: [UInt8], mediaType: String) {
@@ -123,7 +125,8 @@ extension LocalImages {
         }
     }
 
-    /// What the reference's images run on; none where the registry does not say it soon: whoever creates a service waits for it.
+    /// The platforms of the reference's images. Empty unless the registry responds quickly, because creating a service
+    /// waits for it.
     public nonisolated func platforms(
         of reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async -> [ImagePlatform] {
@@ -138,9 +141,9 @@ extension LocalImages {
         }
     }
 
-    /// Asks a registry, `HOST[:PORT]`, whether it knows the account.
+    /// Checks the credentials at a registry, `HOST[:PORT]`.
     ///
-    /// Throws `unauthenticated` where it does not.
+    /// Throws `unauthenticated` if they are rejected.
     public nonisolated func authenticate(_ credentials: RegistryCredentials, at host: String) async throws {
         let text = host == "docker.io" ? "login" : host + "/login"
         let reference = try ImageReference(parsing: text)

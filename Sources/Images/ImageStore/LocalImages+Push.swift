@@ -26,7 +26,7 @@ extension LocalImages {
         let target = RegistryClient.Target(reference, credentials)
         let blobs = self.blobs
         let registry = self.registry
-        // A layer may be there twice: two uploads of the same blob at once would only compete.
+        // An image may contain a layer twice. Upload it once, because concurrent uploads of one blob only compete.
         var seen: Set<ContentDigest> = []
         let wanted = (image.layers + [image.config]).filter { seen.insert($0.digest).inserted }
         let sources = index.repositories(at: reference.registry, besides: reference.repository)

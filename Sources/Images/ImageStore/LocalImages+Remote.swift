@@ -2,29 +2,29 @@ import LinuxSystem
 import NIOPosix
 import Primitives
 
-/// What a registry has under a name, without its layers: those are fetched when they are needed.
+/// The content of a name in a registry, without its layers, which are fetched on demand.
 public struct RemoteContent: Sendable {
     public enum Kind: Sendable {
         /// An image for this machine.
         case image(ImageConfig)
-        /// Something else, with the type that it says of itself.
+        /// Another artifact, with the media type that it declares.
         case other(type: String, bytes: [UInt8])
     }
 
     public var kind: Kind
-    /// Of its manifest, the lowest first.
+    /// The layers in the manifest, lowest first.
     public var layers: [ContentDescriptor]
 
-    /// Of an image.
+    /// Empty unless the content is an image.
     public var storedLayers: [StoredLayer] {
         guard case .image(let config) = kind else { return [] }
         return zip(layers, config.diffIDs).map { StoredLayer(blob: $0, diffID: $1) }
     }
 }
 
-/// Layers that come from registries and go there by themselves, as builds and their caches need them.
+/// Transfers of individual layers from and to registries, for builds and their caches.
 extension LocalImages {
-    /// - Returns: nil where the registry has nothing of this name, or no image for this machine.
+    /// - Returns: nil if the registry does not have the name, or has no image for this machine.
     public nonisolated func look(
         at reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async throws -> RemoteContent? {
@@ -54,13 +54,14 @@ extension LocalImages {
         }
     }
 
-    /// Whether an image was pushed to the cluster: then nodes have it, and no registry needs to.
+    /// Whether the image was pushed to the cluster, so that nodes have it and it may not exist in any registry.
     public func isOfCluster(_ reference: ImageReference) async -> Bool {
         guard reference.registry == "docker.io", let peers else { return false }
         return await peers.find(reference)?.isOfCluster ?? false
     }
 
-    /// Has a layer here that the reference's repository has. To be called within ``undisturbed(_:)``.
+    /// Downloads a layer from the reference's repository, unless it is stored already. Call it within
+    /// ``undisturbed(_:)``.
     public func fetch(
         _ layer: StoredLayer, from reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async throws {
@@ -75,9 +76,10 @@ extension LocalImages {
         } catch { throw Self.failure("fetch a layer of", reference, error) }
     }
 
-    /// Stores a text at a registry, with the layers that it is about. A layer that is not here has to be in the repository.
+    /// Pushes a document to a registry, with the layers that it refers to. Layers that are not stored locally must
+    /// already be in the repository.
     ///
-    /// - Parameter type: what others know by that it is no image.
+    /// - Parameter type: the media type that tells other clients that this is not an image.
     public nonisolated func push(
         _ bytes: [UInt8], ofType type: String, with layers: [StoredLayer], as reference: ImageReference,
         credentials: RegistryCredentials? = nil
@@ -96,7 +98,7 @@ extension LocalImages {
                 }
                 try await group.waitForAll()
             }
-            // It belongs to no image here, and goes with this call.
+            // The document belongs to no local image, so it stays a temporary file that is removed on return.
             let text = try await blocking { [blobs] in
                 let writer = try blobs.writer()
                 try bytes.withUnsafeBytes { try writer.write($0) }
@@ -113,7 +115,7 @@ extension LocalImages {
         } catch { throw Self.failure("push", reference, error) }
     }
 
-    /// The image that ``addImage(_:of:names:)`` would make, where it is here under all of the names already.
+    /// The image that ``addImage(_:of:names:)`` would create, if it already exists under all of the names.
     public func existing(
         _ config: ImageConfig, of layers: [StoredLayer], names: [ImageReference]
     ) async throws -> ImageSummary? {
@@ -134,7 +136,7 @@ extension LocalImages {
 }
 
 extension ProxySettings {
-    /// Who is asked in place of the server that an URL names; nil: nobody.
+    /// The proxy for a URL; nil for a direct connection.
     package func server(for url: String) -> (host: String, port: Int, account: RegistryCredentials?)? {
         proxy(for: url).map { ($0.host, $0.port, $0.credentials) }
     }

@@ -1,20 +1,20 @@
 import Primitives
 
-/// What a removal did.
+/// The result of removing images.
 public struct ImageRemoval: Hashable, Sendable {
     public var untagged: [ImageReference] = []
-    /// Ids of images that are gone.
+    /// Ids of the deleted images.
     public var deleted: [ContentDigest] = []
 
     public init() {}
 }
 
-/// What keeps an image from being removed. If it has several users, messages name the least one.
+/// The user that prevents an image's removal. Among several users, messages name the one that sorts first.
 public enum ImageUser: Hashable, Comparable, Sendable, CustomStringConvertible {
     case runningContainer(name: String, id: String)
-    /// A container that has ended, and may be started again.
+    /// A stopped container, which may be started again.
     case container(name: String, id: String)
-    /// Other nodes get it from here.
+    /// Other nodes fetch the image from this node.
     case cluster
 
     public var description: String {
@@ -26,7 +26,7 @@ public enum ImageUser: Hashable, Comparable, Sendable, CustomStringConvertible {
 }
 
 extension LocalImages {
-    /// Gives an image one more name.
+    /// Adds a name to an image.
     public func tag(_ image: String, as reference: ImageReference) async throws {
         guard reference.digest == nil else {
             throw Failure(.invalidArgument, "\(reference.familiar): a tag cannot have a digest")
@@ -36,37 +36,38 @@ extension LocalImages {
         let before = index.references[reference.key]
         index.set(reference, target: target ?? stored.manifest.digest, manifest: stored.manifest.digest)
         do { try await Self.naming("keep the name \(reference.familiar)") { try await save() } } catch {
-            // What the disk does not have is not so.
+            // Roll back the change that could not be saved.
             if let before { index.set(reference, before) } else { index.remove(reference) }
             throw error
         }
     }
 
-    /// Keeps a list that has become shorter, and gives back the room of what is no longer on it.
+    /// Saves the index after a removal, then frees the space of the removed images.
     private func keepRemoval() async throws {
         do { try await save() } catch let error where FileError.isDiskFull(error) {
-            // The other way round where there is no room for the list: whoever opens the store drops what lacks files.
+            // If the disk is too full for the index, delete first. That is safe: opening the store drops images with
+            // missing files.
             try await collectGarbage()
             return try await Self.naming("keep the list of images") { try await save() }
         }
         try await collectGarbage()
     }
 
-    /// Who uses which images, by the digests of the images' configurations or manifests.
+    /// Returns the user of each image in use, by configuration or manifest digest.
     public typealias Users = @Sendable () async -> [ContentDigest: ImageUser]
 
-    /// Takes a name away, or all names where `image` is an id; what no image needs any more is removed.
+    /// Removes a name, or all names if `image` is an id. Content that no image needs any more is deleted.
     ///
     /// - Parameters:
-    ///   - force: an image that containers use loses its last name, too. It stays all the same. By its id, an image of a running container
-    ///     keeps its names in any case: what was built here could not be found again.
-    ///   - users: asked again while containers are being made of the image.
+    ///   - force: removes the last name even if containers use the image; the image itself stays. Removal by id always
+    ///     fails for the image of a running container, because a locally built image could not be found again.
+    ///   - users: called again if containers are created from the image in the meantime.
     public func remove(
         _ image: String, platform: ImagePlatform? = nil, force: Bool = false, users: Users
     ) async throws -> ImageRemoval {
         let stored = try await find(image, platform: platform)
         let user = await user(of: stored, users)
-        // Meanwhile somebody may have given or taken names.
+        // The index may have changed during the suspension.
         guard index.images[stored.manifest.digest] != nil else { throw Failure(.notFound, "No such image: \(image)") }
         let before = index.references
         let removal = try untag(stored, named: image, user: user, force: force)
@@ -81,7 +82,7 @@ extension LocalImages {
         return removal
     }
 
-    /// Nobody begins to use it unseen: whoever does is known as a user before it is mounted, and then it is asked again.
+    /// Cannot miss a new user: users register before mounting the image, and a mount during the query repeats it.
     func user(of image: StoredImage, _ users: Users) async -> ImageUser? {
         let manifest = image.manifest.digest
         while true {
@@ -101,7 +102,7 @@ extension LocalImages {
             index.references[reference.key]?.manifest == stored.manifest.digest
         {
             removal.untagged = [reference.key]
-            // name@digest goes with the last tag of its repository, as people see only the tag.
+            // Remove name@digest with the last tag of its repository, because users see only the tag.
             let rest = all.filter { $0 != reference.key }
             if !rest.contains(where: { $0.digest == nil && $0.name == reference.name }) {
                 removal.untagged += rest.filter { $0.name == reference.name }
@@ -135,7 +136,7 @@ extension LocalImages {
         lastUse[image.manifest.digest] = nil
     }
 
-    /// Removes images without a tag that no container uses, then all that no image needs.
+    /// Removes untagged images that no container uses, then all unreferenced content.
     @discardableResult
     public func prune(inUse: Set<ContentDigest>) async throws -> ImageRemoval {
         var removal = ImageRemoval()

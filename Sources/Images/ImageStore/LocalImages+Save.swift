@@ -6,12 +6,12 @@ import NIOPosix
 import Primitives
 import Synchronization
 
-/// An archive of images that is made as it is read, to be read once.
+/// An image archive that is generated while it is read. It can be read only once.
 public struct SavedImages: AsyncSequence, Sendable {
     public typealias Element = ByteBuffer
     public typealias Failure = any Error
 
-    /// What is left to write; the files are held open, so that images may be removed meanwhile.
+    /// The remaining entries. Their files are held open, so the images can be removed in the meantime.
     fileprivate struct Rest {
         var members: ArraySlice<(header: [UInt8], file: OpenFile?, size: Int64)>
         var open: (file: OpenFile, left: Int64, padding: Int)?
@@ -46,7 +46,7 @@ public struct SavedImages: AsyncSequence, Sendable {
         fileprivate let pool: NIOThreadPool
 
         public func next() async throws -> ByteBuffer? {
-            // One reads at a time, so the lock is never waited for.
+            // The lock is uncontended, because there is one reader at a time.
             try await pool.runIfActive { [source] in try source.rest.withLock { try $0.next() } }
         }
     }
@@ -70,10 +70,10 @@ extension LocalImages {
         }
     }
 
-    /// An archive of images for ``load(_:)`` and for Docker: an OCI layout with the index of older ones beside it.
+    /// An image archive for ``load(_:)`` and Docker: an OCI layout, plus the `manifest.json` of the older format.
     ///
-    /// - Parameter names: references, which the archive keeps, or ids, which it does without a name. A repository alone stands for all of
-    ///   its tags.
+    /// - Parameter names: references, which the archive keeps, or ids, which are saved without a name. A bare
+    ///   repository means all of its tags.
     public func save(_ names: [String], platform: ImagePlatform? = nil) async throws -> SavedImages {
         var images: [(image: StoredImage, tags: [ImageReference])] = []
         for name in names.flatMap(tagsOrSelf) {
@@ -89,7 +89,7 @@ extension LocalImages {
         return try await save(images, "save \(names.joined(separator: ", "))")
     }
 
-    /// The same of one image, with these names in place of its own.
+    /// An archive of one image, with these names instead of its own.
     public func save(_ image: String, as names: [ImageReference]) async throws -> SavedImages {
         try await save([(try index.find(image), names)], "save \(image)")
     }
@@ -111,7 +111,7 @@ extension LocalImages {
         return tags.isEmpty ? [name] : tags
     }
 
-    /// The names that a repository's images have here; none for a text that names a tag, a digest or an id.
+    /// The local tags of a repository; empty if the text has a tag or digest, or is an id.
     public func tags(ofRepository name: String) -> [ImageReference] {
         guard ImageReference.isRepositoryAlone(name), let reference = try? ImageReference(parsing: name) else {
             return []
@@ -158,7 +158,7 @@ extension LocalImages {
         return SavedImages.Rest(members: members[...])
     }
 
-    /// The same images become the same archive.
+    /// Uses fixed metadata, so that the same images give the same archive.
     private static func header(_ path: String, _ size: Int64) -> [UInt8] {
         TarFormat.header(
             of: TarEntry(path: Array(path.utf8), kind: .file, mode: 0o644, size: size, modified: timespec()))

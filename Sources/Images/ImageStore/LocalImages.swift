@@ -5,11 +5,11 @@ import NIOPosix
 public import Primitives
 public import Telemetry
 
-/// What people see of an image.
+/// The description of an image that is shown to users.
 public struct ImageSummary: Hashable, Sendable {
-    /// The image id, as Docker counts it: the digest of its configuration.
+    /// The image id as Docker defines it: the digest of the configuration.
     public var id: ContentDigest
-    /// The digest of its manifest, that is, of an image for one platform.
+    /// The digest of the platform-specific manifest.
     public var manifest: ContentDigest
     public var manifestType: String
     public var manifestBytes: Int64
@@ -18,21 +18,21 @@ public struct ImageSummary: Hashable, Sendable {
     /// `name@digest`, sorted.
     public var digests: [ImageReference]
     public var created: Timestamp?
-    /// When it came into the store.
+    /// When the image was added to the store.
     public var stored: Timestamp
-    /// Bytes of its blobs, compressed.
+    /// Total compressed size of its blobs.
     public var size: Int64
-    /// Of its layers' files, the lowest first.
+    /// The total file size of each layer, lowest first.
     public var layerSizes: [Int64]
     public var config: ImageConfig
-    /// It was made or loaded here, and pushed to no registry and not to the cluster.
+    /// The image was built or loaded here, and has been pushed neither to a registry nor to the cluster.
     public var isUnpushed: Bool
 }
 
-/// The images of this node: blobs, names and unpacked layers below one folder.
+/// The images of this node: blobs, names and unpacked layers under one directory.
 ///
-/// A shell: blocking work runs on its own threads, the network on event loops. Only one may have a folder open, which a lock
-/// on it ensures; call ``shutdown()`` before letting it go.
+/// A shell: blocking work runs on its own threads, network I/O on event loops. A file lock ensures that only one
+/// instance has the directory open. Call ``shutdown()`` before releasing it.
 public actor LocalImages {
     struct PullKey: Hashable {
         var reference: ImageReference
@@ -52,13 +52,13 @@ public actor LocalImages {
     var index: ReferenceIndex { didSet { index.assertSound() } }
     var pulls: [PullKey: (task: Task<ImageSummary, any Error>, observers: ProgressHub)] = [:]
     var layerWork: [ContentDigest: Task<Void, any Error>] = [:]
-    /// How many are unpacked while they come.
+    /// The number of layers being unpacked during their download.
     var arrivingLayers = 0
-    /// By the names that they are told under.
+    /// Arrivals that are not synced yet, by record name.
     var unsettled: [String: Unsettled]
     var settleTimer: Task<Void, Never>?
     var settlement: Task<Void, any Error>?
-    /// Layers that stay although no image has them: those of the build cache.
+    /// The build cache's layers, which are kept although no image uses them.
     var keptLayers: Set<StoredLayer> = []
     private var savedGeneration = 0
     private var isSaving = false
@@ -67,28 +67,29 @@ public actor LocalImages {
     private var activity = Activity.storing(0)
     private var activityWaiters: [CheckedContinuation<Void, Never>] = []
     private var isGarbagePending = false
-    /// Counts the containers that images were mounted for.
+    /// Counts the image mounts for containers.
     var uses: UInt64 = 0
-    /// Its value at each image's last one, by manifest.
+    /// The value of ``uses`` at each image's last mount, by manifest.
     var lastUse: [ContentDigest: UInt64] = [:]
     var limit: ImageLimit?
-    /// Asked beside registries.
+    /// Other nodes, as a source of images in addition to registries.
     var peers: (any ImagePeers)?
-    /// What clients of the cluster's registry sent or looked for, and when: a manifest that needs it may follow.
+    /// Content that clients of the cluster's registry have uploaded or checked for, and when. A manifest that needs it
+    /// may follow.
     var awaited: [ContentDigest: Instant] = [:]
-    /// Kept manifests of which this machine can run nothing.
+    /// Kept manifests with no image that this machine can run.
     var unusable: Set<ContentDigest> = []
     /// Digests of copies that this disk has no room for, each with the error.
     var copiesWithoutRoom: [ContentDigest: String] = [:]
-    /// On the disk, unpacked; for ``limit``.
+    /// The disk usage of each unpacked tree, for ``limit``.
     var treeBytes: [ContentDigest: Int64] = [:]
     var fileCounting: Task<Void, Never>?
 
     private static let indexName = "references.json"
 
-    /// Opens or makes the store; what an earlier process left half-done is removed.
+    /// Opens or creates the store, and removes incomplete work of an earlier process.
     ///
-    /// - Parameter makesLayerImages: pulled layers become images of a file system, where the kernel can use them.
+    /// - Parameter makesLayerImages: stores pulled layers as file system images if the kernel supports it.
     public static func open(
         folder: String, insecureRegistries: [String] = [], proxies: ProxySettings = .none,
         makesLayerImages: Bool = false
@@ -151,7 +152,8 @@ public actor LocalImages {
                 layers.restore(diffID, from: blobs.path(blob.digest))
             }
         }
-        // A disk may have lost files, a person removed them: such an image is pulled again instead of failing at each start.
+        // Drop images whose files were lost or deleted, so that they are pulled again instead of failing at every
+        // start.
         for image in index.sorted {
             let trees = image.diffIDs + (image.trees ?? [])
             if !image.blobs.allSatisfy(blobs.contains) || !trees.allSatisfy(layers.contains) {
@@ -177,13 +179,13 @@ public actor LocalImages {
         self.pool = pool
     }
 
-    /// Ends pulls under way, closes connections and threads. The store must not be used afterwards.
+    /// Cancels running pulls, and closes connections and threads. The store must not be used afterwards.
     public func shutdown() async throws {
         for pull in pulls.values { pull.task.cancel() }
         for pull in Array(pulls.values) { _ = await pull.task.result }
         settleTimer?.cancel()
         fileCounting?.cancel()
-        // Else the next start does it, unless the machine's end comes before that: then the latest images are pulled again.
+        // On failure the next start syncs. If the machine goes down before that, the latest images are pulled again.
         try? await settle()
         try await registry.shutdown()
         try await pool.shutdownGracefully()
@@ -191,18 +193,18 @@ public actor LocalImages {
         flock(lock.descriptor, LOCK_UN)
     }
 
-    /// What it has counted.
+    /// Adds the store's metrics.
     public nonisolated func write(to exposition: inout Exposition) {
         exposition.add(EngineMetric.pullLatency, pullTimes)
         exposition.add(EngineMetric.failedPulls, failedPulls.value)
     }
 
-    /// Whether pulled layers become images of a file system.
+    /// Whether pulled layers are stored as file system images.
     public nonisolated var makesLayerImages: Bool { layers.makesImages }
 
     // MARK: Reading
 
-    /// All images, the one that was made last first, as Docker lists them. Those that do not say when they were made are the last.
+    /// All images, newest first, as Docker lists them. Images without a creation time come last.
     public func list() async throws -> [ImageSummary] {
         var result: [ImageSummary] = []
         for image in index.sorted { result.append(try await summary(of: image)) }
@@ -212,19 +214,21 @@ public actor LocalImages {
     /// Finds by reference, id or id prefix; throws `notFound`.
     public func inspect(_ image: String) async throws -> ImageSummary { try await summary(of: index.find(image)) }
 
-    /// Whether this exact reference is here, for this machine: a digest must match, a tag may have moved on in the registry.
+    /// Whether this exact reference is stored for this machine. A digest must match; a tag may have moved in the
+    /// registry.
     public func contains(_ reference: ImageReference) -> Bool { image(reference, for: nil) != nil }
 
-    /// The image that a reference means here; nil where its registry may have another one for the platform.
+    /// The local image for a reference; nil if its registry may have a different one for the platform.
     func image(_ reference: ImageReference, for platform: ImagePlatform?) -> StoredImage? {
         guard let entry = index.references[reference.key], let image = index.images[entry.manifest] else { return nil }
-        // A name of one image, and of no index, cannot bring anything else.
+        // A name that resolves to a single manifest instead of an index has no other platforms.
         return image.isFor(platform) || (platform == nil && entry.target == entry.manifest) ? image : nil
     }
 
     /// The folders for overlayfs' `lowerdir`, topmost first; `imageID` is a config or manifest digest.
     ///
-    /// Whoever asks is known as the image's user before, so that nobody removes it meanwhile (``remove(_:platform:force:users:)``).
+    /// The caller must register as a user of the image first, so that it is not removed concurrently
+    /// (``remove(_:platform:force:users:)``).
     public func layersForMount(imageID: ContentDigest) throws -> [String] {
         guard let image = index.image(id: imageID) else { throw Failure(.notFound, "No such image: \(imageID)") }
         uses += 1
@@ -234,7 +238,7 @@ public actor LocalImages {
         return try folders.isEmpty ? [emptyFolder()] : folders
     }
 
-    /// What stands for an image without layers: overlayfs wants a lower folder.
+    /// An empty directory for an image without layers, because overlayfs needs a lower directory.
     private func emptyFolder() throws(FileError) -> String {
         let path = folder + "/empty"
         try Files.makeFolder(path, mode: 0o755)
@@ -263,7 +267,7 @@ public actor LocalImages {
         try await pool.runIfActive(body)
     }
 
-    /// Writes the index as it is now. Saves run one after the other, and one save serves all who waited for it.
+    /// Persists the index. Saves are serialized, and one write covers all callers that were waiting.
     func save() async throws {
         generation += 1
         let wanted = generation
@@ -282,7 +286,7 @@ public actor LocalImages {
         savedGeneration = covered
     }
 
-    /// Runs `body` while nothing is collected: what it stores has no name yet.
+    /// Runs `body` with garbage collection blocked, because the content that it stores is not referenced yet.
     func storing<Value: Sendable>(_ body: () async throws -> Value) async throws -> Value {
         while true {
             guard case .storing(let count) = activity else {
@@ -295,14 +299,15 @@ public actor LocalImages {
         let result: Result<Value, any Error>
         do { result = .success(try await body()) } catch { result = .failure(error) }
         if case .storing(let count) = activity { activity = .storing(count - 1) }
-        // What was fetched of an image would keep the disk full, and belong to nothing that anybody sees.
+        // A partial download would keep the disk full, without belonging to any visible image.
         if case .failure(let error) = result, FileError.isDiskFull(error) { isGarbagePending = true }
         if isGarbagePending { try? await collectGarbage() }
         if case .success = result, case .storing(0) = activity { await keepLimit() }
         return try result.get()
     }
 
-    /// Removes what no image needs; while something is being stored, that is left to whoever ends storing last.
+    /// Removes unreferenced content. While content is being stored, this is deferred until the last such operation
+    /// ends.
     func collectGarbage() async throws {
         guard case .storing(0) = activity else {
             isGarbagePending = true
@@ -324,7 +329,7 @@ public actor LocalImages {
     }
 }
 
-/// Many may store at once, or one may collect.
+/// Many operations may store concurrently, but garbage collection is exclusive.
 private enum Activity {
     case storing(Int)
     case collecting

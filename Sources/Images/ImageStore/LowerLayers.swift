@@ -2,16 +2,16 @@ import CArchive
 import Glibc
 import Primitives
 
-/// What a folder has beside its name and its content.
+/// The owner, mode and extended attributes of a directory.
 struct FolderAttributes: Hashable {
     var owner: uid_t = 0
     var group: gid_t = 0
     /// Permissions.
     var mode: mode_t = 0o755
-    /// Names end with a zero.
+    /// The names are null-terminated.
     var xattrs: [[CChar]: [UInt8]] = [:]
 
-    /// Of a folder that nobody has described.
+    /// The attributes of a directory that has no entry in any layer.
     static let usual = FolderAttributes()
 
     private init() {}
@@ -20,7 +20,7 @@ struct FolderAttributes: Hashable {
         var status = stat()
         guard fstat(folder.descriptor, &status) == 0 else { throw FileError("stat", "a folder of a layer") }
         (owner, group, mode) = (status.st_uid, status.st_gid, status.st_mode & 0o7777)
-        // Those of the host and of overlayfs are nothing that a layer says.
+        // Skip attributes of the host and of overlayfs, which are not part of the layer.
         for name in try FolderAttributes.names(of: folder) where !text(name).hasPrefix("trusted.") {
             if text(name) == "security.selinux" { continue }
             var value = [UInt8](repeating: 0, count: Limits.maximumXattrBytes)
@@ -51,7 +51,7 @@ struct FolderAttributes: Hashable {
     }
 }
 
-/// Unpacked layers as overlayfs shows them together, looked at without mounting them.
+/// The merged view of unpacked layers as overlayfs would show it, computed without mounting.
 struct LowerLayers {
     enum Found {
         case folder(FolderAttributes)
@@ -59,14 +59,14 @@ struct LowerLayers {
         case other
     }
 
-    /// Their root folders, the topmost first.
+    /// The layers' root directories, topmost first.
     private let roots: [OpenFile]
 
     init(_ paths: [String]) throws(FileError) {
         roots = try paths.map { path throws(FileError) in try OpenFile(path, O_RDONLY | O_DIRECTORY) }
     }
 
-    /// What is at a path that has no link on its way; nil for nothing.
+    /// The entry at a path whose parents are not symlinks; nil if there is none.
     func find(_ path: some Collection<[UInt8]>) throws -> Found? {
         var merged = roots
         guard let last = Array(path).last else { return try merged.first.map { .folder(try FolderAttributes(of: $0)) } }
@@ -94,7 +94,7 @@ struct LowerLayers {
         for folder in folders {
             guard let status = TreeWriter.status(folder, name) else { continue }
             guard status.st_mode & S_IFMT == S_IFDIR else {
-                // A whiteout, or something that a folder above it hides.
+                // Stop at a whiteout, or at an entry that a directory in a higher layer hides.
                 if !merged.isEmpty || TreeWriter.isWhiteout(folder, name) { break }
                 return TreeWriter.linkTarget(folder, name).map { .link($0) } ?? .other
             }
@@ -105,7 +105,7 @@ struct LowerLayers {
         return merged.isEmpty ? nil : .folders(merged)
     }
 
-    /// Where a link leads, without links on the way; what is not there is taken as it is written.
+    /// Resolves a symlink target to a path without symlinks. Missing components are taken literally.
     func resolve(_ target: [UInt8], from folder: [[UInt8]]) throws -> [[UInt8]] {
         func parts(_ path: [UInt8]) -> [[UInt8]] {
             path.split(separator: UInt8(ascii: "/")).map(Array.init).filter { $0 != Array(".".utf8) }

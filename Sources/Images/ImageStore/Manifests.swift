@@ -39,7 +39,7 @@ public struct ImagePlatform: Codable, Hashable, Sendable, CustomStringConvertibl
         self.variant = variant
     }
 
-    /// What this program was built for.
+    /// The platform that this program was compiled for.
     public static var host: ImagePlatform {
         #if arch(arm64)
             ImagePlatform(architecture: "arm64", variant: "v8")
@@ -50,7 +50,7 @@ public struct ImagePlatform: Codable, Hashable, Sendable, CustomStringConvertibl
 
     public var description: String { "\(os)/\(architecture)" + (variant.map { "/" + $0 } ?? "") }
 
-    /// A variant that one side leaves out matches any.
+    /// A variant omitted on either side matches any.
     func runs(_ other: ImagePlatform) -> Bool {
         os == other.os && architecture == other.architecture
             && (variant == nil || other.variant == nil || variant == other.variant)
@@ -58,7 +58,7 @@ public struct ImagePlatform: Codable, Hashable, Sendable, CustomStringConvertibl
 
     func canRun(_ other: ImagePlatform) -> Bool { runs(other) || runsIn32Bits(other) }
 
-    /// Processors of 64 bits run programs of 32 bits, too: managers send tasks with such images here.
+    /// 64-bit processors also run 32-bit programs, and managers schedule tasks with such images on them.
     func runsIn32Bits(_ other: ImagePlatform) -> Bool {
         os == other.os && ["amd64": "386", "arm64": "arm"][architecture] == other.architecture
     }
@@ -93,7 +93,7 @@ extension ImageManifest {
         schemaVersion = try container.decode(Int.self, forKey: .schemaVersion)
         mediaType = try container.decodeIfPresent(String.self, forKey: .mediaType)
         config = try container.decode(ContentDescriptor.self, forKey: .config)
-        // Docker writes null where there are none.
+        // Docker writes null for an empty list.
         layers = try container.decode([ContentDescriptor]?.self, forKey: .layers) ?? []
     }
 }
@@ -104,8 +104,8 @@ struct ManifestList: Codable, Hashable, Sendable {
     var mediaType: String?
     var manifests: [ContentDescriptor]
 
-    /// What this platform can run, the best first; attestations are of platform `unknown/unknown`. An index among them may have nothing
-    /// for the platform.
+    /// The entries that this platform can run, best first. Attestations have the platform `unknown/unknown`. A nested
+    /// index among them may have no image for the platform.
     func candidates(for platform: ImagePlatform) -> [ContentDescriptor] {
         let images = manifests.filter { !MediaType.isIndex($0.mediaType) }
         let fitting =
@@ -117,9 +117,9 @@ struct ManifestList: Codable, Hashable, Sendable {
         return indexes + [other].compactMap { $0 }
     }
 
-    /// The platform's image, also where it is in an index of the index.
+    /// Finds the platform's image, searching nested indexes too.
     ///
-    /// - Parameter read: a manifest, and what the caller wants to have of it.
+    /// - Parameter read: loads a manifest, and returns it with the value that the caller wants for it.
     func image<Result>(
         for platform: ImagePlatform, depth: Int = 1,
         _ read: (ContentDescriptor) async throws -> (document: ManifestDocument, result: Result)
@@ -136,7 +136,7 @@ struct ManifestList: Codable, Hashable, Sendable {
         return nil
     }
 
-    /// The only image there is, whatever it is for: signatures and the like are of an unknown platform.
+    /// The single image of the index, for any platform. Ignores signatures and the like, whose platform is unknown.
     var onlyImage: ContentDescriptor? {
         let images = manifests.filter { $0.platform?.os != "unknown" }
         return images.count == 1 ? images[0] : nil
@@ -159,7 +159,8 @@ enum ManifestDocument: Hashable, Sendable {
         var config: ContentDescriptor?
     }
 
-    /// Decodes and checks; `contentType` is what the registry said, which counts only where the document is silent.
+    /// Decodes and validates a manifest. The registry's `contentType` is used only if the document declares no media
+    /// type.
     static func decode(_ bytes: [UInt8], contentType: String?) throws(Failure) -> ManifestDocument {
         do {
             let decoder = JSONDecoder()
@@ -215,7 +216,7 @@ enum ManifestDocument: Hashable, Sendable {
     }
 }
 
-/// A decoding error in one line that says where.
+/// A one-line description of a decoding error, with its location.
 struct DecodeProblem: Error, CustomStringConvertible {
     let description: String
 

@@ -1,20 +1,20 @@
 public import Primitives
 
-/// Which proxy leads to registries, read from the environment as Docker's daemon does (Go's `ProxyFromEnvironment`).
+/// The proxy settings for registries, read from the environment as in Docker's daemon (Go's `ProxyFromEnvironment`).
 public struct ProxySettings: Hashable, Sendable {
-    /// An HTTP proxy; what is encrypted goes through it by CONNECT.
+    /// An HTTP proxy. HTTPS is tunneled through it with CONNECT.
     struct Proxy: Hashable, Sendable {
         var host: String
         var port: Int
         var credentials: RegistryCredentials?
     }
 
-    /// Who is asked without one.
+    /// A `NO_PROXY` entry: hosts that are contacted directly.
     fileprivate enum Exception: Hashable, Sendable {
         case everybody
         case network(HostNetwork)
         case address(String, port: Int?)
-        /// Without its own name, only what is below it.
+        /// Matches subdomains, and the domain itself only if `isIncluded`.
         case domain(String, port: Int?, isIncluded: Bool)
     }
 
@@ -25,13 +25,12 @@ public struct ProxySettings: Hashable, Sendable {
     public static let none = ProxySettings()
 
     var isEmpty: Bool { plain == nil && secure == nil }
-    /// Each once.
     var proxies: Set<Proxy> { Set([plain, secure].compactMap { $0 }) }
 
     private init() {}
 
     /// - Parameter environment: `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`, or the same in lower case.
-    /// - Throws: ``Failure`` naming a variable that is no address of an HTTP proxy.
+    /// - Throws: ``Failure`` naming a variable that is not the address of an HTTP proxy.
     public init(environment: (String) -> String?) throws(Failure) {
         func value(_ name: String) -> String {
             [name, name.lowercased()].compactMap(environment).first { !$0.isEmpty } ?? ""
@@ -41,7 +40,7 @@ public struct ProxySettings: Hashable, Sendable {
         exceptions = value("NO_PROXY").split { $0 == "," || $0.isWhitespace }.map { ProxySettings.exception($0) }
     }
 
-    /// For a request to this URL; nil: without one. Nobody's proxy leads to this machine itself.
+    /// The proxy for a URL; nil for a direct connection. Loopback addresses never use a proxy.
     func proxy(for url: String) -> Proxy? {
         let isSecure = url.hasPrefix("https:")
         guard let proxy = isSecure ? secure : plain else { return nil }
@@ -66,7 +65,7 @@ public struct ProxySettings: Hashable, Sendable {
         let (host, port) = split(String(at.map { authority[authority.index(after: $0)...] } ?? authority))
         let usual = parts.count < 2 ? nil : 80
         guard !host.isEmpty, let port = port ?? usual, (1...65_535).contains(port) else {
-            // Without the text, which may have a password.
+            // Omit the value from the error, because it may contain a password.
             throw Failure(.invalidArgument, "\(variable) is not the address of a proxy: give http://HOST:PORT")
         }
         return Proxy(host: host, port: port, credentials: at.map { credentials(authority[..<$0]) })
@@ -104,14 +103,14 @@ public struct ProxySettings: Hashable, Sendable {
             : .domain(host, port: port, isIncluded: true)
     }
 
-    /// The host without brackets.
+    /// Splits host and port, removing the brackets of an IPv6 address.
     private static func split(_ authority: String) -> (host: String, port: Int?) {
         if authority.hasPrefix("[") {
             let rest = authority.drop { $0 != "]" }.dropFirst()
             return (String(authority.dropFirst().prefix { $0 != "]" }), Int(rest.dropFirst()))
         }
         let parts = authority.split(separator: ":", omittingEmptySubsequences: false)
-        // More colons are an address of IPv6.
+        // More than one colon means an IPv6 address.
         return parts.count == 2 ? (String(parts[0]), Int(parts[1])) : (authority, nil)
     }
 }

@@ -1,64 +1,64 @@
 import FoundationEssentials
 import Primitives
 
-/// An image that is whole in the store.
+/// An image that is completely in the store.
 struct StoredImage: Codable, Hashable, Sendable {
-    /// Of the manifest for this platform.
+    /// The platform-specific manifest.
     var manifest: ContentDescriptor
-    /// The image's id, as Docker counts it: the digest of its configuration.
+    /// The configuration, whose digest is the image id as Docker defines it.
     var config: ContentDescriptor
     var layers: [ContentDescriptor]
     var diffIDs: [ContentDigest]
-    /// When it came into the store.
+    /// When the image was added to the store.
     var storedAtNanoseconds: Int64
-    /// The unpacked trees, lowest first, where they are not all the layers' own (``LayerStore/place(_:)``).
+    /// The unpacked trees, lowest first; nil if all are the layers' own (``LayerStore/place(_:)``).
     var trees: [ContentDigest]?
-    /// When a container was last made of it.
+    /// When a container was last created from the image.
     var usedAtNanoseconds: Int64?
-    /// It was built here and is at no registry, although it has names by digest.
+    /// The image was built here and is in no registry, although it has names by digest.
     var isOnlyHere: Bool?
-    /// Of each layer's files (``LayerSizes``); nil until they are counted.
+    /// The total file size of each layer (``LayerSizes``); nil until counted.
     var fileBytes: [Int64]?
-    /// It was given to the cluster, under a name without a registry.
+    /// The image was pushed to the cluster, under a name without a registry.
     var isPushedToCluster: Bool?
-    /// Indexes between the one that a name stands for and the image. Other nodes ask this one for them.
+    /// The nested indexes between a name's index and the image. Other nodes fetch them from this node.
     var innerIndexes: [ContentDigest]?
 
     var size: Int64 { layers.reduce(config.size) { $0 + $1.size } }
 
-    /// The layers to mount, the uppermost first, each once: overlayfs refuses a folder that is given twice.
+    /// The layers to mount, topmost first and without duplicates, because overlayfs rejects a repeated directory.
     ///
-    /// Of a layer that the image has several times the uppermost one counts. Whatever a lower one shows or hides, whiteouts
-    /// in between included, that one shows or hides again.
+    /// A repeated layer keeps its topmost position. There it shows or hides everything that the lower occurrence did,
+    /// regardless of whiteouts in between.
     var layersToMount: [ContentDigest] {
         var seen: Set<ContentDigest> = []
         return (trees ?? diffIDs).reversed().filter { seen.insert($0).inserted }
     }
 
-    /// Whether it is for a platform; nil: whether this machine runs it. Of images that earlier releases stored only this machine's are
-    /// here, and nothing is known.
+    /// Whether the image is for the platform, or with nil, whether this machine can run it. Images stored by earlier
+    /// releases have no recorded platform, and are always for this machine.
     func isFor(_ platform: ImagePlatform?) -> Bool {
         guard let platform else { return manifest.platform.map(ImagePlatform.host.canRun) ?? true }
         return platform.runs(manifest.platform ?? .host)
     }
 }
 
-/// Which names stand for which images: the part of the store that is not addressed by content. A value, no I/O.
+/// Maps names to images: the part of the store that is not content-addressed. A value type without I/O.
 struct ReferenceIndex: Hashable, Sendable {
     struct Entry: Codable, Hashable, Sendable {
-        /// What the registry resolves the name to: an index or the manifest itself.
+        /// The digest that the registry resolves the name to: an index, or the manifest itself.
         var target: ContentDigest
         var manifest: ContentDigest
     }
 
     private(set) var images: [ContentDigest: StoredImage] = [:]
     private(set) var references: [ImageReference: Entry] = [:]
-    /// For the cluster's registry.
+    /// The manifests kept for the cluster's registry.
     private(set) var manifests: [ContentDigest: KeptManifest] = [:]
 
     mutating func add(_ image: StoredImage) { images[image.manifest.digest] = image }
 
-    /// Not saved by itself: what is lost of it by a crash does no harm.
+    /// Does not trigger a save; losing the time in a crash is harmless.
     mutating func noteUse(of manifest: ContentDigest, at time: Timestamp) {
         images[manifest]?.usedAtNanoseconds = time.nanoseconds
     }
@@ -69,12 +69,12 @@ struct ReferenceIndex: Hashable, Sendable {
         }
     }
 
-    /// Whether a registry is known to have it, so that it can be had again.
+    /// Whether a registry is known to have the image, so that it can be pulled again.
     func isAtRegistry(_ manifest: ContentDigest) -> Bool {
         images[manifest]?.isOnlyHere != true && references(to: manifest).contains { $0.digest != nil }
     }
 
-    /// Which other repository of a registry has a layer, by what was pulled from there and pushed there.
+    /// For each layer, another repository of the registry that has it, judging by earlier pulls and pushes.
     func repositories(at registry: String, besides repository: String) -> [ContentDigest: String] {
         var found: [ContentDigest: String] = [:]
         for name in references.keys.sorted()
@@ -85,14 +85,14 @@ struct ReferenceIndex: Hashable, Sendable {
         return found
     }
 
-    /// Whether it was made or loaded here, and nobody else can have it yet.
+    /// Whether the image was built or loaded here, and has not been pushed anywhere.
     func isUnpushed(_ manifest: ContentDigest) -> Bool {
         !isAtRegistry(manifest) && images[manifest]?.isPushedToCluster != true
     }
 
     mutating func noteRegistry(has manifest: ContentDigest) { images[manifest]?.isOnlyHere = nil }
 
-    /// Nothing is named where the image was removed meanwhile.
+    /// Does nothing if the image has been removed in the meantime.
     mutating func set(_ reference: ImageReference, target: ContentDigest, manifest: ContentDigest) {
         set(reference, Entry(target: target, manifest: manifest))
     }
@@ -103,7 +103,8 @@ struct ReferenceIndex: Hashable, Sendable {
 
     /// Gives an image the name that it was pulled by.
     ///
-    /// The digest of an index stays with the image that this machine runs: services' tasks look for it by that.
+    /// The digest of an index keeps referring to the image that this machine can run, because tasks look it up by that
+    /// digest.
     mutating func name(_ image: StoredImage, _ reference: ImageReference, target: ContentDigest) {
         let manifest = image.manifest.digest
         if reference.digest == nil { set(reference, target: target, manifest: manifest) }
@@ -130,7 +131,8 @@ struct ReferenceIndex: Hashable, Sendable {
         references[reference.key].flatMap { images[$0.manifest] }
     }
 
-    /// By config digest (the id) or manifest digest; the first in manifest order where several share a configuration.
+    /// Finds an image by configuration digest (the id) or manifest digest. If several share a configuration, the lowest
+    /// manifest digest wins.
     func image(id: ContentDigest) -> StoredImage? {
         images[id]
             ?? sorted.first {
@@ -138,7 +140,7 @@ struct ReferenceIndex: Hashable, Sendable {
             }
     }
 
-    /// Finds by id, id prefix or reference, in this order of preference: reference, id.
+    /// Finds an image by reference, id or id prefix, in this order.
     func find(_ text: String) throws(Failure) -> StoredImage {
         if let reference = try? ImageReference(parsing: text), let image = image(reference) { return image }
         if let id = ContentDigest(text) ?? ContentDigest(hex: text), let image = image(id: id) { return image }
@@ -150,7 +152,7 @@ struct ReferenceIndex: Hashable, Sendable {
             }
             if let image = found.first { return image }
         }
-        // Word for word: by it Compose knows that it has to pull or build the image.
+        // Keep this exact wording: Compose matches it to decide to pull or build the image.
         throw Failure(.notFound, "No such image: \(text)")
     }
 
@@ -190,7 +192,7 @@ extension ReferenceIndex {
         manifests[digest] = manifest
     }
 
-    /// One that no repository has is gone.
+    /// A manifest that is left in no repository is dropped.
     mutating func remove(_ manifest: ContentDigest, from repository: String) {
         manifests[manifest]?.repositories.remove(repository)
         if manifests[manifest]?.repositories.isEmpty == true { manifests[manifest] = nil }
@@ -200,7 +202,7 @@ extension ReferenceIndex {
         for digest in digests { manifests[digest] = nil }
     }
 
-    /// What these lead to, themselves included.
+    /// The kept manifests reachable from `roots`, including the roots.
     func manifests(below roots: Set<ContentDigest>) -> Set<ContentDigest> {
         var found: Set<ContentDigest> = []
         var rest = Array(roots)
@@ -213,12 +215,12 @@ extension ReferenceIndex {
 }
 
 extension ReferenceIndex {
-    /// Called after every change. Assertions alone look.
+    /// Called after every change. Checks only if assertions are enabled.
     func assertSound() {
         assert(contradiction == nil, "the index of images contradicts itself: \(contradiction ?? "")")
     }
 
-    /// What does not fit together among all images and names; nil while all does.
+    /// Describes an inconsistency among images and names; nil if there is none.
     var contradiction: String? {
         for (digest, image) in images {
             if image.manifest.digest != digest { return "image \(image.manifest.digest) is found as \(digest)" }
@@ -250,11 +252,11 @@ extension ReferenceIndex {
         var version: Int
         var images: [StoredImage]
         var references: [Name]
-        /// Earlier releases know none, and leave them out.
+        /// Earlier releases do not know this field, and omit it.
         var manifests: [KeptManifest]?
     }
 
-    /// The file's bytes: the same for the same value.
+    /// The file's content, encoded deterministically.
     func encoded() throws -> [UInt8] {
         let names = references.keys.sorted().compactMap { key in
             references[key].map { Document.Name(name: key.description, target: $0.target, manifest: $0.manifest) }

@@ -2,13 +2,13 @@ import LinuxSystem
 import NIOSSL
 import Primitives
 
-/// Certificates for single registries, in the files that `docker` has for them: `HOST:PORT/ca.crt` for its authority's, `client.cert` and
-/// `client.key` for what it wants to see of this node.
+/// Per-registry certificates, in Docker's file layout: `HOST:PORT/ca.crt` for the registry's authority, and
+/// `client.cert` and `client.key` for this node's client certificate.
 enum RegistryCertificates {
     static let folder = "/etc/docker/certs.d"
 
-    /// - Parameter registry: as in the names of its images, with its port if they have one.
-    /// - Returns: nil where it has no folder.
+    /// - Parameter registry: the host as it appears in image names, with its port if any.
+    /// - Returns: nil if the registry has no directory.
     /// - Throws: an error that names the file that cannot be used.
     static func read(for registry: String, in folder: String) throws -> TLSConfiguration? {
         let folder = folder + "/" + registry
@@ -18,8 +18,8 @@ enum RegistryCertificates {
         let authorities = try names.filter { $0.hasSuffix(".crt") }.flatMap { name in
             try read(folder + "/" + name, "certificates") { try NIOSSLCertificate.fromPEMFile($0) }
         }
-        // In addition to the machine's own. A file for each: of further certificates in one, swift-nio-ssl does not read what they are
-        // trusted for.
+        // Trusted in addition to the system's roots. One file each, because swift-nio-ssl reads the trust settings only
+        // of the first certificate in a file.
         tls.additionalTrustRoots = try authorities.map { authority in
             .file(try TrustedAuthorities.file([authority]) { (try $0.toDERBytes(), $0.notValidAfter) })
         }
@@ -47,14 +47,14 @@ enum RegistryCertificates {
 }
 
 extension RegistryError {
-    /// What is wrong with a certificate, where a person can mend it.
+    /// A certificate problem that the user can fix.
     enum CertificateFault: Hashable {
-        /// The registry's.
+        /// The registry's certificate is not trusted.
         case unknownAuthority
-        /// The one that this node shows it, or does not have.
+        /// The registry rejects this node's client certificate, or requires one.
         case refused
 
-        /// - Parameter error: BoringSSL's, which has names for it in its text only.
+        /// - Parameter error: a BoringSSL error, which names the problem only in its description.
         init?(_ error: any Error) {
             let text = "\(error)"
             if text.contains("CERTIFICATE_VERIFY_FAILED") {

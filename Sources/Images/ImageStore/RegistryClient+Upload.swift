@@ -6,7 +6,7 @@ import Primitives
 /// How a blob came into a repository.
 enum BlobUpload: Hashable, Sendable {
     case wasThere, sent
-    /// The registry has taken it from another repository.
+    /// The registry mounted the blob from another repository.
     case mounted(from: String)
 }
 
@@ -45,8 +45,8 @@ extension RegistryClient {
         }
     }
 
-    /// Begins an upload, or spares it: a registry that has the blob in the source repository answers 201 (distribution spec, "Mounting a
-    /// blob from another repository").
+    /// Starts an upload, or avoids it: a registry that has the blob in the source repository responds with 201
+    /// (distribution spec, "Mounting a blob from another repository").
     private func begin(
         _ request: RegistryRequest, of blob: ContentDigest, from source: String?, to target: Target
     ) async throws -> HTTPClientResponse {
@@ -54,7 +54,7 @@ extension RegistryClient {
             var mount = request
             mount.location += "?mount=\(percentEncoded("\(blob)"))&from=\(percentEncoded(source))"
             mount.source = source
-            // The account may not read there, or the registry cannot do it: the blob is sent.
+            // If the account cannot read the source, or the registry cannot mount, upload the blob instead.
             do { return try await send(mount, to: target, accepting: [201, 202]) } catch is RegistryError {}
         }
         return try await send(request, to: target, accepting: [202])

@@ -7,26 +7,26 @@ import NIOPosix
 import Primitives
 import Synchronization
 
-/// How often and how long a request is tried again.
+/// The number of attempts and the backoff for registry requests.
 struct RetryPolicy: Sendable {
     var attempts = Limits.registryAttempts
     var firstDelay = Duration.milliseconds(Limits.firstRetryDelayMilliseconds)
 
-    /// Doubling, with jitter so that the nodes of a cluster do not come back at once.
+    /// Exponential backoff, with jitter so that the nodes of a cluster do not retry simultaneously.
     func delay(after attempt: Int) -> Duration {
         let factor = 1 << min(attempt, 20)
         let delay = min(firstDelay * factor, .milliseconds(Limits.maximumRetryDelayMilliseconds))
         return delay * Double.random(in: 0.75...1.25)
     }
 
-    /// As long as the registry asks for, at least; nil where that is too long to wait for.
+    /// The backoff, but at least the delay that the registry asks for; nil if that is too long.
     func delay(after attempt: Int, asked: Duration?) -> Duration? {
         guard let asked else { return delay(after: attempt) }
         return asked > Limits.maximumRetryAfter ? nil : max(asked, delay(after: attempt))
     }
 }
 
-/// One request below a registry's `/v2/`, or of a location that the registry gave.
+/// A request to a path under a registry's `/v2/`, or to a location that the registry returned.
 struct RegistryRequest: Sendable {
     enum Content: Sendable {
         case none
@@ -39,7 +39,7 @@ struct RegistryRequest: Sendable {
     var location: String
     var headers: [(String, String)] = []
     var content = Content.none
-    /// What the token must allow: `pull` or `pull,push`; empty: nothing, it only says who asks.
+    /// The actions that the token must allow: `pull` or `pull,push`. If empty, the token only authenticates.
     var actions = "pull"
     /// Another repository that the token must allow to pull from.
     var source: String?
@@ -48,12 +48,12 @@ struct RegistryRequest: Sendable {
 
 /// The client side of the OCI distribution protocol, for all registries.
 final class RegistryClient: Sendable {
-    /// A repository and who asks.
+    /// A repository and the credentials for it.
     struct Target: Hashable, Sendable {
         var registry: String
         var repository: String
         var credentials: RegistryCredentials?
-        /// Other nodes, which are asked in the registry's place.
+        /// Other nodes to ask instead of the registry.
         var origin: PeerOrigin?
 
         init(_ reference: ImageReference, _ credentials: RegistryCredentials?) {
@@ -62,7 +62,7 @@ final class RegistryClient: Sendable {
             self.credentials = credentials
         }
 
-        /// Docker Hub's API is not at the name that references have.
+        /// Docker Hub's API host differs from the name used in references.
         var host: String { registry == "docker.io" ? "registry-1.docker.io" : registry }
     }
 
@@ -71,7 +71,7 @@ final class RegistryClient: Sendable {
         var actions: String
         var source: String?
 
-        /// As the registry writes it in its challenge, if it does.
+        /// The token scope, in the format that a registry's challenge would use.
         var scope: String {
             guard !actions.isEmpty else { return "" }
             return "repository:\(target.repository):\(actions)" + (source.map { " repository:\($0):pull" } ?? "")
@@ -99,9 +99,10 @@ final class RegistryClient: Sendable {
 
     func shutdown() async throws { try await transport.shutdown() }
 
-    /// Runs `body` until it succeeds, fails for good, or has failed too often in a row without `progress` growing.
+    /// Runs `body` until it succeeds, fails permanently, or has failed too often in a row without `progress`
+    /// increasing.
     ///
-    /// - Parameter deadline: why it failed is said before.
+    /// - Parameter deadline: no retry starts after it; the last error is thrown instead.
     func retrying<Value: Sendable>(
         progress: () -> Int64 = { 0 }, until deadline: ContinuousClock.Instant? = nil, _ body: () async throws -> Value
     ) async throws -> Value {
@@ -158,7 +159,7 @@ final class RegistryClient: Sendable {
         return response
     }
 
-    /// Makes a location that the registry gave usable: it may be relative.
+    /// Whether a location from the registry is a full URL; it may also be relative.
     static func isAbsolute(_ location: String) -> Bool {
         location.hasPrefix("http://") || location.hasPrefix("https://")
     }
@@ -175,7 +176,7 @@ final class RegistryClient: Sendable {
         var message = HTTPClientRequest(url: url)
         message.method = request.method
         for (name, value) in request.headers { message.headers.add(name: name, value: value) }
-        // An upload location may be another host's, signed by itself: our token is none of its business.
+        // An upload location may be a presigned URL on another host, which must not get our token.
         if let authorization, url.hasPrefix(base + "/") {
             message.headers.add(name: "Authorization", value: authorization)
         }
@@ -187,8 +188,8 @@ final class RegistryClient: Sendable {
         return try await transport.execute(message, timeout: request.timeout)
     }
 
-    /// HTTPS, unless the registry is listed and has nothing but plain HTTP: asked until one of them answers, then remembered. A registry
-    /// that leads from one to the other must not get an account in clear text.
+    /// Uses HTTPS, unless the registry is listed as insecure and serves only HTTP. Probes until one scheme responds,
+    /// then caches it. A registry that redirects from HTTP to HTTPS must not get credentials in clear text.
     private func baseURL(of host: String) async throws -> String {
         guard await transport.isInsecure(host) else { return "https://" + host }
         if let known = state.withLock({ $0.baseURLs[host] }) { return known }
@@ -279,7 +280,8 @@ final class RegistryClient: Sendable {
         return (token, answer?.expiresIn ?? Limits.defaultTokenLifetimeSeconds)
     }
 
-    /// With a token for the account by OAuth 2 (distribution's "OAuth2 token authentication"), else by the older way.
+    /// Uses OAuth 2 for an identity token (distribution's "OAuth2 token authentication"), otherwise the older GET
+    /// request.
     private static func tokenRequest(
         _ realm: String, service: String?, scope: String, _ credentials: RegistryCredentials?
     ) -> HTTPClientRequest {

@@ -1,8 +1,8 @@
 public import Primitives
 
-/// The registries that may be spoken to without TLS, or with a certificate nobody vouches for.
+/// The registries that may be contacted without TLS, or with an unverified certificate.
 ///
-/// Loopback (127.0.0.0/8, ::1, localhost) always is one.
+/// Loopback (127.0.0.0/8, ::1, localhost) is always included.
 public struct InsecureRegistries: Hashable, Sendable {
     private var hosts: Set<String> = []
     private var networks: [HostNetwork] = []
@@ -34,7 +34,7 @@ public struct InsecureRegistries: Hashable, Sendable {
         IPv4Address(address)?.bytes[0] == 127 || address == "::1" || networks.contains { $0.contains(address) }
     }
 
-    /// Whether it matters which addresses a name has.
+    /// Whether any networks are listed, so that host names must be resolved.
     var hasNetworks: Bool { !networks.isEmpty }
 
     /// The host without brackets and port.
@@ -56,21 +56,21 @@ public struct RegistryCredentials: Hashable, Sendable {
 }
 
 extension RegistryCredentials {
-    /// What Docker's credential helpers give in place of a name where the registry knows the account by a token.
+    /// The user name that Docker's credential helpers return for an identity token.
     private static let tokenUser = "<token>"
     private static let bearerUser = "<bearer>"
 
-    /// An account that is known by a token, for which the registry's token server gives others.
+    /// An identity token, which the registry's token server exchanges for access tokens.
     public init(identityToken: String) { self.init(username: Self.tokenUser, password: identityToken) }
 
-    /// A token that the registry itself takes.
+    /// A bearer token that is sent directly to the registry.
     public init(registryToken: String) { self.init(username: Self.bearerUser, password: registryToken) }
 
     var identityToken: String? { username == Self.tokenUser ? password : nil }
     var registryToken: String? { username == Self.bearerUser ? password : nil }
 }
 
-/// What a registry's 401 asks for (RFC 9110 section 11.6.1; distribution token spec).
+/// The challenge in a registry's 401 response (RFC 9110 section 11.6.1; distribution token spec).
 enum AuthenticationChallenge: Hashable, Sendable {
     case basic
     case bearer(realm: String, service: String?, scope: String?)

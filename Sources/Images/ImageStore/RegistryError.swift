@@ -6,25 +6,25 @@ import NIOPosix
 import NIOSSL
 import Primitives
 
-/// What went wrong between us and a registry, and whether the same request may succeed in a moment.
+/// An error in talking to a registry, and whether a retry may succeed.
 struct RegistryError: Error, CustomStringConvertible {
     var code: Failure.Code
     var description: String
     var isTransient: Bool
-    /// What the person can do, if more than reading the reason.
+    /// A hint for the user, if the reason alone is not enough.
     var advice: String?
-    /// When the registry wants to be asked again.
+    /// The delay that the registry requests before a retry.
     var retryAfter: Duration?
-    /// Nobody has said who asks, and the registry does not let just anybody do it.
+    /// No credentials were given, and the registry denies anonymous access.
     var lacksAccount = false
     var certificateFault: CertificateFault?
 
-    /// For people: which image, which registry, why.
+    /// The user-facing error, naming the image, the registry and the reason.
     func failure(_ verb: String, _ reference: ImageReference) -> Failure {
         var advice = advice
         if lacksAccount {
             let host = reference.registry == "docker.io" ? "" : " " + reference.registry
-            // Registries do not tell what is not there from what not everybody may see.
+            // Registries do not distinguish a missing image from a private one.
             advice = "log in with `swarmctl login\(host)`" + (verb == "push" ? "" : ", or check that the image exists")
         }
         if let fault = certificateFault { advice = fault.advice(for: reference.registry) }
@@ -47,7 +47,7 @@ extension RegistryError {
         var message: String?
     }
 
-    /// An answer that is not the expected one (distribution spec, error codes).
+    /// The error for an unexpected response status (distribution spec, error codes).
     init(status: UInt, body: [UInt8], hasCredentials: Bool) {
         let parsed = try? JSONDecoder().decode(Body.self, from: Data(body))
         let item = parsed?.errors?.first
@@ -73,7 +73,7 @@ extension RegistryError {
         }
     }
 
-    /// Notes what `Retry-After` says (RFC 9110 section 10.2.3): seconds, or a time.
+    /// Parses `Retry-After` (RFC 9110 section 10.2.3), which holds seconds or a date.
     mutating func note(retryAfter text: String?, now: Timestamp) {
         guard let text, isTransient else { return }
         if let seconds = Int64(text) {
@@ -92,7 +92,7 @@ extension RegistryError {
         }
     }
 
-    /// A connection that could not be made, or broke.
+    /// The error for a connection that failed or broke.
     init(transport error: any Error) {
         code = .unavailable
         isTransient = true

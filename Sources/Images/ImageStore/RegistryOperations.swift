@@ -15,7 +15,7 @@ struct FetchedManifest: Sendable {
 extension RegistryClient {
     private static let acceptedManifests = [("Accept", MediaType.manifests.joined(separator: ", "))]
 
-    /// The digest that a tag stands for now: HEAD, or GET where the registry does not say it in the header.
+    /// The current digest of a tag. Uses HEAD, and falls back to GET if the registry sends no digest header.
     func resolve(
         _ reference: ImageReference, _ credentials: RegistryCredentials?, within patience: Duration
     ) async throws -> ContentDigest {
@@ -45,7 +45,7 @@ extension RegistryClient {
             do {
                 response = try await send(request, to: target, accepting: [200])
             } catch let error as RegistryError where error.code != .unavailable {
-                // The answer to HEAD has no body: let GET say why.
+                // A HEAD response has no body, so let GET report the reason.
                 return nil
             }
             return response.headers.first(name: "docker-content-digest").flatMap { ContentDigest($0) }
@@ -54,7 +54,7 @@ extension RegistryClient {
         return try await manifest(name, of: target).digest
     }
 
-    /// What an image runs on: each platform of its index, or that of its configuration.
+    /// The platforms of an image: all those of its index, or the one in its configuration.
     func platforms(of reference: ImageReference, _ credentials: RegistryCredentials?) async throws -> [ImagePlatform] {
         let target = Target(reference, credentials)
         switch try await manifest(reference.manifestName, of: target).document {
@@ -101,7 +101,7 @@ extension RegistryClient {
         }
     }
 
-    /// What any server has at a URL.
+    /// Downloads a URL from any server.
     func download(_ url: String) async throws -> HTTPClientResponse.Body {
         guard Self.isAbsolute(url) else {
             throw Failure(.invalidArgument, "\"\(url)\" is not a URL that begins with http:// or https://")
@@ -145,14 +145,15 @@ extension RegistryClient {
         return tags
     }
 
-    /// `</v2/NAME/tags/list?n=2&last=b>; rel="next"`, or the same as an URL of the registry; nil for a place elsewhere.
+    /// Parses the next page from a link such as `</v2/NAME/tags/list?n=2&last=b>; rel="next"`, or an absolute URL of
+    /// the registry. Nil for another host.
     private static func next(_ link: String?, of target: Target) -> String? {
         guard let link, link.hasPrefix("<"), link.contains("next"), let end = link.firstIndex(of: ">") else {
             return nil
         }
         let place = String(link[..<end].dropFirst())
         guard isAbsolute(place) else { return place.hasPrefix("/") ? place : nil }
-        // A registry behind a proxy may not know its own scheme and port: it is asked where it was found.
+        // A registry behind a proxy may not know its own scheme and port, so keep only the path.
         let rest = place.drop { $0 != ":" }.dropFirst("://".count)
         let authority = rest.prefix { $0 != "/" }
         let hosts = [String(authority), target.host].map { InsecureRegistries.host(of: $0).lowercased() }
@@ -168,7 +169,7 @@ extension RegistryClient {
         }
     }
 
-    /// Fetches by tag or digest; what was asked for by digest has it, or `dataLoss` is thrown.
+    /// Fetches a manifest by tag or digest. Throws `dataLoss` if it does not match a requested digest.
     func manifest(_ name: String, of target: Target) async throws -> FetchedManifest {
         try await retrying {
             let request = RegistryRequest(
@@ -191,7 +192,7 @@ extension RegistryClient {
         }
     }
 
-    /// Writes the blob into `writer`, going on where a broken connection stopped.
+    /// Writes the blob into `writer`, resuming after a broken connection.
     func blob(
         _ descriptor: ContentDescriptor, of target: Target, into writer: BlobWriter,
         progress: @Sendable (Int64) -> Void
@@ -246,14 +247,14 @@ extension RegistryClient {
                 if pendingBytes >= Limits.fileChunkBytes { try await flush() }
             }
         } catch {
-            // What came before the break is kept: the next attempt asks for the rest.
+            // Keep the bytes received so far; the next attempt requests the rest.
             if !pending.isEmpty, !(error is Failure) { try await flush() }
             throw error
         }
         if !pending.isEmpty { try await flush() }
     }
 
-    /// Stores the manifest under its tag, last of all, since registries check that its blobs are there.
+    /// Stores the manifest under its tag. Call it last, because registries check that its blobs exist.
     func putManifest(_ bytes: [UInt8], mediaType: String, name: String, to target: Target) async throws {
         try await retrying {
             var request = RegistryRequest(method: .PUT, location: "/v2/\(target.repository)/manifests/\(name)")

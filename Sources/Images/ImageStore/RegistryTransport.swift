@@ -5,7 +5,7 @@ import NIOPosix
 import NIOSSL
 import Synchronization
 
-/// Carries requests to registries: with their certificates checked or not, and through a proxy or not.
+/// Sends requests to registries, choosing the certificate verification and the proxy per host.
 final class RegistryTransport: Sendable {
     private struct Way: Hashable {
         var proxy: ProxySettings.Proxy?
@@ -17,9 +17,9 @@ final class RegistryTransport: Sendable {
     private let clients: [Way: HTTPClient]
     private let certificateFolder: String
     private let pool: NIOThreadPool
-    /// By name and port: whether an address of the name is in one of the networks that need no certificate.
+    /// Caches, by host and port, whether the host has an address in an insecure network.
     private let insecureNames = Mutex<[String: (isInsecure: Bool, until: ContinuousClock.Instant)]>([:])
-    /// By name and port. People replace the files of a running node.
+    /// Cached by host and port. Entries expire, because users replace the files on a running node.
     private let certificates = Mutex<[String: (tls: TLSConfiguration?, until: ContinuousClock.Instant)]>([:])
 
     init(
@@ -30,7 +30,7 @@ final class RegistryTransport: Sendable {
         self.insecure = insecure
         self.proxies = proxies
         self.pool = pool
-        // A redirect may lead to a host that has another way.
+        // With proxies, redirects are followed manually, because the new host may need a different client.
         let follows = proxies.isEmpty
         var clients: [Way: HTTPClient] = [:]
         for proxy in [nil] + proxies.proxies.map(Optional.init) {
@@ -55,7 +55,8 @@ final class RegistryTransport: Sendable {
                 host: proxy.host, port: proxy.port,
                 authorization: proxy.credentials.map { .basic(username: $0.username, password: $0.password) })
         }
-        // The client above retries and says why; the pool's own retries would hide a refused connection for 10 s.
+        // `RegistryClient` retries and reports the reason. The pool's own retries would hide a refused connection for
+        // 10 s.
         configuration.connectionPool.retryConnectionEstablishment = false
         return HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
     }
@@ -64,7 +65,7 @@ final class RegistryTransport: Sendable {
         for client in clients.values { try await client.shutdown().get() }
     }
 
-    /// As `HTTPClient` does it, with each host reached in its own way.
+    /// Like `HTTPClient.execute`, but with the proxy and TLS settings of each host.
     func execute(_ message: HTTPClientRequest, timeout: TimeAmount) async throws -> HTTPClientResponse {
         var message = message
         message.headers.replaceOrAdd(name: "User-Agent", value: "swarm")
@@ -80,7 +81,7 @@ final class RegistryTransport: Sendable {
         }
     }
 
-    /// What a redirect asks for; nil where the answer is none, or the request is not to be made again.
+    /// The request that follows a redirect; nil if the response is no redirect, or the request must not be repeated.
     private static func next(_ message: HTTPClientRequest, after response: HTTPClientResponse) -> HTTPClientRequest? {
         guard let location = response.headers.first(name: "location") else { return nil }
         let isRead = message.method == .GET || message.method == .HEAD
@@ -92,7 +93,7 @@ final class RegistryTransport: Sendable {
         let origin = RegistryTransport.origin(of: message.url)
         var next = message
         next.url = RegistryClient.isAbsolute(location) ? location : origin + location
-        // Whoever is led elsewhere is not to show there who it is here.
+        // Do not send credentials to another origin.
         if RegistryTransport.origin(of: next.url) != origin { next.headers.remove(name: "Authorization") }
         return next
     }
@@ -103,7 +104,7 @@ final class RegistryTransport: Sendable {
         return scheme + "://" + url.dropFirst(scheme.count + 3).prefix { !"/?#".contains($0) }
     }
 
-    /// Networks are compared with the addresses of a name, as Docker does.
+    /// Matches the insecure networks against the host's resolved addresses, as Docker does.
     func isInsecure(_ authority: String) async -> Bool {
         if insecure.contains(authority) { return true }
         guard insecure.hasNetworks else { return false }
@@ -112,17 +113,17 @@ final class RegistryTransport: Sendable {
             HostAddresses.find(InsecureRegistries.host(of: authority))
         }
         let isInsecure = addresses?.contains { insecure.contains(address: $0) } ?? false
-        // Also of a name that nobody knows: to ask for it may take seconds.
+        // Cache failed lookups too, because they may take seconds.
         let until = ContinuousClock.Instant.now + .seconds(Limits.addressLifetimeSeconds)
         insecureNames.withLock { $0[authority] = (isInsecure, until) }
         return isInsecure
     }
 
-    /// Certificates are not checked for listed registries only.
+    /// Certificate verification is disabled only for registries listed as insecure.
     private func way(to url: String) async throws -> (HTTPClient, TLSConfiguration?) {
         let authority = String(url.drop { $0 != ":" }.dropFirst(3).prefix { $0 != "/" && $0 != "?" })
         let proxy = proxies.proxy(for: url)
-        // What is behind a proxy has names that this machine may not know.
+        // This machine may be unable to resolve names behind a proxy.
         let isTrusting = proxy == nil ? await isInsecure(authority) : insecure.contains(authority)
         let way = Way(proxy: proxy, isTrusting: isTrusting)
         guard let client = clients[way] else { throw HTTPClientError.invalidURL }
@@ -132,7 +133,7 @@ final class RegistryTransport: Sendable {
     }
 
     private func certificates(for authority: String) async throws -> TLSConfiguration? {
-        // Most registries have none, and are not to wait for a thread.
+        // Most registries have no certificate directory, and should not wait for a pool thread.
         guard Files.exists(certificateFolder + "/" + authority) else { return nil }
         if let known = certificates.withLock({ $0[authority] }), known.until > .now { return known.tls }
         let folder = certificateFolder

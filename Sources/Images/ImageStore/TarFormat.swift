@@ -1,15 +1,15 @@
 import CArchive
 import Glibc
 
-/// How members are written in a tar archive: as POSIX has it, with an extended header where the old one has no room.
+/// Encodes tar entries in POSIX format, with a pax extended header for values that do not fit ustar.
 ///
-/// Names are written as the bytes they are.
+/// Names are written as raw bytes.
 package enum TarFormat {
     package static let blockBytes = 512
-    /// Stands behind the last member.
+    /// The end-of-archive marker.
     package static let end = [UInt8](repeating: 0, count: 2 * blockBytes)
 
-    /// What stands before a member's content.
+    /// The header blocks that precede an entry's content.
     package static func header(of entry: TarEntry) -> [UInt8] {
         var header = Header()
         var records: [UInt8] = []
@@ -39,14 +39,14 @@ package enum TarFormat {
             records += record("mtime", decimal(entry.modified.tv_sec))
         }
         header.setKind(entry.kind)
-        // A key ends at its first equals sign (pax(1)): what has one in its name cannot be written.
+        // A key ends at its first equals sign (pax(1)), so attribute names that contain one cannot be written.
         for (name, value) in entry.xattrs where !name.contains(CChar(UInt8(ascii: "="))) {
             records += record("SCHILY.xattr." + text(name), value)
         }
         return extendedHeader(records) + header.finished()
     }
 
-    /// The zeros between a content of this size and the next header.
+    /// The number of zero bytes between content of this size and the next header.
     package static func padding(after size: Int64) -> Int {
         (blockBytes - Int(size % Int64(blockBytes))) % blockBytes
     }
@@ -56,9 +56,9 @@ package enum TarFormat {
         if case .file = entry.kind { entry.size } else { 0 }
     }
 
-    /// A path for the two fields of a header, of 155 and 100 bytes, which a slash separates; nil where it does not fit.
+    /// Splits a path at a slash into the header's prefix (155 bytes) and name (100 bytes); nil if it does not fit.
     private static func split(_ path: [UInt8]) -> (prefix: ArraySlice<UInt8>, name: ArraySlice<UInt8>)? {
-        // The old header does not say what its bytes beyond ASCII mean.
+        // ustar does not define an encoding for non-ASCII bytes.
         guard path.allSatisfy({ $0 < 128 }) else { return nil }
         if path.count <= 100 { return ([], path[...]) }
         guard path.count <= 256 else { return nil }
@@ -77,7 +77,7 @@ package enum TarFormat {
 
     private static func decimal(_ number: some BinaryInteger) -> [UInt8] { Array(String(number).utf8) }
 
-    /// A member of its own that is about the next one; empty where there is nothing to say.
+    /// A pax header entry that applies to the next entry; empty if there are no records.
     private static func extendedHeader(_ records: [UInt8]) -> [UInt8] {
         guard !records.isEmpty else { return [] }
         var header = Header()
@@ -102,7 +102,7 @@ private struct Header {
         bytes.replaceSubrange(offset..<(offset + min(text.count, room)), with: text.prefix(room))
     }
 
-    /// Writes an octal number with zeros before it; false where it has more digits, and zeros stand there.
+    /// Writes a zero-padded octal number. If it does not fit, writes zeros and returns false.
     @discardableResult
     mutating func put(_ number: UInt64, at offset: Int, digits: Int) -> Bool {
         let text = String(number, radix: 8)
@@ -127,7 +127,7 @@ private struct Header {
 
     mutating func setKind(_ type: UInt8) { bytes[156] = type }
 
-    /// With its checksum, which counts its own place as blanks.
+    /// Returns the block with its checksum, for which the checksum field counts as spaces.
     func finished() -> [UInt8] {
         var result = self
         result.put(Array("        ".utf8), at: 148, 8)

@@ -2,13 +2,13 @@ import CArchive
 import Glibc
 import Primitives
 
-/// Writes files below one open folder and nowhere else.
+/// Writes files under one open directory, and never outside it.
 ///
-/// Every component is opened relative to its parent's descriptor with O_NOFOLLOW, so that nothing leads out, whatever is swapped
-/// meanwhile. Symbolic links on the way are followed by name, as for a program whose root this folder is. The folders of the last path
-/// stay open, since archives go depth first.
+/// Each component is opened relative to its parent's descriptor with O_NOFOLLOW, so no path can escape, even if entries
+/// are swapped concurrently. Symlinks are resolved manually, with this directory as the root. The directories of the
+/// last path stay open, because archives are ordered depth first.
 struct TreeWriter {
-    /// A folder, and where it lies without links on the way.
+    /// An open directory and its path, with symlinks resolved.
     private struct Place {
         var path: [[UInt8]]
         var folder: OpenFile
@@ -16,7 +16,7 @@ struct TreeWriter {
 
     private let top: Place
     private var open: [(name: [UInt8], place: Place)] = []
-    /// Folders that were made for what is in them.
+    /// Directories that were created only as parents of other entries.
     private(set) var implied = ImpliedFolders(bytesMax: Limits.maximumFolderTimesBytes)
 
     var root: OpenFile { top.folder }
@@ -25,7 +25,7 @@ struct TreeWriter {
         top = Place(path: [], folder: root)
     }
 
-    /// Splits a path of an archive; leading slashes and `.` are dropped, `..` is refused.
+    /// Splits a path from an archive. Drops leading slashes and `.`, and rejects `..`.
     static func components(of path: [UInt8]) throws -> [[UInt8]] {
         guard path.count <= Limits.maximumPathBytes else {
             throw Failure(.invalidArgument, "a path in the archive is longer than \(Limits.maximumPathBytes) bytes")
@@ -42,12 +42,12 @@ struct TreeWriter {
         return parts
     }
 
-    /// The folder of these components; missing ones are made (0755, as tar does) if `creating`.
+    /// Opens the directory at this path. If `creating`, missing directories are created with mode 0755, as in tar.
     mutating func folder(_ components: ArraySlice<[UInt8]>, creating: Bool = true) throws -> OpenFile {
         try place(components, creating: creating).folder
     }
 
-    /// Says that the archive has this folder itself.
+    /// Records that the archive has an explicit entry for this directory.
     mutating func name(folder components: ArraySlice<[UInt8]>) throws {
         implied.remove(try place(components, creating: false).path)
     }
@@ -67,12 +67,13 @@ struct TreeWriter {
         return open.last?.place ?? top
     }
 
-    /// One name further.
+    /// Descends by one component.
     private mutating func step(
         _ place: Place, _ component: [UInt8], creating: Bool, _ hops: inout Int
     ) throws -> Place {
         let (parent, name, path) = (place.folder, nullTerminated(component), place.path + [component])
-        // By way of links a path leads further down than it is long: whoever removes the folder goes all the way.
+        // Through symlinks a path can reach a depth greater than its number of components, and removal must recurse
+        // that deep.
         guard path.count <= Limits.maximumPathDepthComponents else {
             throw Failure(
                 .invalidArgument, "\(Self.name(component)): a folder with more than \(path.count - 1) above it")
@@ -106,7 +107,7 @@ struct TreeWriter {
         return place
     }
 
-    /// The root is above itself, as everywhere.
+    /// The root is its own parent.
     private func parent(of place: Place) throws -> Place {
         let path = Array(place.path.dropLast())
         var folder = top.folder
@@ -114,7 +115,7 @@ struct TreeWriter {
         return Place(path: path, folder: folder)
     }
 
-    /// Nil where there is none, or something else: a symbolic link is ELOOP or ENOTDIR, depending on the kernel.
+    /// Nil if the entry is missing or not a directory. A symlink gives ELOOP or ENOTDIR, depending on the kernel.
     private static func openFolder(in parent: OpenFile, _ name: [CChar]) throws(FileError) -> OpenFile? {
         let descriptor = openat(parent.descriptor, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW)
         if descriptor >= 0 { return OpenFile(owning: descriptor) }
@@ -122,9 +123,10 @@ struct TreeWriter {
         return nil
     }
 
-    /// Makes the folder unless it is there; whatever else has the name makes way.
+    /// Creates the directory unless it exists, replacing any other entry of that name.
     ///
-    /// Over a whiteout of the same layer it becomes opaque: what lower layers have below it stays hidden.
+    /// If it replaces a whiteout of the same layer, it becomes opaque, so that the content of lower layers stays
+    /// hidden.
     func makeFolder(in parent: OpenFile, _ name: [CChar]) throws {
         if try Self.makeNewFolder(in: parent, name) { return }
         let replacesWhiteout = Self.isWhiteout(parent, name)
@@ -134,7 +136,7 @@ struct TreeWriter {
         if replacesWhiteout { try Self.makeOpaque(OpenFile(in: parent, name, O_RDONLY | O_DIRECTORY)) }
     }
 
-    /// False where the name is taken. The mode is set again, as mkdir takes off the process' umask.
+    /// Returns false if the name exists. Sets the mode again, because mkdir applies the umask.
     private static func makeNewFolder(in parent: OpenFile, _ name: [CChar]) throws(FileError) -> Bool {
         guard mkdirat(parent.descriptor, name, 0o755) == 0 else {
             if errno == EEXIST { return false }
@@ -149,19 +151,19 @@ struct TreeWriter {
         return fstatat(parent.descriptor, name, &status, AT_SYMLINK_NOFOLLOW) == 0 ? status : nil
     }
 
-    /// Where a symbolic link leads; nil for anything else.
+    /// The target of a symlink; nil for any other entry.
     static func linkTarget(_ parent: OpenFile, _ name: [CChar]) -> [UInt8]? {
         var buffer = [CChar](repeating: 0, count: Limits.maximumPathBytes)
         let count = readlinkat(parent.descriptor, name, &buffer, buffer.count)
         return count < 0 ? nil : buffer.prefix(count).map { UInt8(bitPattern: $0) }
     }
 
-    /// overlayfs' mark of a removed name: a character device 0/0 (kernel, Documentation/filesystems/overlayfs.rst).
+    /// An overlayfs whiteout is a character device 0/0 (kernel, Documentation/filesystems/overlayfs.rst).
     static func isWhiteout(_ parent: OpenFile, _ name: [CChar]) -> Bool {
         status(parent, name).map { $0.st_mode & S_IFMT == S_IFCHR && $0.st_rdev == 0 } ?? false
     }
 
-    /// overlayfs' mark of a folder that hides what lower layers have in it.
+    /// Marks a directory as opaque for overlayfs, which hides its content in lower layers.
     static func makeOpaque(_ folder: OpenFile) throws(FileError) {
         guard fsetxattr(folder.descriptor, "trusted.overlay.opaque", "y", 1, 0) == 0 else {
             throw FileError("set trusted.overlay.opaque on", "a folder of the layer")

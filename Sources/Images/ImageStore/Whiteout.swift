@@ -1,19 +1,19 @@
 import Primitives
 
-/// What a member of a layer's archive says of the layers below, by its name (OCI image spec, "Whiteouts").
+/// A whiteout in a layer's archive, recognized by its name (OCI image spec, "Whiteouts").
 enum Whiteout {
-    /// They have nothing in the folder that the member is in.
+    /// Hides all content of the containing directory in lower layers.
     case folder
-    /// They have nothing under this name.
+    /// Hides this name in lower layers.
     case name([UInt8])
-    /// Of AUFS' own, which means nothing to others.
+    /// AUFS metadata, which is ignored.
     case other
 
     private static let prefix = Array(".wh.".utf8)
     private static let opaque = Array(".wh..wh..opq".utf8)
     private static let reserved = Array(".wh..wh.".utf8)
 
-    /// Nil for the name of a file.
+    /// Nil for an ordinary name.
     init?(_ name: [UInt8]) throws(Failure) {
         guard name.starts(with: Self.prefix) else { return nil }
         if name == Self.opaque {

@@ -1,20 +1,21 @@
 import CArchive
 import Glibc
 
-/// The on-disk format of EROFS as far as layers need it: one device, nothing compressed (Linux, Documentation/filesystems/erofs.rst).
+/// The subset of the EROFS on-disk format that layers need: one device, no compression (Linux,
+/// Documentation/filesystems/erofs.rst).
 ///
-/// Blocks have 4 KiB, and numbers are little-endian. An inode's number is its place, counted in slots of 32 bytes from the beginning of the
-/// image. What fills no block of a file's content can stand behind its inode, in the same block.
+/// Blocks are 4 KiB, and numbers are little-endian. An inode's number is its offset in the image, in 32-byte slots. The
+/// tail of a file that does not fill a block can be stored inline after its inode, in the same block.
 enum Erofs {
     static let blockBytes = 4_096
     static let slotBytes = 32
     static let inodeBytes = 64
     static let superblockOffset = 1_024
-    /// The root's inode follows the superblock, which has 16 bits for its number.
+    /// The root inode directly follows the superblock, whose field for its number has only 16 bits.
     static let rootOffset = superblockOffset + 128
     static let linksOffset = 44
 
-    /// As a folder's entries tell it.
+    /// The file type in a directory entry.
     enum FileType: UInt8 {
         case file = 1
         case folder = 2
@@ -24,24 +25,24 @@ enum Erofs {
         case link = 7
     }
 
-    /// What an inode says beside its content.
+    /// The metadata of an inode.
     struct Attributes {
-        /// With the type.
+        /// Includes the file type.
         var mode: mode_t
         var owner: uid_t = 0
         var group: gid_t = 0
         var modified = timespec()
-        /// As ``xattrs(_:)`` has encoded them.
+        /// Encoded by ``xattrs(_:)``.
         var xattrs: [UInt8] = []
 
         var bytes: Int { Erofs.inodeBytes + xattrs.count }
     }
 
-    /// Where a file's content is.
+    /// The location of a file's content.
     enum Content {
-        /// In blocks alone, if there is any.
+        /// All content, if any, is in blocks.
         case blocks(first: UInt32)
-        /// The rest, which fills no block, stands behind the inode.
+        /// The tail, which does not fill a block, is inline after the inode.
         case withRest(first: UInt32)
         case device(UInt32)
     }
@@ -56,13 +57,13 @@ enum Erofs {
             }
         var bytes = LittleEndianBytes(capacity: attributes.bytes)
         bytes.add(isExtended | layout << 1)
-        // The header counts as one, with all that it has in it.
+        // The size of the xattrs in 4-byte units, with the whole header counting as one.
         bytes.add(UInt16(attributes.xattrs.isEmpty ? 0 : (attributes.xattrs.count - xattrHeaderBytes) / 4 + 1))
         bytes.add(UInt16(truncatingIfNeeded: attributes.mode))
         bytes.add(UInt16(0))
         bytes.add(UInt64(size))
         bytes.add(place)
-        // Its number of 32 bits, which nobody reads.
+        // The 32-bit inode number, which is not used.
         bytes.add(UInt32(0))
         bytes.add(attributes.owner)
         bytes.add(attributes.group)
@@ -73,7 +74,7 @@ enum Erofs {
         return bytes.bytes + attributes.xattrs
     }
 
-    /// As the kernel packs a device's numbers into 32 bits; nil for one that Linux does not have.
+    /// Packs a device number into 32 bits as the kernel does; nil if it is out of Linux's range.
     static func device(major: UInt32, minor: UInt32) -> UInt32? {
         major < 1 << 12 && minor < 1 << 20 ? minor & 0xff | major << 8 | (minor & ~0xff) << 12 : nil
     }
@@ -83,7 +84,7 @@ enum Erofs {
     private static let xattrHeaderBytes = 12
     private static let prefixes: [(text: String, number: UInt8)] = [("user.", 1), ("trusted.", 4), ("security.", 6)]
 
-    /// Nil where the format has no place for one of them.
+    /// Nil if the format cannot represent one of the attributes.
     static func xattrs(_ xattrs: some Collection<(name: String, value: [UInt8])>) -> [UInt8]? {
         guard !xattrs.isEmpty else { return [] }
         var bytes = LittleEndianBytes(capacity: 64)
@@ -102,12 +103,12 @@ enum Erofs {
         return (bytes.bytes.count - xattrHeaderBytes) / 4 < UInt16.max ? bytes.bytes : nil
     }
 
-    // MARK: Folders
+    // MARK: Directories
 
-    /// What a folder's entry takes beside its name.
+    /// Size of a directory entry without its name.
     static let entryBytes = 12
 
-    /// One block of a folder, or the rest of one: entries in the order of their names, then the names.
+    /// Encodes one directory block or tail: the entries sorted by name, then the names.
     static func entries(_ entries: some Collection<(name: [UInt8], inode: UInt64, type: FileType)>) -> [UInt8] {
         var bytes = LittleEndianBytes(capacity: blockBytes)
         var nameOffset = entries.count * entryBytes
@@ -122,23 +123,23 @@ enum Erofs {
         return bytes.bytes
     }
 
-    // MARK: The whole
+    // MARK: Superblock
 
-    /// - Parameter id: tells the image from others; overlayfs wants to know.
+    /// - Parameter id: the file system's UUID, which overlayfs needs to tell images apart.
     static func superblock(inodes: Int, blocks: UInt32, id: [UInt8]) -> [UInt8] {
         var bytes = LittleEndianBytes(capacity: 128)
         bytes.add(UInt32(0xe0f5_e1e2))
-        // No checksum, and no feature that a kernel would have to know; the times are those of the last change.
+        // No checksum, and no feature that a kernel must support. The flag marks inode times as modification times.
         bytes.add(UInt32(0))
         bytes.add(UInt32(2))
         bytes.add(UInt8(blockBytes.trailingZeroBitCount))
         bytes.add(UInt8(0))
         bytes.add(UInt16(rootOffset / slotBytes))
         bytes.add(UInt64(inodes))
-        // When it was made.
+        // Build time.
         bytes.add(zeros: 12)
         bytes.add(blocks)
-        // Inodes are counted from block 0, and no attributes are shared.
+        // Inode numbers count from block 0, and there are no shared xattrs.
         bytes.add(zeros: 8)
         bytes.bytes += id.prefix(16)
         bytes.add(zeros: 128 - bytes.bytes.count)
@@ -146,7 +147,7 @@ enum Erofs {
     }
 }
 
-/// Numbers one after the other.
+/// A buffer to which little-endian numbers are appended.
 private struct LittleEndianBytes {
     var bytes: [UInt8] = []
 

@@ -1,11 +1,12 @@
 import Glibc
 import Primitives
 
-/// Writes an EROFS image front to back: the content of files as it comes, their inodes between it, the folders at the end.
+/// Writes an EROFS image sequentially: file content as it arrives, inodes in between, and directories at the end.
 ///
-/// Used on one thread.
+/// Not thread-safe.
 final class ErofsWriter {
-    /// Where inodes get their places in a stretch of the image: none lies across two blocks, unless it has more than one itself.
+    /// Allocates inode offsets in a region of the image. No inode crosses a block boundary, unless it is larger than a
+    /// block.
     private struct Places {
         var end = 0
 
@@ -17,7 +18,7 @@ final class ErofsWriter {
         }
     }
 
-    /// Bytes that are written with one call, from some place on.
+    /// A buffer of contiguous bytes, written at `offset` with one call.
     private struct Stretch {
         var offset = 0
         var bytes: [UInt8] = []
@@ -29,7 +30,7 @@ final class ErofsWriter {
     private let file: OpenFile
     private let path: String
     private var space = DiskSpace()
-    /// The first that nobody has. The first one of all is the superblock's and the root's.
+    /// The next free block. Block 0 holds the superblock and the root inode.
     private var nextBlock: UInt32 = 1
     private var content = Stretch()
     private var inodes = Stretch()
@@ -43,21 +44,21 @@ final class ErofsWriter {
 
     // MARK: Files
 
-    /// - Parameter body: gives the content in order; holes are left out.
-    /// - Returns: the inode's number.
+    /// - Parameter body: supplies the content in order, omitting holes.
+    /// - Returns: the inode number.
     func addFile(
         _ attributes: Erofs.Attributes, size: Int,
         _ body: ((UnsafeRawBufferPointer, Int64) throws -> Void) throws -> Void
     ) throws -> UInt64 {
         var restBytes = size % Erofs.blockBytes
-        // What takes more than half of a block would leave as much of another one empty.
+        // Do not inline more than half a block, which could leave as much of another block unused.
         if restBytes > Erofs.blockBytes / 2 || attributes.bytes > Erofs.blockBytes / 2 { restBytes = 0 }
         let first = try takeBlocks(blocks(size - restBytes))
         let start = Int(first) * Erofs.blockBytes
         var rest = [UInt8](repeating: 0, count: restBytes)
         var position = 0
         try body { bytes, offset in
-            // A sparse map may say anything. What is odd about it is left to others.
+            // A sparse map is untrusted. Leave irregular ones to the directory unpacker.
             guard offset >= position, offset <= size, bytes.count <= size - Int(offset) else {
                 throw LayerImager.Unsuitable()
             }
@@ -80,7 +81,7 @@ final class ErofsWriter {
         try add(Erofs.inode(attributes, .device(number), size: 0), [])
     }
 
-    /// How many names an inode has, where that is not one.
+    /// Sets the link count of an inode, which is one by default.
     func setLinks(_ count: Int, of inode: UInt64) throws {
         try writeInodes()
         try withUnsafeBytes(of: UInt32(count).littleEndian) { bytes in
@@ -125,7 +126,7 @@ final class ErofsWriter {
 
     // MARK: Bytes
 
-    /// Small pieces that follow each other are written together.
+    /// Coalesces small adjacent writes.
     private func write(_ bytes: UnsafeRawBufferPointer, at offset: Int) throws {
         let gap = offset - content.end
         if !(0..<Erofs.blockBytes).contains(gap) || bytes.count >= Limits.largePieceBytes
@@ -155,13 +156,13 @@ final class ErofsWriter {
 
 private func blocks(_ bytes: Int) -> Int { (bytes + Erofs.blockBytes - 1) / Erofs.blockBytes }
 
-// MARK: Folders
+// MARK: Directories
 
 extension ErofsWriter {
-    /// A folder with all that is in it.
+    /// A directory with its entries.
     struct Folder {
         enum Entry {
-            /// By its position among the folders.
+            /// An index into the list of directories.
             case folder(Int)
             case inode(UInt64, Erofs.FileType)
         }
@@ -171,21 +172,22 @@ extension ErofsWriter {
         var entries: [(name: [UInt8], entry: Entry)] = []
     }
 
-    /// Where a folder gets to. That has to be known of all before the first is written: their entries name each other's places.
+    /// The layout of a directory. All layouts must be known before the first is written, because entries refer to other
+    /// directories by offset.
     private struct Plan {
-        /// Which entries are in which block.
+        /// The range of entries in each block.
         private(set) var parts: [Range<Int>] = []
         private(set) var size: Int
-        /// The last part stands behind the inode.
+        /// Whether the last part is inline after the inode.
         let hasRest: Bool
-        /// In bytes from the beginning of the image.
+        /// The inode's byte offset in the image.
         var place = Erofs.rootOffset
         var firstBlock: UInt32 = 0
 
         var blocks: Int { hasRest ? parts.count - 1 : parts.count }
         var restBytes: Int { hasRest ? size % Erofs.blockBytes : 0 }
 
-        /// - Parameter room: for the inode with what is behind it.
+        /// - Parameter room: the space available for the inode and its inline data.
         init(_ folder: Folder, room: Int) {
             var (start, bytes) = (0, 0)
             for (index, entry) in folder.entries.enumerated() {
@@ -202,9 +204,9 @@ extension ErofsWriter {
         }
     }
 
-    /// Writes the folders, the root first, and what makes an image of it all.
+    /// Writes the directories and the superblock. The first of `folders` is the root.
     ///
-    /// - Parameter id: 16 bytes that no other image has.
+    /// - Parameter id: 16 bytes that are unique to this image.
     func finish(_ folders: [Folder], id: [UInt8]) throws {
         try writeInodes()
         var folders = folders
@@ -243,7 +245,7 @@ extension ErofsWriter {
         return plans
     }
 
-    /// Writes a folder's blocks; returns its inode with what is behind it.
+    /// Writes a directory's blocks, and returns its inode with the inline data.
     private func write(_ folder: Folder, _ plan: Plan, _ plans: [Plan]) throws -> [UInt8] {
         var links = 0
         let parts = plan.parts.map { part in
@@ -252,7 +254,8 @@ extension ErofsWriter {
                     switch entry {
                     case .inode(let number, let type): return (name, number, type)
                     case .folder(let position):
-                        // Its own two names are among them; what is in it has one for it each.
+                        // The link count equals the number of directory entries: `.` and `..` stand for its own two
+                        // names, and each subdirectory links back once.
                         links += 1
                         return (name, UInt64(plans[position].place / Erofs.slotBytes), .folder)
                     }

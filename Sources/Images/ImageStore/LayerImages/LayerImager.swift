@@ -1,23 +1,24 @@
 import Glibc
 import Primitives
 
-/// Makes an EROFS image of a layer while its archive passes: no file is made but the image. The result is what ``LayerUnpacker`` unpacks.
+/// Converts a layer's tar stream directly into an EROFS image, without creating its files. The content equals what
+/// ``LayerUnpacker`` unpacks.
 struct LayerImager {
-    /// An image cannot have what the layer has, or would depend on the layers below: a folder can do it.
+    /// The layer must be unpacked into a directory: an image cannot represent it, or would depend on the layers below.
     struct Unsuitable: Error {}
 
     private let writer: ErofsWriter
     private var tree = LayerTree()
-    /// Those that have had several names.
+    /// Link counts of the inodes that were hard link targets.
     private var linked: [UInt64: Int] = [:]
-    /// Of files and links.
+    /// Total size of files and symlinks.
     private var bytes: Int64 = 0
 
     private init(_ writer: ErofsWriter) {
         self.writer = writer
     }
 
-    /// Blocks. Returns the digest of the uncompressed archive, and what is in its files and links.
+    /// Blocks. Returns the digest of the uncompressed archive, and the total size of its files and symlinks.
     static func write(
         _ source: DecompressedBytes, to file: OpenFile, path: String
     ) throws -> (diffID: ContentDigest, bytes: Int64) {
@@ -33,7 +34,7 @@ struct LayerImager {
 
     private mutating func add(_ entry: TarEntry, from tar: TarReader) throws {
         let path = try TreeWriter.components(of: entry.path)
-        // Of nobody: the kernel would not let such a file be changed.
+        // Id -1 is invalid: the kernel would not allow such a file to be modified.
         guard entry.owner != .max, entry.group != .max else { throw Unsuitable() }
         guard let name = path.last else {
             if case .directory = entry.kind { try describe(0, as: entry) }
@@ -58,7 +59,7 @@ struct LayerImager {
         case .fifo: try addDevice(entry, .pipe, type: S_IFIFO, 0, in: folder, name)
         case .device(let type, let major, let minor):
             guard let number = Erofs.device(major: major, minor: minor) else { throw Unsuitable() }
-            // Some archives have whiteouts as overlayfs has them.
+            // Some archives contain whiteouts in overlayfs format.
             if type == S_IFCHR, number == 0 { return try tree.put(.whiteout, in: folder, name) }
             try addDevice(
                 entry, type == S_IFBLK ? .blockDevice : .characterDevice, type: type, number, in: folder, name)
@@ -75,14 +76,15 @@ struct LayerImager {
             xattrs: xattrs)
     }
 
-    /// What the kernel would look at before it takes it is left to it.
+    /// Attributes that the kernel would validate when they are set make the layer unsuitable, so that the kernel does
+    /// validate them.
     private static func xattrs(of entry: TarEntry) throws(Unsuitable) -> [(name: String, value: [UInt8])] {
         var result: [(name: String, value: [UInt8])] = []
         for (name, value) in entry.xattrs {
             let name = text(name)
             guard LayerUnpacker.isAllowed(name) else { continue }
             guard name.hasPrefix("user.") || Capabilities.isKnown(name, value) else { throw Unsuitable() }
-            // The last one of a name counts.
+            // The last value for a name wins.
             result.removeAll { $0.name == name }
             result.append((name, value))
         }
@@ -90,7 +92,7 @@ struct LayerImager {
     }
 
     private enum Capabilities {
-        /// Of a file, as all programs write them: the second version, with 20 bytes (linux/capability.h).
+        /// Whether these are file capabilities in the usual format: version 2, 20 bytes (linux/capability.h).
         static func isKnown(_ name: String, _ value: [UInt8]) -> Bool {
             name == "security.capability" && value.count == 20 && value[3] == 2 && value[1] == 0 && value[2] == 0
                 && value[0] <= 1
@@ -129,14 +131,14 @@ struct LayerImager {
         case .folder, .whiteout: throw Unsuitable()
         }
         try tree.put(node, in: folder, name)
-        // What made way may have had it.
+        // The entry that was just replaced may have contained the link target.
         guard tree[source, last] != nil else { throw Unsuitable() }
     }
 
-    // MARK: The end
+    // MARK: Finishing
 
     private mutating func finish(_ diffID: ContentDigest) throws {
-        // Folders that were replaced are in no other one: what is left gets new positions, those above first.
+        // Replaced directories are unreachable. Renumber the remaining ones, parents first.
         var order = [0]
         var positions = [0: 0]
         var next = 0
@@ -144,7 +146,7 @@ struct LayerImager {
             let inner = tree.folders[order[next]].nodes.values.compactMap { node -> Int? in
                 if case .folder(let inner) = node { inner } else { nil }
             }
-            // As they came: the same archive gives the same image.
+            // Keep the archive's order, so that the same archive gives the same image.
             for inner in inner.sorted() {
                 positions[inner] = order.count
                 order.append(inner)

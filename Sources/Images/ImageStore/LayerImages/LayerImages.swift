@@ -2,18 +2,18 @@ import CArchive
 import Glibc
 import Primitives
 
-/// Layers as images of a file system, `layer-images/<hex>`, each in place of a folder with all of the layer's files.
+/// Layers stored as file system images in `layer-images/<hex>`, instead of as directories of files.
 ///
-/// They stand beside `layers/`, where releases without them see nothing of them. Every method blocks.
+/// They are outside `layers/`, so that releases without this feature do not see them. Every method blocks.
 final class LayerImages: Sendable {
     private let folder: String
     private let mounts: LayerMounts?
-    /// Those that are here, and that this kernel cannot show.
+    /// Existing images that this kernel cannot mount.
     let unusable: Set<ContentDigest>
     private static let mountsName = "mounts"
     private static let temporaryPrefix = ".new-"
 
-    /// - Parameter isWanted: else only those that are here already are used.
+    /// - Parameter isWanted: if false, only existing images are used.
     init(folder: String, isWanted: Bool) throws {
         self.folder = folder
         guard isWanted || Files.exists(folder) else {
@@ -40,12 +40,12 @@ final class LayerImages: Sendable {
             })
     }
 
-    /// Whether layers can become images here.
+    /// Whether this machine can mount layer images.
     var arePossible: Bool { mounts != nil }
 
     private func path(_ diffID: ContentDigest) -> String { "\(folder)/\(diffID.hex)" }
 
-    /// Where the kernel shows the files of a layer; nil where it has no image.
+    /// The path at which a layer's image is mounted; nil if the layer has no image.
     func tree(_ diffID: ContentDigest) -> String? { mounts?.path(diffID) }
 
     func diffIDs() throws(FileError) -> [ContentDigest] {
@@ -56,16 +56,17 @@ final class LayerImages: Sendable {
         try Files.names(in: folder).compactMap(ContentDigest.init(hex:))
     }
 
-    /// What an image takes on the disk.
+    /// The disk usage of a layer's image.
     func bytes(of diffID: ContentDigest) throws(FileError) -> Int64 {
         var status = stat()
         guard stat(path(diffID), &status) == 0 else { throw FileError("stat", path(diffID)) }
         return Int64(status.st_blocks) * 512
     }
 
-    /// Makes an image of a layer; the disk need not have it yet. Returns what is in its files and links.
+    /// Creates a layer's image without syncing it. Returns the total size of its files and symlinks.
     ///
-    /// - Throws: ``LayerImager/Unsuitable`` for a layer that has to become a folder, `dataLoss` for another layer than the expected one.
+    /// - Throws: ``LayerImager/Unsuitable`` if the layer must be unpacked into a directory; `dataLoss` if it is not the
+    ///   expected layer.
     func add(_ bytes: DecompressedBytes, expecting expected: ContentDigest) throws -> Int64 {
         guard let mounts else { throw LayerImager.Unsuitable() }
         let temporary = "\(folder)/\(Self.temporaryPrefix)\(String(UInt64.random(in: 0 ... .max), radix: 36))"
@@ -91,12 +92,12 @@ final class LayerImages: Sendable {
         return size
     }
 
-    /// Absence is success. Containers keep what they have.
+    /// A missing image is not an error. Containers keep their existing mounts.
     func remove(_ diffID: ContentDigest) throws(FileError) {
         mounts?.release(diffID)
         guard unlink(path(diffID)) == 0 || errno == ENOENT else { throw FileError("remove", path(diffID)) }
     }
 
-    /// Nothing is mounted any more for this process.
+    /// Releases all mounts of this process.
     func close() { mounts?.close() }
 }

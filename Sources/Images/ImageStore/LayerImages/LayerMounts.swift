@@ -3,14 +3,15 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Where the files of layers' images are found: a path for each, by which overlays get them as they get folders.
+/// The mounts of layer images. Each has a path that overlayfs can use like a directory.
 final class LayerMounts: Sendable {
-    /// How the kernel shows an image.
+    /// The method of mounting an image.
     enum Way: CaseIterable, Sendable {
-        /// In no tree (fsmount(2)): no list of mounts has it, and it ends with this process, and in containers with them. The path is a
-        /// link to the mount's descriptor in /proc. Takes Linux 6.15, whose overlays have such mounts below them.
+        /// A detached mount (fsmount(2)). It appears in no mount table, and lasts only as long as this process or a
+        /// container uses it. The path is a symlink to the mount's descriptor in /proc. Requires Linux 6.15, whose
+        /// overlayfs accepts such mounts as lower layers.
         case hidden
-        /// By a loop device, at the path itself.
+        /// A loop device mounted at the path.
         case loopDevice
     }
 
@@ -18,7 +19,7 @@ final class LayerMounts: Sendable {
     private let way: Way
     private let roots = Mutex<[ContentDigest: OpenFile]>([:])
 
-    /// - Parameter folder: has nothing else in it. What an earlier process has left there goes.
+    /// - Parameter folder: used exclusively for these mounts. Leftovers of an earlier process are removed.
     init(_ way: Way, in folder: String) throws {
         self.folder = folder
         self.way = way
@@ -26,25 +27,26 @@ final class LayerMounts: Sendable {
         try Files.makeFolder(folder)
         guard way == .loopDevice else { return }
         do throws(Errno) {
-            // One mount to take away at the end; what is below it no other namespace follows.
+            // A single parent mount can be detached at the end. It is private, so its submounts do not propagate to
+            // other namespaces.
             try MountTree.add("swarm-layers", at: folder, fileSystem: "tmpfs", [], data: "mode=700")
             try MountTree.add(nil, at: folder, fileSystem: nil, .private, data: "")
         } catch { throw Failure(.failedPrecondition, "cannot mount a folder for layers at \(folder): \(error)") }
     }
 
     static func clear(_ folder: String) throws(FileError) {
-        // With all that is on it. Containers keep what they have.
+        // Detaches all submounts too. Containers keep their existing mounts.
         while (try? MountTree.detach(folder)) != nil {}
         try Files.removeTree(folder)
     }
 
-    /// Containers keep what they have.
+    /// Containers keep their existing mounts.
     func close() {
         roots.withLock { $0 = [:] }
         try? LayerMounts.clear(folder)
     }
 
-    /// Where the files of a layer are; nil where its image is not mounted.
+    /// The path of a layer's files; nil if its image is not mounted.
     func path(_ layer: ContentDigest) -> String? { roots.withLock { $0[layer] == nil ? nil : place(layer) } }
 
     private func place(_ layer: ContentDigest) -> String { "\(folder)/\(layer.hex)" }
@@ -60,7 +62,7 @@ final class LayerMounts: Sendable {
         guard roots.withLock({ $0.removeValue(forKey: layer) }) != nil else { return }
         let place = place(layer)
         if way == .loopDevice { try? MountTree.detach(place) }
-        // A link, or an empty folder.
+        // The path is a symlink or an empty directory.
         if unlink(place) != 0 { rmdir(place) }
     }
 
@@ -80,11 +82,11 @@ final class LayerMounts: Sendable {
         }
     }
 
-    // MARK: What this kernel can do
+    // MARK: Kernel support
 
-    /// The best way that works here; nil where containers cannot have images of layers. Blocks.
+    /// The best mount method that works on this machine; nil if containers cannot use layer images. Blocks.
     ///
-    /// - Parameter place: where nothing is yet, on the layers' file system.
+    /// - Parameter place: an unused path on the layers' file system.
     static func bestWay(tryingAt place: String) -> Way? {
         defer { try? Files.removeTree(place) }
         do {
@@ -92,15 +94,15 @@ final class LayerMounts: Sendable {
             let image = place + "/image"
             let empty = ErofsWriter.Folder(attributes: .init(mode: S_IFDIR | 0o755), parent: 0)
             try ErofsWriter(OpenFile(image, O_RDWR | O_CREAT), path: image).finish([empty], id: [UInt8](1...16))
-            // Kernels that lack a way refuse its first call already.
+            // A kernel without support for a method fails at its first system call.
             return Way.allCases.first { way in (try? works(way, image, at: place)) ?? false }
         } catch { return nil }
     }
 
-    /// Tried on a thread with a mount namespace of its own, which ends with it.
+    /// Probes on a thread with its own mount namespace, which is destroyed when the thread exits.
     static func works(_ way: Way, _ image: String, at place: String) throws(Errno) -> Bool {
         let trial = try Trial()
-        // As swarmd has it, and containers in their own namespaces.
+        // As in real use: swarmd creates the mount, and a container uses it in another namespace.
         let hidden = way == .hidden ? try mount(image, way, at: "\(place)/\(way)") : nil
         try SystemThread.start(name: "layer trial") {
             do throws(Errno) {

@@ -1,37 +1,38 @@
 import Glibc
 import Primitives
 
-/// What a layer has in it while its archive is read: the folders, and the places of all else in the image. A value, no I/O.
+/// The directory tree of a layer while its archive is read, with the inode numbers of all other entries. A value type
+/// without I/O.
 struct LayerTree {
     enum Node {
         case folder(Int)
         case file(UInt64, Erofs.FileType)
         case link(UInt64, target: [UInt8])
-        /// Hides what lower layers have under the name.
+        /// Hides the name in lower layers.
         case whiteout
     }
 
     struct Folder {
         var parent: Int
-        /// How many are above it.
+        /// The number of ancestors.
         var depth = 0
         var nodes: [[UInt8]: Node] = [:]
         var attributes = Erofs.Attributes(mode: S_IFDIR | 0o755)
         var xattrs: [String: [UInt8]] = [:]
-        /// Hides what lower layers have in it.
+        /// Hides the directory's content in lower layers.
         var isOpaque = false
     }
 
     /// The root is the first one.
     private(set) var folders = [Folder(parent: 0)]
-    /// What all of it takes in memory, about.
+    /// Estimated memory use of the tree.
     private var bytes = 0
-    /// Of a node beside its name and what it tells.
+    /// Memory per node, excluding its name and payload.
     private static let nodeBytes = 100
 
-    /// The folder at a path; symbolic links on the way are followed as for a program whose root this layer is.
+    /// The directory at a path. Symlinks are followed with this layer as the root.
     ///
-    /// - Throws: ``LayerImager/Unsuitable`` where the layer does not say itself what a folder on the way is like.
+    /// - Throws: ``LayerImager/Unsuitable`` if the layer has no entry of its own for a directory on the path.
     func folder(_ path: some Sequence<[UInt8]>) throws(LayerImager.Unsuitable) -> Int {
         var hops = 0
         var place = 0
@@ -56,8 +57,9 @@ struct LayerTree {
 
     subscript(folder: Int, name: [UInt8]) -> Node? { folders[folder].nodes[name] }
 
-    /// - Parameter more: what is kept beside the name.
-    /// - Throws: ``LayerImager/Unsuitable`` for a name that no file system has, and where the layer takes too much memory.
+    /// - Parameter more: the bytes stored in addition to the name.
+    /// - Throws: ``LayerImager/Unsuitable`` if the name is too long for a file system, or the tree exceeds its memory
+    ///   limit.
     private mutating func count(_ name: [UInt8], _ more: Int = 0) throws(LayerImager.Unsuitable) {
         bytes += name.count + more + Self.nodeBytes
         guard name.count <= Limits.maximumFileNameBytes, bytes <= Limits.maximumTreeBytes else {
@@ -65,20 +67,20 @@ struct LayerTree {
         }
     }
 
-    /// Whatever has the name makes way.
+    /// Replaces any entry with the same name.
     mutating func put(_ node: Node, in folder: Int, _ name: [UInt8]) throws(LayerImager.Unsuitable) {
         if case .link(_, let target) = node { try count(name, target.count) } else { try count(name) }
         remove(folder, name)
         folders[folder].nodes[name] = node
     }
 
-    /// A folder that is there stays with what it has. Over a whiteout of the same layer it is made opaque.
+    /// An existing directory keeps its content. One that replaces a whiteout of the same layer becomes opaque.
     mutating func makeFolder(in folder: Int, _ name: [UInt8]) throws(LayerImager.Unsuitable) -> Int {
         let before = folders[folder].nodes[name]
         if case .folder(let known) = before { return known }
         try count(name, MemoryLayout<Folder>.size)
         var made = Folder(parent: folder, depth: folders[folder].depth + 1)
-        // By way of links a path leads further down than it is long.
+        // Through symlinks a path can reach a depth greater than its number of components.
         guard made.depth <= Limits.maximumPathDepthComponents else { throw LayerImager.Unsuitable() }
         if case .whiteout = before { made.isOpaque = true }
         folders.append(made)
@@ -98,7 +100,7 @@ struct LayerTree {
 
     mutating func makeOpaque(_ folder: Int) { folders[folder].isOpaque = true }
 
-    /// A whiteout is about lower layers: what this one has under the name stays, a folder without their content.
+    /// A whiteout affects only lower layers. This layer's own entry stays, and becomes opaque if it is a directory.
     mutating func hide(_ name: [UInt8], in folder: Int) throws(LayerImager.Unsuitable) {
         switch folders[folder].nodes[name] {
         case .folder(let inner): makeOpaque(inner)
@@ -109,7 +111,7 @@ struct LayerTree {
         }
     }
 
-    /// With all that is in it: a later name of a file in there must not be found.
+    /// Removes recursively, so that a later hard link cannot find a removed file.
     private mutating func remove(_ folder: Int, _ name: [UInt8]) {
         guard case .folder(let inner)? = folders[folder].nodes.removeValue(forKey: name) else { return }
         for name in Array(folders[inner].nodes.keys) { remove(inner, name) }

@@ -2,27 +2,27 @@ public import NIOCore
 
 /// Other nodes of the cluster, which may have images that this one lacks.
 public protocol ImagePeers: Sendable {
-    /// Nil where nothing is known of the image, or nobody can be asked.
+    /// Nil if the image is unknown, or the cluster cannot be queried.
     func find(_ image: ImageReference) async -> FoundImage?
 
-    /// A part of a blob: as many bytes as ``ImagePeerLimits/readBytes``, or fewer at its end.
+    /// Reads ``ImagePeerLimits/readBytes`` bytes of a blob, or fewer at its end.
     ///
-    /// - Throws: ``Failure`` `notFound` where the node has no such blob.
+    /// - Throws: ``Failure`` `notFound` if the node does not have the blob.
     func read(_ blob: ContentDigest, at offset: Int64, from holder: ImageHolder) async throws -> ByteBuffer
 }
 
 public enum ImagePeerLimits {
-    /// Asked of another node at once.
+    /// Size of one read from another node.
     public static let readBytes = Limits.peerReadBytes
 }
 
-/// What the cluster knows of an image.
+/// The cluster's information about an image.
 public struct FoundImage: Hashable, Sendable {
-    /// Of its manifest, or of the index that a service is pinned to.
+    /// The digest of the manifest, or of the index that a service is pinned to.
     public var digest: ContentDigest
-    /// It was pushed to the cluster: no registry needs to have it.
+    /// The image was pushed to the cluster, so it may not exist in any registry.
     public var isOfCluster: Bool
-    /// Who may have it; asked one after the other.
+    /// The nodes that may have the image, tried in order.
     public var holders: [ImageHolder]
 
     public init(digest: ContentDigest, isOfCluster: Bool, holders: [ImageHolder]) {

@@ -2,19 +2,19 @@ import Glibc
 import NIOPosix
 import Primitives
 
-/// What nodes take from each other.
+/// Image transfer between nodes.
 extension LocalImages {
-    /// From now on these are asked, too.
+    /// Enables other nodes as a source of images.
     public func ask(_ peers: any ImagePeers) { self.peers = peers }
 
-    /// What was pushed to the cluster comes from there; all else from its registry, and where that is away or has it no more, from nodes that
-    /// have it.
+    /// Fetches images that were pushed to the cluster from its nodes, and all others from their registry. Falls back to
+    /// other nodes if the registry is unreachable or no longer has the image.
     func fetch(
         _ reference: ImageReference, _ platform: ImagePlatform?, _ credentials: RegistryCredentials?, _ hub: ProgressHub
     ) async throws -> ImageSummary {
         let registry = RegistryClient.Target(reference, credentials)
         guard let peers else { return try await performPull(reference, platform, from: registry, hub) }
-        // A name without a registry may be the cluster's own.
+        // A name without a registry may refer to an image of the cluster.
         let known = reference.registry == "docker.io" ? await peers.find(reference) : nil
         var refusal: (any Error)?
         if let known, known.isOfCluster {
@@ -43,13 +43,13 @@ extension LocalImages {
         }
     }
 
-    /// Not a registry that refuses somebody: its word counts.
+    /// Whether the registry is unreachable or lacks the image. A denial of access is final, and is not bypassed.
     private static func isAway(_ error: any Error) -> Bool {
         guard let error = error as? RegistryError else { return false }
         return error.code == .unavailable || error.code == .notFound
     }
 
-    /// Docker Hub cannot know of an image that was made here.
+    /// Adds a hint to Docker Hub errors, because the image may have been built in this cluster.
     private static func advising(_ error: any Error, _ reference: ImageReference) -> any Error {
         guard var error = error as? RegistryError, reference.registry == "docker.io" else { return error }
         let push = "if it was made in this cluster, `swarmctl push` it on a manager"
@@ -69,7 +69,7 @@ extension LocalImages {
         _ hub: ProgressHub
     ) async throws -> ImageSummary {
         let pinned = reference.pinned(to: image.digest)
-        // It may be here and have lost this name.
+        // The image may already be stored without this name.
         if let stored = index.images[image.digest], platform == nil || stored.isFor(platform) {
             index.set(pinned, target: image.digest, manifest: image.digest)
         } else {
@@ -86,9 +86,10 @@ extension LocalImages {
         return try await summary(of: stored)
     }
 
-    /// Gives an image the name by which services' tasks look for it, though no registry has it. It stays until somebody removes it.
+    /// Adds the name by digest under which tasks look for the image, although no registry has it. It stays until it is
+    /// removed explicitly.
     ///
-    /// - Parameter digest: of its manifest.
+    /// - Parameter digest: the digest of the image's manifest.
     public func pin(_ reference: ImageReference, to digest: ContentDigest) async throws {
         try await keepOnDisk(digest)
         guard var image = index.images[digest] else {
@@ -101,7 +102,7 @@ extension LocalImages {
         try await save()
     }
 
-    /// A manifest, a configuration or a layer of an image that is here as a whole, for another node.
+    /// Opens a manifest, configuration or layer of a complete local image for another node.
     ///
     /// - Throws: ``Failure`` with code `notFound`; `resourceExhausted` for an image that this disk has no room for.
     public func open(_ blob: ContentDigest, at offset: Int64) async throws -> OpenBlob {
@@ -111,7 +112,7 @@ extension LocalImages {
         guard offset >= 0, index.needed.blobs.contains(blob) else {
             throw Failure(.notFound, "this node has no image with \(blob)")
         }
-        // Others take it for a copy, which is to outlive this machine's power.
+        // Other nodes count this as a replica, so it must survive a power loss.
         if let image = index.images[blob] {
             do { try await settle(for: image) } catch  where FileError.isDiskFull(error) {
                 throw Failure(.resourceExhausted, "\(error)")
@@ -121,12 +122,12 @@ extension LocalImages {
     }
 }
 
-/// A blob that is read once, from where it was opened.
+/// An open blob that is read once, from the offset at which it was opened.
 public struct OpenBlob: Sendable {
     let file: OpenFile
     let path: String
 
-    /// Not on the store's own threads, which may all be unpacking for a while.
+    /// Does not use the store's own threads, which may all be busy unpacking.
     static func open(_ path: String, at offset: Int64) async throws -> OpenBlob {
         try await NIOThreadPool.singleton.runIfActive {
             let file = try OpenFile(path, O_RDONLY)
@@ -135,7 +136,7 @@ public struct OpenBlob: Sendable {
         }
     }
 
-    /// Up to `count` bytes; none at its end.
+    /// Up to `count` bytes; empty at the end.
     public func next(_ count: Int) async throws -> [UInt8] {
         try await NIOThreadPool.singleton.runIfActive { try file.readChunk(count, path: path) }
     }

@@ -4,12 +4,13 @@ import NIOHTTP1
 import Primitives
 import Synchronization
 
-/// Nodes that answer what a registry would be asked, by digests alone. What they send is checked by these like a registry's.
+/// Serves registry requests from other nodes, by digest only. Their data is verified against the digests, like a
+/// registry's.
 final class PeerOrigin: Hashable, Sendable {
     private let peers: any ImagePeers
-    /// What is here already, though not as an image.
+    /// Local blobs, which may exist without belonging to an image.
     private let own: BlobStore
-    /// Whoever has failed is asked last.
+    /// A node that has failed moves to the end.
     private let holders: Mutex<[ImageHolder]>
 
     init(_ peers: any ImagePeers, _ holders: [ImageHolder], own: BlobStore) {
@@ -21,7 +22,7 @@ final class PeerOrigin: Hashable, Sendable {
     static func == (a: PeerOrigin, b: PeerOrigin) -> Bool { a === b }
     func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 
-    /// A manifest or a blob, from where the request's range begins.
+    /// Serves a manifest or blob, from the start of the request's range.
     func answer(_ request: RegistryRequest) async throws -> HTTPClientResponse {
         let name = request.location.split(separator: "/").last.map(String.init) ?? ""
         guard request.method == .GET, let digest = ContentDigest(name) else {
@@ -32,7 +33,7 @@ final class PeerOrigin: Hashable, Sendable {
         // `bytes=N-`
         let range = request.headers.first { $0.0 == "Range" }?.1
         let offset = range.flatMap { Int64($0.dropFirst("bytes=".count).dropLast()) } ?? 0
-        // An error is to come before the answer, as a registry's does.
+        // Read the first chunk now, so that an error precedes the response, as with a registry.
         let first = try await read(digest, at: offset)
         let headers: HTTPHeaders = offset > 0 ? ["Content-Range": "bytes \(offset)-"] : [:]
         return HTTPClientResponse(
@@ -68,7 +69,7 @@ final class PeerOrigin: Hashable, Sendable {
     }
 }
 
-/// A blob from an offset on, a part after the other. A node that ends in between is replaced by the next one.
+/// Streams a blob in chunks from an offset. If a node fails midway, the next one takes over.
 private struct PeerBytes: AsyncSequence, Sendable {
     typealias Element = ByteBuffer
 

@@ -1,13 +1,13 @@
 import FoundationEssentials
 import Primitives
 
-/// A manifest that is kept for the cluster's registry with all that it names, unpacked or not: an image for any platform, a list of several,
-/// or something that is no image.
+/// A manifest kept for the cluster's registry with everything it references, unpacked or not: an image for any
+/// platform, an index, or another artifact.
 struct KeptManifest: Codable, Hashable, Sendable {
     var manifest: ContentDescriptor
-    /// Blobs and other manifests that it names; these manifests are kept, too.
+    /// The blobs and manifests that it references. These manifests are kept too.
     var parts: Set<ContentDigest>
-    /// Where it was pushed: `web`, `team/web`.
+    /// The repositories that it was pushed to: `web`, `team/web`.
     var repositories: Set<String>
 
     private enum CodingKeys: CodingKey { case manifest, parts, repositories }
@@ -25,7 +25,7 @@ struct KeptManifest: Codable, Hashable, Sendable {
         repositories = Set(try container.decode([String].self, forKey: .repositories))
     }
 
-    /// In order: the same value is to have the same bytes.
+    /// Sorts the sets, so that the encoding is deterministic.
     func encode(to encoder: any Encoder) throws {
         var container = encoder.container(keyedBy: CodingKeys.self)
         try container.encode(manifest, forKey: .manifest)
@@ -34,7 +34,7 @@ struct KeptManifest: Codable, Hashable, Sendable {
     }
 }
 
-/// What a manifest names, whatever it is of.
+/// The references in a manifest of any type.
 struct ManifestLinks: Hashable, Sendable {
     var mediaType: String
     var manifests: [ContentDescriptor]
@@ -60,6 +60,6 @@ struct ManifestLinks: Hashable, Sendable {
 }
 
 extension MediaType {
-    /// Layers that may be somewhere else only.
+    /// Whether this is a foreign layer, which may exist only outside the registry.
     static func isForeign(_ type: String) -> Bool { type.contains(".nondistributable.") || type.contains(".foreign.") }
 }

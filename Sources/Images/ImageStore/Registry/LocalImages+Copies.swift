@@ -1,11 +1,11 @@
 import LinuxSystem
 import Primitives
 
-/// Copies that managers keep of what was pushed to the cluster: of all platforms, and of what is no image.
+/// The managers' replicas of content pushed to the cluster, including all platforms and non-image artifacts.
 extension LocalImages {
-    /// Whether all of it is here, and unpacked as far as this machine can run it.
+    /// Whether all content is stored, and unpacked if this machine can run it.
     ///
-    /// - Parameter image: with a digest.
+    /// - Parameter image: must have a digest.
     public func hasCopy(of image: ImageReference) -> Bool {
         guard let digest = image.digest else { return false }
         return isWhole(digest) && isUnpacked(image, digest)
@@ -17,14 +17,14 @@ extension LocalImages {
         unusable.contains(digest) || contains(image)
     }
 
-    /// Gets what is missing from other nodes.
+    /// Fetches the missing content from other nodes.
     public func keepCopy(of image: ImageReference) async throws {
         guard let digest = image.digest, let peers, let found = await peers.find(image) else {
             throw Failure(.notFound, "cannot copy \(image.familiar): the managers do not know it")
         }
         do {
             try await storing {
-                // An image alone is unpacked while it comes.
+                // A single image is left to the pull below, which unpacks it during the download.
                 if !isWhole(digest), try await !isImage(found, named: image, peers) {
                     try await copyContent(found, of: image, from: peers)
                 }
@@ -32,11 +32,11 @@ extension LocalImages {
                     do { _ = try await take(found, as: image, nil, from: peers, ProgressHub()) } catch let failure
                         as Failure where ![.internal, .notFound].contains(failure.code)
                     {
-                        // A list without an image for this machine, or no image at all.
+                        // This is an index without an image for this machine, or not an image at all.
                         unusable.insert(digest)
                     }
                 }
-                // Of an image that has come by itself this only notes where it belongs.
+                // For a single image that was just pulled, this only records its repository.
                 if !isWhole(digest) { try await copyContent(found, of: image, from: peers) }
             }
             copiesWithoutRoom[digest] = nil
@@ -47,7 +47,7 @@ extension LocalImages {
         }
     }
 
-    /// The same of what nobody runs here: a client of the registry wants to see it.
+    /// Fetches the content without unpacking it, for a registry client that requests it.
     public func fetchContent(of image: ImageReference) async throws {
         guard let digest = image.digest, !isWhole(digest), let peers, let found = await peers.find(image) else {
             return
@@ -73,7 +73,7 @@ extension LocalImages {
             && links.blobs.first.map { [MediaType.ociConfig, MediaType.dockerConfig].contains($0.mediaType) } ?? false
     }
 
-    /// Nodes give each other all blobs in the same way.
+    /// Fetches a manifest as a blob, because nodes serve all content in the same way.
     private func manifest(_ digest: ContentDigest, _ target: RegistryClient.Target) async throws -> [UInt8] {
         try await registry.configuration(ContentDescriptor(mediaType: "", digest: digest, size: 0), of: target)
     }

@@ -2,7 +2,7 @@ import LinuxSystem
 import NIOPosix
 import Primitives
 
-/// What the cluster's registry has on this node: blobs and manifests as clients push them, whatever they are of.
+/// This node's storage for the cluster's registry: blobs and manifests of any type, as clients push them.
 extension LocalImages {
     // MARK: Blobs
 
@@ -12,9 +12,9 @@ extension LocalImages {
         }
     }
 
-    /// Keeps a blob that has come as a whole, for a manifest that follows.
+    /// Stores a completely uploaded blob, and keeps it for the manifest that follows.
     ///
-    /// - Throws: ``Failure`` `dataLoss` where it has another digest.
+    /// - Throws: ``Failure`` `dataLoss` if the digest does not match.
     public func add(_ blob: IncomingBlob, expecting digest: ContentDigest) async throws {
         try await Self.naming("store the blob") {
             try await storing {
@@ -24,7 +24,7 @@ extension LocalImages {
         }
     }
 
-    /// The size of a blob, nil where it is not here. Who asks may push an image that needs it: it stays for that.
+    /// The size of a blob; nil if it is not stored. Keeps the blob, because the client may push an image that needs it.
     public func reserve(_ blob: ContentDigest) async throws -> Int64? {
         try await storing {
             guard let size = blobs.size(blob) else { return nil }
@@ -33,12 +33,12 @@ extension LocalImages {
         }
     }
 
-    /// A blob that is here, also one that no image needs yet.
+    /// Opens a stored blob, even if no image references it yet.
     public nonisolated func read(_ blob: ContentDigest, at offset: Int64) async throws -> OpenBlob {
         try await Self.naming("read blob \(blob)") { try await OpenBlob.open(blobs.path(blob), at: offset) }
     }
 
-    /// - Returns: false where an image needs it.
+    /// - Returns: false if an image needs the blob.
     public func discard(_ blob: ContentDigest) async throws -> Bool {
         awaited[blob] = nil
         guard !needed.blobs.contains(blob) else { return false }
@@ -48,9 +48,10 @@ extension LocalImages {
 
     // MARK: Manifests
 
-    /// A manifest that a repository has here; nil where it has none of that digest.
+    /// A repository's manifest on this node; nil if it has none with that digest.
     ///
-    /// - Parameter isListed: the cluster says that it is the repository's, whatever is known here.
+    /// - Parameter isListed: the cluster state lists the manifest in this repository, which overrides the local
+    ///   records.
     public func manifest(
         _ digest: ContentDigest, of repository: ImageReference, isListed: Bool
     ) async throws -> (bytes: [UInt8], mediaType: String)? {
@@ -62,7 +63,7 @@ extension LocalImages {
         return (bytes, type)
     }
 
-    /// Keeps a manifest with what it names, which is here.
+    /// Stores a manifest and keeps the content that it references, which must be stored already.
     public func addManifest(
         _ bytes: [UInt8], mediaType: String, parts: Set<ContentDigest>, to repository: ImageReference
     ) async throws {
@@ -83,12 +84,13 @@ extension LocalImages {
         }
     }
 
-    /// Whoever pushes is told that it is kept: the disk must have what came here by a pull, too.
+    /// Syncs any of the parts that came from a pull, because the pushing client is told that they are stored.
     func settle(holding parts: Set<ContentDigest>) async throws {
         if unsettled.values.contains(where: { !$0.arrival.blobs.isDisjoint(with: parts) }) { try await settle() }
     }
 
-    /// Takes a manifest out of a repository. An image of it goes, too, where no container uses it and it has no other name here.
+    /// Removes a manifest from a repository. Its image is removed too, unless a container uses it or it has another
+    /// name here.
     ///
     /// - Parameter users: as for ``remove(_:platform:force:users:)``.
     public func removeManifest(_ digest: ContentDigest, of repository: ImageReference, users: Users) async throws {
@@ -104,12 +106,13 @@ extension LocalImages {
         try await collectGarbage()
     }
 
-    /// Removes what was pushed here and nothing leads to any more.
+    /// Removes pushed content that is no longer referenced.
     ///
     /// - Parameters:
-    ///   - roots: manifests that stay with all that they name.
-    ///   - atOnce: else it has the time that a push may take, from now on where nobody knows when it came.
-    /// - Returns: how many bytes that was.
+    ///   - roots: the manifests to keep, with everything they reference.
+    ///   - atOnce: if false, a manifest first gets the grace period of a push, counted from now if its arrival time is
+    ///     unknown.
+    /// - Returns: the bytes freed.
     @discardableResult
     public func keepManifests(below roots: Set<ContentDigest>, atOnce: Bool) async throws -> Int64 {
         let now = Clock.now
@@ -132,7 +135,7 @@ extension LocalImages {
 }
 
 extension ImageReference {
-    /// As the cluster's state has it: `web`, `team/web`.
+    /// The repository as named in the cluster state: `web`, `team/web`.
     var shortRepository: String {
         repository.hasPrefix("library/") ? String(repository.dropFirst("library/".count)) : repository
     }
