@@ -26,7 +26,7 @@ extension BuildKitServer {
 
     // MARK: Calls
 
-    /// What a client wants of the frontend, and what is to become of it.
+    /// Returns the client's frontend request, and the `Control.Solve` request that says how to export the result.
     private func read(
         _ frontend: String, _ attributes: [String: String], _ build: ClientBuild
     ) async throws -> (DockerfileRequest, BuildKitSolveRequest) {
@@ -37,7 +37,7 @@ extension BuildKitServer {
         return (try DockerfileRequest(attributes, cache: request.cache), request)
     }
 
-    /// - Returns: what the result is called until it is exported.
+    /// - Returns: the id that names the result until it is exported.
     func prepare(
         _ frontend: String, _ attributes: [String: String], inputs: [String: BuildKitDefinition] = [:],
         _ build: ClientBuild
@@ -64,7 +64,7 @@ extension BuildKitServer {
         return passing.noting(ready, isKept: output.kind == .image)
     }
 
-    /// What is likely to be wrong with a client's Dockerfile; nothing is built.
+    /// Lints a client's Dockerfile without building it.
     func check(
         _ frontend: String, _ attributes: [String: String], _ build: ClientBuild
     ) async throws -> CheckReport {
@@ -78,7 +78,7 @@ extension BuildKitServer {
         let (os, architecture) = (ImagePlatform.host.os, ImagePlatform.host.architecture)
         let platform = BuildPlatform(os: os, architecture: architecture)
         var environments: [String: [String]] = [:]
-        // The report says what is wrong with a file that cannot be read.
+        // Ignore errors here: the report includes them.
         if let file = try? ParsedDockerfile(text, name: name, checks: wanted.options.checks),
             let plan = try? BuildPlan(file, wanted.options, platform: platform)
         {
@@ -152,21 +152,21 @@ extension BuildKitServer {
         return image
     }
 
-    /// Clients since buildx 0.22 leave this to the builder; earlier ones push once more, which sends nothing.
+    /// Since buildx 0.22, clients leave the push to the builder. Older ones push again, which transfers nothing.
     private func push(_ names: [String], _ build: ClientBuild, for client: ClientSession) async throws {
         for (index, name) in names.enumerated() {
             let step = BuildStatus.firstPush - index
             try await build.step(step, "pushing \(name)") {
                 let account = try await client.account(at: try BuildOutput.registry(of: name))
                 try await push(ImageTransfer(reference: name, credentials: account)) { progress in
-                    // Not for each layer.
+                    // Skip per-layer progress.
                     if progress.id.isEmpty { build.tell(.said(step: step, text: progress.status)) }
                 }
             }
         }
     }
 
-    // MARK: Builds without calls
+    // MARK: Session builds without gRPC calls
 
     public func build(
         _ order: SessionBuild, tell: @escaping @Sendable ([UInt8]) async throws -> Void
@@ -191,7 +191,7 @@ extension BuildKitServer {
         cancellable.withLock { $0[order.id] = work }
         defer {
             cancellable.withLock { $0[order.id] = nil }
-            // Nobody waits for it where `tell` has failed.
+            // If `tell` has thrown, nothing awaits the task any more.
             work.cancel()
         }
         return try await withTaskCancellationHandler {

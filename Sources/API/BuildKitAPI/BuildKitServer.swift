@@ -5,7 +5,8 @@ public import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Builds for clients that speak BuildKit's protocol, as Docker's buildx does: it calls the client for its files, and the client calls it.
+/// The builder for BuildKit clients such as Docker's buildx. Calls go both ways: the client calls the builder, and the
+/// builder calls the client for its files.
 ///
 /// Dockerfiles are read and run by ``BuildPort``, as for all other clients.
 public final class BuildKitServer: BuildKitPort {
@@ -14,17 +15,17 @@ public final class BuildKitServer: BuildKitPort {
     let networks: any NetworkPort
     let push: Push
     let passing: PassingImages
-    /// Sockets of its own, which are root's alone.
+    /// The directory for the server's sockets, accessible only to root.
     private let folder: String
     private let sessions = Mutex<[String: Announcement<ClientSession>]>([:])
     let table = Mutex(BuildTable())
-    /// Of clients that do not call: by the builds' ids.
+    /// The tasks of session builds without gRPC calls, by build id.
     let cancellable = Mutex<[String: Task<String?, any Error>]>([:])
 
-    /// Sends an image where its name says, as `docker push` does.
+    /// Pushes an image to the destination in its name, as `docker push` does.
     public typealias Push = @Sendable (ImageTransfer, @escaping @Sendable (ImageProgress) -> Void) async throws -> Void
 
-    /// - Parameter folder: that nobody else writes to, and root alone enters.
+    /// - Parameter folder: a directory that only this server writes to and only root can enter.
     public init(
         builds: any BuildPort, images: any ImagePort, networks: any NetworkPort, folder: String,
         push: @escaping Push
@@ -38,14 +39,14 @@ public final class BuildKitServer: BuildKitPort {
             Set(try await images.list().map(\.id))
         } remove: { id in
             guard let image = try? await images.inspect(id), image.tags.isEmpty, image.digests.isEmpty else { return }
-            // One that a container uses stays.
+            // Fails, and keeps the image, if a container uses it.
             _ = try? await images.remove(id, platform: nil, force: false)
         }
     }
 
     private var path: String { "\(folder)/builder.sock" }
 
-    /// Answers calls until the task is cancelled.
+    /// Serves until the task is cancelled.
     public func run() async throws {
         let socket = try BuildKitServer.reporting("listen at \(path)") { () throws(Errno) in
             try File.createFolders(folder, mode: 0o700)
@@ -86,7 +87,7 @@ public final class BuildKitServer: BuildKitPort {
         let near = pair.first
         let session = try await ClientSession(pair.second, folder: folder)
         guard announced(id).announce(session) else { throw Failure(.conflict, "session \(id) already exists") }
-        // Ends with the connection.
+        // Finishes when the connection closes.
         Task { [self] in
             await session.run()
             sessions.withLock { $0[id] = nil }
@@ -103,9 +104,9 @@ public final class BuildKitServer: BuildKitPort {
         }
     }
 
-    /// Waits for a session that the client opens at the same time.
+    /// Waits for a session that the client opens concurrently.
     func session(_ id: String) async throws -> ClientSession {
-        // What stands before the colon tells folders of several contexts apart.
+        // A prefix before the colon only distinguishes the directories of several contexts.
         let id = id.split(separator: ":", maxSplits: 1).last.map(String.init) ?? id
         let session = announced(id)
         do {

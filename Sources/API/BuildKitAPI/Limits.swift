@@ -1,42 +1,46 @@
-/// Every bound of this module.
+/// All limits and timeouts of this module.
 enum BuildKitLimits {
-    /// For the parts of a build that a client begins at the same time, each on a call or connection of its own; and for calls that come after
-    /// its end.
+    /// Timeout for the other calls and connections that a client opens concurrently for a build. Also how long late
+    /// calls are answered after the build's end.
     static let partnerWait = Duration.seconds(20)
-    /// A file up to this size is asked for ahead of its turn, and kept until that comes.
+    /// Files up to this size are prefetched and buffered until it is their turn.
     static let smallFileBytes: Int64 = 1 << 20
-    /// Of files that were asked for and whose turn has not come yet.
+    /// Limits for prefetched files that are not written yet.
     static let aheadBytes: Int64 = 8 << 20
     static let aheadFiles = 256
-    /// Of one context. Each costs some 200 bytes until it is written.
+    /// Maximum number of files in a context. Each takes about 200 bytes until it is written.
     static let files = 10_000_000
-    /// Of those that could not be read.
+    /// Maximum number of unreadable files named in a warning.
     static let namedFiles = 10
-    /// A Dockerfile or its ignore rules.
+    /// Maximum size of a Dockerfile and its ignore rules.
     static let textBytes: Int64 = 1 << 20
-    /// Bytes of a result's file in one answer, which is one message. Older clients take messages of up to 4 MiB.
+    /// Maximum bytes of a result's file per response, which is one message. Older clients accept messages of up to 4
+    /// MiB.
     static let readBytes: Int64 = 3 << 20
-    /// Of ignore rules that the client is told: they are in headers, which have 16 KiB in a frame of HTTP/2. Longer ones are applied here.
+    /// Maximum size of the ignore rules sent to the client. They go in headers, which must fit a 16 KiB HTTP/2 frame.
+    /// Longer rules are applied on the server.
     static let patternBytes = 8 << 10
-    /// Of HTTP/2, for each stream.
+    /// The HTTP/2 flow-control window of each stream.
     static let windowBytes = 4 << 20
-    /// Output of a build's commands that its client has not read yet. Further lines are skipped.
+    /// Maximum buffered output of a build's commands that the client has not read yet. Further lines are skipped.
     static let waitingOutputBytes = 32 << 20
-    /// Output in one message. Clients take messages of 4 MiB.
+    /// Maximum output per status message. Clients accept messages of up to 4 MiB.
     static let messageOutputBytes = 1 << 20
     static let builds = 256
-    /// On one connection: a client that is not told opens more than the library takes, which then closes the connection.
+    /// Maximum concurrent calls per connection. Unless a limit is advertised, a client opens more than the library
+    /// accepts, which then closes the connection.
     static let calls = 4_096
-    /// That have ended, and whose results their clients may still name.
+    /// Maximum number of ended builds whose results clients can still reference.
     static let endedBuilds = 1_024
-    /// From the end of a build to the next one of its client, which may use its image.
+    /// How long a temporary image is kept after a build, for the client's next build to use.
     static let nextBuildWait = Duration.seconds(10)
-    /// In which a client that gets files neither asks for one nor says that it has all. It may have a slow disk.
+    /// Timeout for a client that receives files to request one or report completion. Its disk may be slow.
     static let silence = Duration.seconds(300)
-    /// Without a byte from the other end for so long, it is asked for one. A client may disappear without a word, and its build waits for it.
+    /// Idle time before a keepalive ping. A client may vanish without closing the connection while its build waits for
+    /// it.
     static let keepaliveTime = Duration.seconds(60)
-    /// Its answer comes after all that it sends before, over a slow connection, too.
+    /// Generous, because the reply queues behind the peer's other data, possibly on a slow connection.
     static let keepaliveTimeout = Duration.seconds(120)
-    /// Answers to pings that may wait until the other end reads them.
+    /// Maximum ping acknowledgements queued while the peer does not read.
     static let pendingPings = 1_000
 }

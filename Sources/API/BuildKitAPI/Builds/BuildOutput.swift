@@ -3,16 +3,16 @@ import EngineAPI
 import ImageStore
 import Primitives
 
-/// What becomes of an image that a client has had built.
+/// How a build's result is exported.
 struct BuildOutput: Hashable {
     enum Kind: Hashable {
-        /// It is the node's, with its names.
+        /// Stored on the node under its names.
         case image
-        /// The cache alone was wanted.
+        /// No export; the build only fills the cache.
         case nothing
-        /// Its files go into a folder of the client.
+        /// The image's files are written to a directory on the client.
         case folder
-        /// The same as an archive.
+        /// The image's files as a tar archive.
         case files
         /// An archive that `docker load` reads.
         case archive
@@ -20,18 +20,18 @@ struct BuildOutput: Hashable {
 
     let kind: Kind
     let names: [String]
-    /// Those that the node's image gets: an archive's are in that alone.
+    /// The names for the node's image. An archive's names exist only in the archive.
     var nodeNames: [String] { kind == .image ? names : [] }
-    /// To the registries in its names, or to the cluster.
+    /// Whether to push the image to the registries in its names, or to the cluster.
     let isPushed: Bool
 
     /// Warnings about options without effect, for the client.
     private(set) var warnings: [String] = []
-    /// `source-date-epoch`: seconds since 1970, after which nothing in the image was made.
+    /// `source-date-epoch`: the upper bound for timestamps in the image, in seconds since 1970.
     private(set) var latestTime: String?
 
-    /// Options that change nothing here, with the values for which that is so; an empty set stands for all values. The node's images are always
-    /// unpacked, their times are always rewritten, and clients see to files and folders of their own.
+    /// Options that can be ignored, with the values for which that holds; an empty set means all values. The node
+    /// always unpacks images and rewrites their times, and clients manage their own files and directories.
     private static let harmless: [String: Set<String>] = [
         "name": [], "push": [], "load": [], "unpack": [], "store": [], "dest": [], "context": [], "buildinfo": [],
         "buildinfo-attrs": [], "prefer-image-digest": [], "rewrite-timestamp": [], "source-date-epoch": [],
@@ -40,14 +40,14 @@ struct BuildOutput: Hashable {
         "attestation-inline": [], "attestation-prefix": [], "oci-artifact": [], "registry.insecure": ["false"],
     ]
 
-    /// Options whose result would be another one than the client expects, with the value that is refused and the remedy.
+    /// Options that would not give the result that the client expects, with the rejected value and a remedy.
     private static let refused: [String: (value: String, remedy: String)] = [
         "push-by-digest": ("true", "give the image a name with --tag"),
         "tar": ("false", "leave it out, and unpack the archive"),
         "platform-split": ("true", "name the platform's folder in dest"),
     ]
 
-    /// - Parameter exporter: BuildKit's word for it.
+    /// - Parameter exporter: the name of BuildKit's exporter.
     init(_ exporter: String, _ attributes: [String: String]) throws(Failure) {
         switch exporter {
         case "moby", "image": kind = .image
@@ -68,9 +68,10 @@ struct BuildOutput: Hashable {
         }
     }
 
-    /// Clients send new options with each version, and BuildKit ignores those that it does not know.
+    /// Unknown options only cause a warning: each client version adds new ones, and BuildKit ignores those it does not
+    /// know.
     private mutating func take(_ key: String, _ value: String) throws(Failure) {
-        // The client removes what was in its folder before.
+        // The client itself removes its directory's previous content.
         if key == "mode", kind == .folder { return }
         let value = BuildOutput.bool(value)
         if let refused = BuildOutput.refused[key] {
@@ -87,7 +88,7 @@ struct BuildOutput: Hashable {
                 : "the output option \(key)=\(value) has no effect")
     }
 
-    /// As `true` or `false` where Go's `ParseBool` reads one.
+    /// Normalizes the spellings that Go's `ParseBool` accepts to `true` or `false`.
     private static func bool(_ text: String) -> String {
         switch text {
         case "1", "t", "T", "TRUE", "True": "true"
@@ -103,7 +104,7 @@ struct BuildOutput: Hashable {
         if let latestTime { options.arguments["SOURCE_DATE_EPOCH"] = latestTime }
     }
 
-    /// What clients are told of the image.
+    /// The exporter response for the client.
     func response(_ image: BuiltImage) throws(Failure) -> [String: String] {
         guard kind == .image || kind == .archive else { return [:] }
         var response = ["containerimage.config.digest": image.id, "containerimage.digest": image.digest]
@@ -116,6 +117,6 @@ struct BuildOutput: Hashable {
 
 struct BuiltImage: Hashable {
     var id: String
-    /// By which others know it: of its manifest once a registry has that, else the id.
+    /// The manifest digest if the image was pushed, otherwise its id.
     var digest: String
 }

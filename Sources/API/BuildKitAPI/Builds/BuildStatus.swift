@@ -4,21 +4,21 @@ import ImageStore
 import Primitives
 import SwiftProtobuf
 
-/// Tells a client of a build's steps in BuildKit's words.
+/// Converts build events to BuildKit's status messages.
 struct BuildStatus: Sendable {
-    /// Steps that are none of the Dockerfile's have negative numbers: the one in which it is read, and those around it.
+    /// Steps that are not from the Dockerfile, such as loading it or the context, have negative numbers.
     static let definition = -1
     static let ignoreRules = -2
     static let context = -3
-    /// Each further name of an image is one below.
+    /// The pushes of an image's further names count down from here.
     static let firstPush = -4
 
-    /// Clients know these words.
+    /// Clients match on this text.
     static let cancelled = "context canceled"
 
-    /// Of the build: steps of several may be shown together.
+    /// The build's reference. It makes step digests unique, since clients may show several builds together.
     let reference: String
-    /// By their numbers: when they have begun, and their titles.
+    /// The start time and title of each running step, by number.
     private var begun: [Int: (time: Timestamp, title: String)] = [:]
 
     init(reference: String) { self.reference = reference }
@@ -54,7 +54,7 @@ struct BuildStatus: Sendable {
             return .with { response in
                 response.warnings = [
                     .with { warning in
-                        // Clients want a step, and one that they have heard of.
+                        // Clients require a warning to refer to a step that they have already seen.
                         warning.vertex = digest(BuildStatus.definition)
                         warning.level = 1
                         warning.short = Data(text.utf8)
@@ -80,7 +80,7 @@ struct BuildStatus: Sendable {
         }
     }
 
-    /// Clients take one for a step's identity.
+    /// Clients identify a step by its digest.
     private func digest(_ step: Int) -> String {
         ContentDigest(hashing: Array("\(reference)/\(step)".utf8)).description
     }

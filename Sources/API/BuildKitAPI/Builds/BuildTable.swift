@@ -1,18 +1,18 @@
 import LinuxSystem
 import Primitives
 
-/// The builds that clients name in their calls, by the references that these give them.
+/// The builds that clients name in their calls, keyed by the client-chosen reference.
 ///
-/// Calls of one build come in any order, also after its end: ``ClientBuild`` answers those, and is forgotten a little later.
+/// A build's calls arrive in any order, even after it has ended. ``ClientBuild`` answers late calls, and is removed
+/// shortly afterwards.
 struct BuildTable {
     private var builds: [String: ClientBuild] = [:]
-    /// What builds have made that are forgotten, the last ones at the end: their client may build other things for long before it comes back
-    /// to that.
+    /// The images of removed builds, oldest first. A client may run other builds for a long time before it uses one.
     private var results: [(build: String, images: [String: String])] = []
 
     var count: Int { builds.count }
 
-    /// What any call belongs to.
+    /// Returns the build for a reference, creating it if necessary.
     mutating func build(_ reference: String, at now: Instant = Clock.now) throws(Failure) -> ClientBuild {
         for (key, old) in builds where old.isOver(at: now) {
             builds[key] = nil
@@ -29,17 +29,17 @@ struct BuildTable {
         return new
     }
 
-    /// Nil for what is not made, or not yet.
+    /// nil if the result has not been built.
     func image(of result: ResultReference) -> String? {
         builds[result.build]?.images[result.id]
             ?? results.last { $0.build == result.build }?.images[result.id]
     }
 
-    /// The call that says what is to become of the build, and lasts as long as that.
+    /// Starts a build for its `Control.Solve` call, which specifies the export and lasts as long as the build.
     mutating func begin(
         _ request: BuildKitSolveRequest, at now: Instant = Clock.now
     ) throws(Failure) -> ClientBuild {
-        // The client may begin again with the same reference.
+        // A client may reuse the reference of a build that has ended.
         if builds[request.ref]?.hasEnded == true { builds[request.ref] = nil }
         let build = try build(request.ref, at: now)
         guard build.begin(request) else {

@@ -7,23 +7,24 @@ import NIOCore
 import Primitives
 import Synchronization
 
-/// Brings what a build needs from its client to the builder, as `swarmctl build` sends it: one archive with all folders in it.
+/// Fetches a build's inputs from its client and passes them to the builder in the format of `swarmctl build`: one
+/// archive with all directories.
 struct BuildUpload: Sendable {
     private struct Folder: Sendable {
         var session: ClientSession
-        /// That the client knows it by.
+        /// The client's name for the directory.
         var name: String
-        /// In the archive, with a slash at its end.
+        /// The path in the archive, with a trailing slash.
         var place: String
         var ignored: IgnoreRules
     }
 
     let build: ClientBuild
     let builds: any BuildPort
-    /// By id.
+    /// Looks up a session by id.
     let session: @Sendable (String) async throws -> ClientSession
 
-    /// The builder's own names for the folders of an upload.
+    /// The builder's fixed names for the directories in an upload.
     private static let (main, others) = ("context", "contexts")
     private static let ignoreFile = ".dockerignore"
 
@@ -75,7 +76,7 @@ struct BuildUpload: Sendable {
         if let other = wanted.sessions[folder] { try await session(other) } else { client }
     }
 
-    /// - Returns: the ignore rules beside the Dockerfile; nil where there are none.
+    /// - Returns: the ignore rules in the Dockerfile's own ignore file; nil if there is none.
     func readDockerfile(
         _ wanted: DockerfileRequest, _ client: ClientSession, into preface: inout Docker.BuildPreface
     ) async throws -> String? {
@@ -90,7 +91,7 @@ struct BuildUpload: Sendable {
             do {
                 return try await owner.files(names + [ownRules], of: folder)
             } catch let failure as Failure where failure.code == .notFound {
-                // Of a standard input without a byte, buildx makes neither a context nor a Dockerfile.
+                // If its standard input is empty, buildx sends neither a context nor a Dockerfile.
                 throw Failure(
                     .invalidArgument,
                     "failed to read dockerfile: the Dockerfile cannot be empty, and the client sends no \(name): "
@@ -108,7 +109,7 @@ struct BuildUpload: Sendable {
         return files.text(of: ownRules)
     }
 
-    /// The client's folders, the main context first.
+    /// The client's directories, the main context first.
     private func folders(
         of wanted: DockerfileRequest, _ client: ClientSession, rules: String?, into preface: inout Docker.BuildPreface
     ) async throws -> [Folder] {
@@ -140,7 +141,7 @@ struct BuildUpload: Sendable {
         return folders
     }
 
-    /// - Parameter rules: those beside the Dockerfile; nil: the folder's own.
+    /// - Parameter rules: the rules in the Dockerfile's own ignore file; nil uses the directory's `.dockerignore`.
     private func folder(
         _ name: String, of session: ClientSession, at place: String, rules: String?, step: Int?
     ) async throws -> Folder {
@@ -157,7 +158,7 @@ struct BuildUpload: Sendable {
         return Folder(session: session, name: name, place: place + "/", ignored: try IgnoreRules(text ?? ""))
     }
 
-    /// Each folder is sent within its own call, and so within those of the ones before it.
+    /// Recurses, because each directory is readable only inside its own call, so the calls have to nest.
     private func upload(
         _ order: BuildOrder, _ first: ByteBuffer, _ folders: ArraySlice<Folder>, _ parts: [UploadBody],
         _ transfer: Transfer
@@ -180,7 +181,7 @@ struct BuildUpload: Sendable {
     }
 }
 
-/// What has come of a build's folders.
+/// Statistics of a build's context transfer.
 private final class Transfer: Sendable {
     private let state = Mutex((bytes: 0, unread: [String](), unreadCount: 0))
 

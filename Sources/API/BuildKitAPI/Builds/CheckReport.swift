@@ -2,7 +2,7 @@ import DockerSchema
 import Dockerfile
 import Primitives
 
-/// What checks say of a Dockerfile, as clients show it for `--check`.
+/// The lint results for a Dockerfile, in the format that clients show for `--check`.
 struct CheckReport: Codable, Hashable {
     struct Position: Codable, Hashable {
         var line: Int
@@ -43,13 +43,13 @@ struct CheckReport: Codable, Hashable {
         var data: String
     }
 
-    /// Why it cannot be built at all.
+    /// An error that prevents building the Dockerfile.
     struct BuildError: Codable, Hashable {
         var message: String
         var location: Location
     }
 
-    /// The name that clients have for it.
+    /// The `requestid` with which clients ask for this report.
     static let request = "frontend.lint"
 
     var warnings: [Warning] = []
@@ -75,7 +75,7 @@ struct CheckReport: Codable, Hashable {
         }
     }
 
-    /// For clients that know another form.
+    /// Plain text, for clients that do not understand this JSON format.
     private var text: String {
         let lines = warnings.map { warning in
             "WARNING: \(warning.ruleName): \(warning.detail) (line \(warning.location.ranges[0].start.line))\n"
@@ -83,7 +83,7 @@ struct CheckReport: Codable, Hashable {
         return lines.joined() + (buildError.map { $0.message + "\n" } ?? "")
     }
 
-    /// By the names that clients look for.
+    /// The report under the keys that clients expect.
     func metadata() throws -> [String: [UInt8]] {
         [
             "result.json": try DockerJSON.encode(self), "result.txt": Array(text.utf8), "version": Array("1.0.0".utf8),

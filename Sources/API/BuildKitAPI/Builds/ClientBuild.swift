@@ -4,17 +4,17 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// A build of a client. Its parts come by different calls, which the client makes at the same time: what is to become of the result
-/// (`Control.Solve`), what is built (`LLBBridge.Solve`), that this is all (`LLBBridge.Return`), and who hears of it (`Control.Status`).
+/// One build, driven by concurrent calls from its client: `Control.Solve` specifies the export, `LLBBridge.Solve` what
+/// to build, `LLBBridge.Return` selects the result, and `Control.Status` streams progress.
 final class ClientBuild: Sendable {
-    /// That the client has given it.
+    /// Chosen by the client.
     let reference: String
     let request = Announcement<BuildKitSolveRequest>()
-    /// What the client has chosen: the number of something ready, nil for nothing, or why there is none.
+    /// The client's `Return`: the id of a prepared result, nil for none, or an error.
     let choice = Announcement<Result<String?, Failure>>()
 
     private enum Phase {
-        /// Other calls have come, but not the one that it lasts as long as.
+        /// Other calls have arrived, but not yet `Control.Solve`.
         case expected(since: Instant)
         case underWay
         case ended(Instant, why: Failure?)
@@ -25,13 +25,13 @@ final class ClientBuild: Sendable {
     private struct State {
         var phase: Phase
         var ready: [String: any ReadyBuild] = [:]
-        /// What was ready, and is run or has been.
+        /// Prepared builds that are running or have run.
         var runs: [String: Run] = [:]
-        /// The images that these have made. They are known after the end, too: the client may use one in another build.
+        /// The image of each finished run. Kept after the build ends, because the client may use one in another build.
         var images: [String: String] = [:]
-        /// Lists of the files of results that clients have read, by the results' names.
+        /// File listings of the results that the client has read, by result id.
         var files: [String: ResultFiles] = [:]
-        /// Of the first run that has failed. The client may end the build before it hears of that.
+        /// The error of the first failed run. The client may end the build before it receives that error.
         var failure: (any Error)?
     }
 
@@ -39,7 +39,7 @@ final class ClientBuild: Sendable {
 
     private struct Told {
         var status: BuildStatus
-        /// Why a step has failed is known only when the build ends.
+        /// Failed steps that are not reported yet, because the reason is known only when the build ends.
         var failed: [Int] = []
     }
 
@@ -52,9 +52,9 @@ final class ClientBuild: Sendable {
         told = Mutex(Told(status: BuildStatus(reference: reference)))
     }
 
-    // MARK: Its course
+    // MARK: Lifecycle
 
-    /// - Returns: false where it has begun before.
+    /// - Returns: false if the build has already begun.
     func begin(_ request: BuildKitSolveRequest) -> Bool {
         let isFirst = state.withLock { state in
             guard case .expected = state.phase else { return false }
@@ -67,7 +67,7 @@ final class ClientBuild: Sendable {
 
     var hasEnded: Bool { state.withLock { if case .ended = $0.phase { true } else { false } } }
 
-    /// No call can belong to it any more.
+    /// Whether no further call can arrive for this build.
     func isOver(at now: Instant) -> Bool {
         state.withLock { state in
             switch state.phase {
@@ -77,7 +77,7 @@ final class ClientBuild: Sendable {
         }
     }
 
-    /// - Throws: why it has ended, for calls that come too late.
+    /// - Throws: the reason why the build ended, for calls that arrive too late.
     func checkIsOpen() throws(Failure) { try state.withLock { state throws(Failure) in try check(state.phase) } }
 
     private func check(_ phase: Phase) throws(Failure) {
@@ -85,7 +85,7 @@ final class ClientBuild: Sendable {
         throw reason ?? Failure(.failedPrecondition, "the build \(reference) has ended")
     }
 
-    /// - Returns: what its result is called.
+    /// - Returns: the id of the prepared build's result.
     func keep(_ build: any ReadyBuild) throws(Failure) -> String {
         try state.withLock { state throws(Failure) in
             try check(state.phase)
@@ -95,10 +95,10 @@ final class ClientBuild: Sendable {
         }
     }
 
-    /// What was made so far, by the results' names.
+    /// The images built so far, by result id.
     var images: [String: String] { state.withLock { $0.images } }
 
-    /// Runs what is ready, once for all who ask.
+    /// Runs a prepared build. All callers share one run.
     ///
     /// - Returns: the image's id.
     func image(of id: String) async throws -> String {
@@ -142,7 +142,7 @@ final class ClientBuild: Sendable {
         }
     }
 
-    /// Nothing is told any more, but for why steps have failed.
+    /// Ends the build. Sends the pending step failures, then closes the status stream.
     func end(_ error: (any Error)? = nil) {
         if let error { fail(error) }
         let skipped = messages.skippedLines
@@ -160,7 +160,7 @@ final class ClientBuild: Sendable {
         for run in runs { run.cancel() }
     }
 
-    // MARK: What is told
+    // MARK: Status messages
 
     /// Waits for messages, and returns all since the last call in as few as possible; nil after the end.
     func nextMessages() async -> [BuildKitStatusResponse]? {
@@ -183,7 +183,7 @@ final class ClientBuild: Sendable {
         }
     }
 
-    /// The steps that have failed did so for this reason.
+    /// Reports the pending failed steps with this error as their reason.
     private func fail(_ error: any Error) {
         let reason = ClientBuild.text(of: error).split(separator: "\n").first.map(String.init) ?? "it has failed"
         let reasons = told.withLock { told in
@@ -197,7 +197,7 @@ final class ClientBuild: Sendable {
         error is CancellationError ? BuildStatus.cancelled : "\(error)"
     }
 
-    /// A step that is none of the Dockerfile's.
+    /// Runs and reports a step that is not from the Dockerfile.
     func step<Result>(
         _ number: Int, _ title: String, _ body: () async throws -> Result
     ) async throws -> Result {

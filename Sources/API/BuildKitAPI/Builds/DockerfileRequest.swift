@@ -4,11 +4,11 @@ import EngineAPI
 import Primitives
 import SwiftProtobuf
 
-/// What a client wants of BuildKit's frontend `dockerfile.v0`, read from the attributes that it sends.
+/// A request to BuildKit's `dockerfile.v0` frontend, parsed from its attributes.
 struct DockerfileRequest {
-    /// Where files are that are not the client's own folder.
+    /// The source of a build context.
     enum Place: Hashable {
-        /// A folder of the client, by the name that it has in its session.
+        /// A directory on the client, by its name in the session.
         case folder(String)
         /// An archive on the client's standard input.
         case upload(String)
@@ -16,18 +16,18 @@ struct DockerfileRequest {
         case remote(String)
         /// `docker-image://…`
         case image(String)
-        /// What another build makes, by the name that it has among the request's inputs.
+        /// The result of another build, by its name among the request's inputs.
         case result(String)
     }
 
     var options = BuildOptions()
     var host = Docker.HostConfig()
     var context = Place.folder("context")
-    /// The client's folder that has the Dockerfile; nil: it is in the context, which is none of the client's.
+    /// The client directory that holds the Dockerfile; nil if it is in a context that is not a client directory.
     var dockerfileFolder: String? = "dockerfile"
     /// `--build-context`
     var contexts: [String: Place] = [:]
-    /// Folders that another session of the client has.
+    /// Maps directories that another session of the client serves to that session's id.
     var sessions: [String: String] = [:]
 
     static let otherDefinition = Failure(
@@ -39,7 +39,8 @@ struct DockerfileRequest {
         case "dockerfile.v0": return
         case "": throw otherDefinition
         case "gateway.v0":
-            // An image with a frontend in it, as BUILDKIT_SYNTAX names one. Dockerfile's own is not needed.
+            // A frontend image, as named by BUILDKIT_SYNTAX. The standard Dockerfile frontend is accepted and not
+            // needed.
             let source = attributes["source"] ?? ""
             let name = (source.split(separator: "/").last ?? "").prefix { $0 != ":" && $0 != "@" }
             guard !["dockerfile", "dockerfile-upstream"].contains(name) else { return }
@@ -49,7 +50,7 @@ struct DockerfileRequest {
         }
     }
 
-    /// What is said of the build beside what it is to make.
+    /// Prefixes of informational attributes, which do not affect the result.
     private static let notes = ["vcs:", "frontend.caps", "cmdline", "input-metadata:", "sharedkey:"]
 
     init(_ attributes: [String: String], cache: BuildKitCacheOptions) throws(Failure) {
@@ -67,7 +68,7 @@ struct DockerfileRequest {
         for entry in cache.exports { options.cacheTargets += try DockerfileRequest.places(entry, isTarget: true) }
     }
 
-    /// Of a client that says it without attributes.
+    /// For a session build, whose options come from the query instead of attributes.
     init(_ order: BuildOrder) {
         options = order.options
         host = order.host
@@ -76,7 +77,8 @@ struct DockerfileRequest {
         dockerfileFolder = nil
     }
 
-    /// The main context is given as a definition. The Dockerfile is there, too, unless the client has its own.
+    /// Sets a main context that was given as an LLB definition. The Dockerfile is read from it unless the client
+    /// supplies one.
     mutating func takeContext(_ address: String, _ attributes: [String: String]) {
         context = .remote(address)
         dockerfileFolder = attributes["dockerfilekey"]
@@ -119,7 +121,7 @@ struct DockerfileRequest {
                         isTarget: false))
             }
         case "requestid":
-            // Clients look for the first three words, and then ask another frontend.
+            // Clients match on the beginning of this message, and then try another frontend.
             throw Failure(
                 .unimplemented, "unsupported request \(value): `swarmctl build --check` finds mistakes in Dockerfiles")
         case "multi-platform" where ["", "false", "0"].contains(value): break
@@ -134,7 +136,7 @@ struct DockerfileRequest {
 
     /// `--resource`, `--shm-size` and `--ulimit`, for the containers of commands.
     ///
-    /// - Returns: false for what is no limit.
+    /// - Returns: false if `key` is not a resource limit.
     private mutating func takeLimit(_ key: String, _ value: String) throws(Failure) -> Bool {
         switch key {
         case "memory": host.Memory = try DockerfileRequest.limit(value, key)
@@ -151,7 +153,7 @@ struct DockerfileRequest {
         return true
     }
 
-    /// Clients name each source twice: beside the Dockerfile, and with what is to become of the build.
+    /// Skips duplicates: clients name each source twice, in the frontend attributes and in `Control.Solve`.
     private mutating func add(_ sources: [CachePlace]) {
         for source in sources where !options.cacheSources.contains(source) { options.cacheSources.append(source) }
     }
@@ -176,7 +178,7 @@ struct DockerfileRequest {
         return .remote(address)
     }
 
-    /// Nil for 0, which is no limit.
+    /// nil for 0, which means no limit.
     private static func limit(_ text: String, _ name: String) throws(Failure) -> Int64? {
         guard let number = Int64(text) else {
             throw Failure(.invalidArgument, "\(name): \"\(text)\" is not a number")
@@ -184,7 +186,7 @@ struct DockerfileRequest {
         return number == 0 ? nil : number
     }
 
-    /// `name=10.0.0.1,other=::1`, as Docker has it: `name:10.0.0.1`.
+    /// Converts `name=10.0.0.1,other=::1` to Docker's format, `name:10.0.0.1`.
     private static func hosts(_ text: String) -> [String] {
         text.split(separator: ",").map { entry in
             let parts = entry.split(separator: "=", maxSplits: 1)

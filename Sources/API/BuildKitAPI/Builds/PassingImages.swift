@@ -4,16 +4,16 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Images that were built for their files alone, and that nobody has given a name. They are removed a little after the last build: until then
-/// the client may use one in another build.
+/// Tracks untagged images that were built only for their files. They are removed shortly after the last build, because
+/// until then the client may use one in another build.
 final class PassingImages: Sendable {
     private struct State {
         var builds = 0
-        /// When they were made, by their ids.
+        /// The creation time of each temporary image, by id.
         var made: [String: Instant] = [:]
-        /// The same images, where builds at the same time wanted to have them.
+        /// Images that must stay because a concurrent build wants to keep them.
         var kept: Set<String> = []
-        /// While it goes on no build begins: it would take an image for its own that is gone soon.
+        /// Set during a removal. New builds wait for it, or they could reuse an image that is about to be deleted.
         var removal: Announcement<Void>?
     }
 
@@ -24,7 +24,7 @@ final class PassingImages: Sendable {
 
     /// - Parameters:
     ///   - all: the ids of the node's images.
-    ///   - remove: removes an image, unless it has got a name or a container.
+    ///   - remove: removes an image, unless it has been tagged or a container uses it.
     init(
         wait: Duration = BuildKitLimits.nextBuildWait, all: @escaping @Sendable () async throws -> Set<String>,
         remove: @escaping @Sendable (String) async -> Void
@@ -65,7 +65,7 @@ final class PassingImages: Sendable {
         let now = Clock.now
         let removal = Announcement<Void>()
         let old = state.withLock { state -> [String] in
-            // Who is under way comes here later.
+            // A running build triggers this again when it ends.
             guard state.builds == 0, state.removal == nil else { return [] }
             let old = state.made.filter { now - $0.value >= wait }.keys.sorted()
             for id in old { state.made[id] = nil }
@@ -78,7 +78,7 @@ final class PassingImages: Sendable {
         removal.announce(())
     }
 
-    // MARK: What builds make
+    // MARK: Tracking built images
 
     private struct NotedBuild: ReadyBuild {
         let build: any ReadyBuild
@@ -86,7 +86,7 @@ final class PassingImages: Sendable {
         let images: PassingImages
 
         func run(_ report: @escaping @Sendable (BuildEvent) -> Void) async throws -> (id: String, names: [String]) {
-            // Somebody may have the same already.
+            // An identical image may already exist, and must then be kept.
             let others = isKept ? [] : try await images.others()
             let image = try await build.run(report)
             images.note(image.id, isKept: isKept || others.contains(image.id))
@@ -94,7 +94,7 @@ final class PassingImages: Sendable {
         }
     }
 
-    /// The same build, whose image is noted here.
+    /// Wraps a build so that its image is tracked here.
     func noting(_ build: any ReadyBuild, isKept: Bool) -> any ReadyBuild {
         NotedBuild(build: build, isKept: isKept, images: self)
     }

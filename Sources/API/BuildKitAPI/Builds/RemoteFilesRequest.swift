@@ -4,18 +4,18 @@ import ImageStore
 import Primitives
 import SwiftProtobuf
 
-/// Files of a repository or a URL that a client wants to have, named by a definition (LLB): buildx looks for a policy beside the Dockerfile of
-/// a remote context, and reads the files of `bake` and of `-f https://…` that way.
+/// An LLB definition that requests the files of a git repository or URL. buildx uses this to look for a policy next to
+/// a remote context's Dockerfile, and to read the files of `bake` and `-f https://…`.
 struct RemoteFilesRequest: Hashable {
-    /// As `ADD` and `docker build` take it, without what follows a `#`.
+    /// The address as `ADD` and `docker build` take it, without the `#` fragment.
     private let remote: String
     /// A branch, tag or commit of a repository; may be empty.
     private var reference = ""
-    /// The folder of a repository that is wanted; empty is all.
+    /// The subdirectory of a repository; empty for all of it.
     private var folder = ""
     /// File name of a download; nil for a repository.
     private(set) var fileName: String?
-    /// Whether the files of a downloaded archive are wanted, and not the archive.
+    /// Whether a downloaded archive is unpacked.
     private(set) var isUnpacked = false
     private var keepsGitFolder = false
     private var checksum: String?
@@ -31,12 +31,12 @@ struct RemoteFilesRequest: Hashable {
             operations[ContentDigest(hashing: Array(bytes)).description] = operation
             last = operation
         }
-        // The last one only points at the result.
+        // The last operation only points at the result.
         guard let end = last.inputs.first else { throw DockerfileRequest.otherDefinition }
         try self.init(end.digest, operations, depth: 0)
     }
 
-    /// Reads a source, or an operation that copies files of one: `bake` takes folders of a repository that way.
+    /// Parses a source, or a copy operation from one, which `bake` uses to select a repository's subdirectories.
     private init(_ digest: String, _ operations: [String: BuildKitOperation], depth: Int) throws(Failure) {
         guard depth < RemoteFilesRequest.mostCopies, let operation = operations[digest] else {
             throw DockerfileRequest.otherDefinition
@@ -102,7 +102,7 @@ struct RemoteFilesRequest: Hashable {
         if let checksum { words.append("--checksum=\(checksum)") }
         if isUnpacked { words.append("--unpack=true") }
         let places = [address, isUnpacked ? "/" : "/" + (fileName ?? "")].map { text in
-            // `$` would begin a variable.
+            // Escape `$`, which would start a variable.
             let word = text.replacing("\\", with: "\\\\").replacing("$", with: "\\$")
             return "\"" + word.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"") + "\""
         }

@@ -26,7 +26,7 @@ struct ResultFiles: Sendable {
 
     /// Follows links within the result.
     ///
-    /// - Throws: ``Failure`` `notFound`. Clients look for its words to tell a missing file from a failure.
+    /// - Throws: ``Failure`` `notFound`. Clients match on its text to distinguish a missing file from other errors.
     func find(_ path: String) throws(Failure) -> TarEntry {
         let found = LinkedPath.resolve(path) { place in
             switch entries[place]?.kind {
@@ -49,7 +49,7 @@ struct ResultFiles: Sendable {
         status.mode = FileReception.Mode.of(entry.mode)
         if case .folder = entry.kind { status.mode |= FileReception.Mode.folder }
         status.size = entry.sizeBytes
-        // Servers may give downloads any time. In nanoseconds, times go up to the year 2262.
+        // Clamp the time: servers can give downloads any time, but nanoseconds in 64 bits end in the year 2262.
         let latest = Int64.max / 1_000_000_000
         status.modifiedNanoseconds = max(-latest, min(entry.modified, latest)) * 1_000_000_000
         return status
@@ -59,7 +59,7 @@ struct ResultFiles: Sendable {
     ///
     /// - Parameters:
     ///   - archive: the same files with their content.
-    ///   - length: 0 is all that follows the offset.
+    ///   - length: 0 reads to the end of the file.
     func content(of path: String, from offset: Int64, length: Int64, in archive: ArchiveBody) async throws -> Data {
         let wanted = try find(path)
         guard case .file = wanted.kind else { throw Failure(.invalidArgument, "\(path) is not a file") }
@@ -93,9 +93,9 @@ struct ResultFiles: Sendable {
 }
 
 extension BuildKitServer {
-    /// Gets the files of a repository or a URL that a client wants to read.
+    /// Prepares a build that fetches the files of a repository or URL for a client to read.
     ///
-    /// - Returns: what the result is called.
+    /// - Returns: the result's id.
     func fetch(_ definition: BuildKitDefinition, _ build: ClientBuild) async throws -> String {
         let wanted = try RemoteFilesRequest(definition)
         try build.checkIsOpen()

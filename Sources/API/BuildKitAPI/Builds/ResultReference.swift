@@ -1,12 +1,12 @@
 import ImageStore
 import SwiftProtobuf
 
-/// The result of a build as a client passes it on to another one: a definition in BuildKit's form, with a source that is understood here
-/// alone.
+/// A build result that a client can pass to another build: an LLB definition with a source that only this server
+/// understands.
 struct ResultReference: Hashable {
-    /// The reference that the client has given the build.
+    /// The client-chosen reference of the build.
     var build: String
-    /// What the result is called there.
+    /// The result's id within that build.
     var id: String
 
     private static let scheme = "swarm-result://"
@@ -16,7 +16,7 @@ struct ResultReference: Hashable {
         self.id = id
     }
 
-    /// Nil for a definition that does not come from here.
+    /// nil if this server did not create the definition.
     init?(_ definition: BuildKitDefinition) {
         for bytes in definition.operations {
             guard let identifier = try? BuildKitOperation(serializedBytes: bytes).source.identifier,

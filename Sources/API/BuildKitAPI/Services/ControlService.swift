@@ -5,7 +5,7 @@ import LinuxSystem
 import Primitives
 import SwiftProtobuf
 
-/// Builds, and what is left of them (`moby.buildkit.v1.Control`).
+/// Builds and the build cache (`moby.buildkit.v1.Control`).
 struct ControlService: RegistrableRPCService {
     let server: BuildKitServer
 
@@ -38,7 +38,7 @@ struct ControlService: RegistrableRPCService {
 }
 
 extension BuildKitServer {
-    /// With the address that clients put in the place of `host-gateway`.
+    /// This node's worker record, with the address that clients substitute for `host-gateway`.
     func worker() async -> BuildKitWorker {
         var worker = BuildKitWorker.own
         let bridge = try? await networks.networks().first { $0.Name == "bridge" }

@@ -6,22 +6,23 @@ import LinuxSystem
 import Primitives
 import SwiftProtobuf
 
-/// What is built, as buildx says it (`moby.buildkit.v1.frontend.LLBBridge`).
+/// The service through which buildx specifies what to build (`moby.buildkit.v1.frontend.LLBBridge`).
 struct FrontendService: RegistrableRPCService {
     let server: BuildKitServer
 
     private static let name = "moby.buildkit.v1.frontend.LLBBridge"
-    /// Results are returned by a call of their own, as references.
+    /// Results are returned as references, through the separate `Return` call.
     private static let capabilities = [
         "solve.base", "return", "proto.refarray", "reference.output", "gateway.evaluate", "readfile", "statfile",
     ]
-    /// What definitions may contain: clients refuse to send anything else. ``RemoteFilesRequest`` reads them.
+    /// The advertised LLB capabilities; clients refuse to send anything else. ``RemoteFilesRequest`` parses such
+    /// definitions.
     private static let definitions = [
         "source.git", "source.git.keepgitdir", "source.git.fullurl", "source.git.httpauth", "source.git.knownsshhosts",
         "source.git.mountsshsock", "source.git.subdir", "source.git.checksum", "source.git.skipsubmodules",
         "source.http", "source.http.checksum", "source.http.perm", "file.base", "constraints", "platform",
         "meta.ignorecache", "meta.description", "meta.exportcache",
-        // No part of definitions: `prune` has limits for space.
+        // Not an LLB feature: advertises that `prune` supports space limits.
         "gc.freespacefilter",
     ]
 
@@ -90,7 +91,8 @@ extension BuildKitWorker {
     static let own = BuildKitWorker.with { worker in
         worker.id = "swarmd"
         worker.version = .own
-        // Clients export archives and caches only where they see one. Since buildx 0.22 they also leave pushes to the builder then.
+        // Clients export archives and caches only if a snapshotter is reported. Since buildx 0.22 they then also leave
+        // pushes to the builder.
         worker.labels = ["org.mobyproject.buildkit.worker.snapshotter": "overlayfs"]
         worker.platforms = [
             .with { platform in

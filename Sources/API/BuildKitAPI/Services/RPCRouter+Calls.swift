@@ -3,11 +3,11 @@ import GRPCProtobuf
 import Primitives
 import SwiftProtobuf
 
-/// A call's own words for those that BuildKit's clients send beside a message.
+/// The gRPC metadata that BuildKit clients send with a call.
 struct CallNotes: Sendable {
-    /// The reference of the build that a call of the frontend belongs to.
+    /// The reference of the build that a frontend call belongs to.
     var build: String?
-    /// The session that a call is the connection of.
+    /// The id of the session that this call tunnels.
     var session: String?
 
     init(_ metadata: Metadata) {
@@ -17,7 +17,7 @@ struct CallNotes: Sendable {
 }
 
 extension RPCRouter {
-    /// Answers one message with one. A client that has gone cancels the answer.
+    /// Registers the handler of a unary call. The handler is cancelled if the client disconnects.
     mutating func answer<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
         _ service: String, _ method: String, _ body: @escaping @Sendable (Input, CallNotes) async throws -> Output
     ) {
@@ -32,7 +32,7 @@ extension RPCRouter {
         }
     }
 
-    /// Both ways any number of messages.
+    /// Registers the handler of a bidirectional streaming call.
     mutating func exchange<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
         _ service: String, _ method: String,
         _ body:
@@ -50,7 +50,7 @@ extension RPCRouter {
         }
     }
 
-    /// Answers one message with any number.
+    /// Registers the handler of a server-streaming call.
     mutating func stream<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
         _ service: String, _ method: String, _ body: @escaping @Sendable (Input, RPCWriter<Output>) async throws -> Void
     ) {
@@ -67,7 +67,7 @@ extension RPCRouter {
     }
 }
 
-/// The library says by a handle of its own that a client has gone.
+/// Cancels `body` when the client disconnects, which gRPC signals through its own handle, not by task cancellation.
 private func cancellable<Result: Sendable>(_ body: @escaping @Sendable () async throws -> Result) async throws -> Result
 {
     let task = Task { try await body() }
@@ -86,7 +86,7 @@ private func cancellable<Result: Sendable>(_ body: @escaping @Sendable () async 
     } catch is CancellationError {
         throw RPCError(code: .cancelled, message: BuildStatus.cancelled)
     } catch {
-        // Clients write any other code before the text.
+        // Clients print any other code in front of the message.
         throw RPCError(code: .unknown, message: ErrorText.fitting("\(error)"))
     }
 }

@@ -44,7 +44,7 @@ struct UsageFilter: Sendable {
         for part in UsageFilter.parts(of: text) { conditions.append(try UsageFilter.condition(part)) }
     }
 
-    /// Whether one of the filters takes the record; without any all are taken.
+    /// Returns a predicate that is true if any filter matches the record, or if there are no filters.
     static func taking(_ texts: [String]) throws(Failure) -> @Sendable (BuildCacheRecord) -> Bool {
         var filters: [UsageFilter] = []
         for text in texts where !text.isEmpty { filters.append(try UsageFilter(text)) }
@@ -92,7 +92,7 @@ struct UsageFilter: Sendable {
         }
         let value = unquoted(String(text[range.upperBound...]))
         if field.isProperty {
-            // As `--filter shared=false` arrives.
+            // `--filter shared=false` arrives as a comparison with `false`.
             return Condition(field: field, isWanted: (value != "false") == (comparison != .unequal))
         }
         guard comparison == .matching else {
@@ -113,6 +113,6 @@ struct UsageFilter: Sendable {
 }
 
 extension BuildCacheRecord {
-    /// A folder of `RUN --mount=type=cache`: commands change it.
+    /// The directory of a `RUN --mount=type=cache`, which commands can modify.
     fileprivate var isMount: Bool { kind == "exec.cachemount" }
 }

@@ -2,12 +2,12 @@ import EngineAPI
 import LinuxSystem
 import NIOCore
 
-/// A socket of this machine that leads to an `ssh-agent` of a client. Root alone may connect.
+/// A local socket that forwards to a client's `ssh-agent`. Only root may connect.
 final class AgentSocket: Sendable {
     let path: String
     private let serving: Task<Void, Never>
 
-    /// - Parameter forward: sees to one connection.
+    /// - Parameter forward: handles one connection.
     init(
         at path: String,
         _ forward: @escaping @Sendable (NIOAsyncChannel<ByteBuffer, ByteBuffer>) async throws -> Void

@@ -1,7 +1,7 @@
 import LinuxSystem
 import Synchronization
 
-/// The files that a client has asked for. Who sends them waits for that, as long as the client says anything.
+/// The files that a client has requested. The sender waits for each request, with an idle timeout.
 final class AskedFiles: Sendable {
     private struct State {
         var numbers: Set<UInt32> = []
@@ -16,7 +16,7 @@ final class AskedFiles: Sendable {
 
     func add(_ number: UInt32) { change { $0.numbers.insert(number) } }
 
-    /// The client asks for nothing more.
+    /// Marks the end of the client's requests.
     func end() { change { $0.hasEnded = true } }
 
     private func change(_ body: (inout State) -> Void) {
@@ -28,8 +28,8 @@ final class AskedFiles: Sendable {
         news.announce(())
     }
 
-    /// - Parameter number: nil waits for the end alone.
-    /// - Returns: false at the end.
+    /// - Parameter number: nil waits only for the end of the requests.
+    /// - Returns: false if the requests ended without this file.
     func wait(for number: UInt32?) async throws -> Bool {
         while true {
             let (isAsked, hasEnded, news) = state.withLock { state in

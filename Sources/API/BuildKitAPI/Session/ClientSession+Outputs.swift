@@ -6,13 +6,13 @@ import NIOCore
 import Primitives
 import SwiftProtobuf
 
-/// What a client wants of a build beside the image.
+/// Exports of build results to the client.
 extension ClientSession {
     private static let service = "moby.filesync.v1.FileSend"
-    /// Of a message; others may be up to 4 MiB.
+    /// Chunk size per message; peers accept up to 4 MiB.
     private static let pieceBytes = 1 << 20
 
-    /// Into a file of the client, or to its standard output.
+    /// Sends an archive to a file on the client or to its standard output.
     func send(_ archive: ArchiveBody) async throws {
         try await exchange(ClientSession.service, "DiffCopy", [:]) { (writer: RPCWriter<BuildKitPiece>) in
             for try await piece in archive {
@@ -32,9 +32,9 @@ extension ClientSession {
         return parts
     }
 
-    /// Into a folder of the client, which asks for the files when it has the list.
+    /// Sends files to a directory on the client, which requests them after it has received the listing.
     ///
-    /// - Parameter archive: gives the same files each time.
+    /// - Parameter archive: must return the same files on every call.
     func sendFiles(of archive: @escaping @Sendable () async throws -> ArchiveBody) async throws {
         let listing = try await ClientSession.listing(of: try await archive())
         let asked = AskedFiles()
@@ -94,7 +94,7 @@ extension ClientSession {
             }
         }
         try await end()
-        // The client says when it has written all.
+        // Wait until the client reports that it has written everything.
         _ = try await asked.wait(for: nil)
     }
 }

@@ -12,24 +12,25 @@ import Primitives
 import SwiftProtobuf
 import Synchronization
 
-/// A client's own services, which the builder calls over a connection that the client has opened: its files, secrets, accounts and agents.
+/// Calls a client's own services (files, secrets, registry credentials, SSH agents) over a connection that the client
+/// has opened.
 final class ClientSession: Sendable {
     private typealias Client = GRPCClient<HTTP2ClientTransport.WrappedChannel>
 
     private let client: Client
-    /// Where the sockets of its agents are.
+    /// The directory for the agent sockets.
     private let folder: String
     /// Nil once the session has ended.
     private let agents = Mutex<[String: Task<AgentSocket, any Error>]?>([:])
 
-    /// - Parameter socket: owned from now on.
+    /// - Parameter socket: the session takes ownership.
     init(_ socket: consuming OwnedDescriptor, folder: String) async throws {
         self.folder = folder
         let number = socket.release()
         let transport = try await HTTP2ClientTransport.WrappedChannel.wrapping(
             config: .defaults { config in
                 config.http2.targetWindowSize = BuildKitLimits.windowBytes
-                // A command may run for hours, in which nobody needs the client.
+                // A command may run for hours without any call to the client.
                 config.connection.maxIdleTime = nil
                 config.connection.keepalive = .init(
                     time: BuildKitLimits.keepaliveTime, timeout: BuildKitLimits.keepaliveTimeout,
@@ -50,7 +51,7 @@ final class ClientSession: Sendable {
         client = GRPCClient(transport: transport)
     }
 
-    /// Until the client closes the connection, or the task is cancelled.
+    /// Runs until the client closes the connection or the task is cancelled.
     func run() async {
         await withTaskCancellationHandler {
             try? await client.runConnections()
@@ -66,9 +67,9 @@ final class ClientSession: Sendable {
 
     // MARK: Calls
 
-    /// Nil where the client does not offer it, or has no such thing.
+    /// Makes a unary call. Returns nil if the client does not implement the method or lacks the requested item.
     ///
-    /// - Parameter refusals: the codes by which it says so.
+    /// - Parameter refusals: the status codes that map to nil.
     private func ask<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
         _ service: String, _ method: String, _ input: Input, for type: Output.Type,
         refusals: Set<RPCError.Code> = [.unimplemented, .notFound]
@@ -86,12 +87,12 @@ final class ClientSession: Sendable {
         } catch is RuntimeError { throw ClientSession.gone }
     }
 
-    /// The library's own error tells of its state.
+    /// Replaces the library's error, which only describes its internal state.
     private static let gone = Failure(.unavailable, "the client has closed its session")
 
-    /// A call with messages both ways.
+    /// Makes a bidirectional streaming call.
     ///
-    /// - Throws: ``Failure`` `notFound` where the client does not offer it, or has no such thing.
+    /// - Throws: ``Failure`` `notFound` if the client does not implement the method or lacks the requested item.
     func exchange<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable, Result: Sendable>(
         _ service: String, _ method: String, _ metadata: Metadata,
         writing write: @escaping @Sendable (RPCWriter<Input>) async throws -> Void,
@@ -111,7 +112,7 @@ final class ClientSession: Sendable {
         } catch is RuntimeError { throw ClientSession.gone }
     }
 
-    /// Those that come together are written together: each write waits for another thread.
+    /// Writes each group of messages as one batch, because every write waits for another thread.
     private static func write<Message>(
         _ messages: AsyncStream<[Message]>
     ) -> @Sendable (RPCWriter<Message>) async throws -> Void {
@@ -140,13 +141,13 @@ final class ClientSession: Sendable {
         }
     }
 
-    /// Gives `body` a folder's files as members of an archive, which must be read to its end.
+    /// Passes a directory's files to `body` as archive entries. `body` must read them to the end.
     ///
     /// - Parameters:
-    ///   - name: that the client knows the folder by.
-    ///   - prefix: what stands before each path in the archive.
-    ///   - rules: what is left out.
-    ///   - report: hears what has come.
+    ///   - name: the client's name for the directory.
+    ///   - prefix: prepended to each path in the archive.
+    ///   - rules: the files to exclude.
+    ///   - report: called with the result of each received packet.
     func withFolder<Result: Sendable>(
         _ name: String, prefix: String, ignoring rules: IgnoreRules,
         report: @escaping @Sendable (FileReception.Answer) -> Void,
@@ -161,12 +162,12 @@ final class ClientSession: Sendable {
         }
     }
 
-    /// Small files of a folder, as far as they are there.
+    /// Reads small files from a directory. Missing ones are skipped.
     func files(_ paths: [String], of folder: String) async throws -> SmallFiles {
         try await withPackets(folder, only: paths, excluding: []) { packets, requests in
             var files = SmallFiles(paths)
             var isComplete = false
-            // The client's own end comes after the answer to all.
+            // Keep reading: the client ends the stream only after it is told that everything has arrived.
             for try await packet in packets where !isComplete {
                 let answer = try files.take(packet)
                 isComplete = answer.isComplete
@@ -204,13 +205,13 @@ extension ClientSession: BuildClient {
     }
 
     func account(at registry: String) async throws -> RegistryCredentials? {
-        // Docker's own registry has another name in clients' accounts.
+        // Clients store Docker Hub's credentials under another host name.
         let host = registry == "docker.io" ? "registry-1.docker.io" : registry
         let account = try await ask(
             "moby.filesync.v1.Auth", "Credentials", BuildKitAccountRequest.with { $0.host = host },
             for: BuildKitAccountResponse.self)
         guard let account, !account.secret.isEmpty else { return nil }
-        // A token of an identity stands by itself.
+        // A secret without a user name is an identity token.
         return account.username.isEmpty
             ? RegistryCredentials(identityToken: account.secret)
             : RegistryCredentials(username: account.username, password: account.secret)
@@ -219,7 +220,7 @@ extension ClientSession: BuildClient {
     func agent(_ id: String) async throws -> String? {
         let answer = try await ask(
             "moby.sshforward.v1.SSH", "CheckAgent", BuildKitAgentRequest.with { $0.id = id }, for: BuildKitNothing.self,
-            // The last one where it offers other agents.
+            // A client that offers only other agents responds with `unknown`.
             refusals: [.unimplemented, .notFound, .unknown])
         guard answer != nil else { return nil }
         let task = agents.withLock { agents -> Task<AgentSocket, any Error>? in
@@ -234,7 +235,7 @@ extension ClientSession: BuildClient {
         return try await task.value.path
     }
 
-    /// Moves what somebody says to an agent, and its answers, no faster than they are taken.
+    /// Forwards a connection to the client's agent in both directions, with backpressure.
     private func forward(_ connection: NIOAsyncChannel<ByteBuffer, ByteBuffer>, to id: String) async throws {
         try await connection.executeThenClose { asked, answers in
             let hasAskedAll = Announcement<Void>()
@@ -250,7 +251,7 @@ extension ClientSession: BuildClient {
                         for try await piece in pieces { try await answers.write(ByteBuffer(bytes: piece.data)) }
                     }
                 }
-                // The agent would wait for more.
+                // End the call once the local side has closed, or the agent would wait for more.
                 group.addTask { try await hasAskedAll.value() }
                 defer { group.cancelAll() }
                 try await group.next()
@@ -272,7 +273,7 @@ extension MethodDescriptor {
 }
 
 extension Metadata {
-    /// As BuildKit has it: where one value is not plain ASCII, all are escaped as in a query.
+    /// As in BuildKit: if any value is not printable ASCII, all are percent-encoded.
     mutating func add(_ values: [String], as key: String) {
         let isPlain = values.allSatisfy { $0.utf8.allSatisfy { (0x20..<0x7f).contains($0) } }
         for value in values { addString(isPlain ? value : value.percentEncoded, forKey: key) }

@@ -4,19 +4,19 @@ import FoundationEssentials
 import NIOCore
 import Primitives
 
-/// Takes a folder as BuildKit's clients send it, and makes members of a tar archive of it.
+/// Converts a directory, as BuildKit clients send it, to tar entries.
 ///
-/// The client lists the files, and sends the contents of those that it is asked for, several at the same time. Small ones are asked for
-/// ahead, so that a slow connection is waited for once, and not for each file.
+/// The client lists the files and sends the contents of the requested ones, several at a time. Small files are
+/// prefetched, so that the connection's latency is paid once and not per file.
 struct FileReception {
-    /// What is to be done about a packet.
+    /// The result of processing a packet.
     struct Answer {
         var requests: [UInt32] = []
         var archive = ByteBuffer()
-        /// Files that were listed with something in them, and of which nothing came: clients send an empty file where they cannot read one, or
-        /// it has gone. They are not in the archive.
+        /// Files that were listed as non-empty but arrived empty, which is how clients send unreadable or deleted
+        /// files. They are omitted from the archive.
         var unread: [String] = []
-        /// All is written; the client waits to hear of it.
+        /// Everything is written. The client is waiting to be told so.
         var isComplete = false
     }
 
@@ -28,12 +28,12 @@ struct FileReception {
         static let setUser: UInt32 = 1 << 23
         static let setGroup: UInt32 = 1 << 22
         static let sticky: UInt32 = 1 << 20
-        /// All kinds that are no regular files.
+        /// The type bits of everything but regular files.
         static let kinds: UInt32 = folder | link | pipe | 1 << 26 | 1 << 24 | 1 << 21 | 1 << 19
 
         private static let special = [(setUser, UInt32(0o4000)), (setGroup, 0o2000), (sticky, 0o1000)]
 
-        /// Permissions as Linux has them.
+        /// Converts to Linux permission bits.
         static func permissions(_ mode: UInt32) -> UInt32 {
             special.reduce(mode & 0o777) { mode & $1.0 == 0 ? $0 : $0 | $1.1 }
         }
@@ -51,32 +51,32 @@ struct FileReception {
         var isSmall: Bool { status.size <= BuildKitLimits.smallFileBytes }
     }
 
-    /// A file that was asked for.
+    /// The received content of a requested file.
     private struct Content {
         var pieces: [Data] = []
         var bytes: Int64 = 0
         var isComplete = false
     }
 
-    /// What stands before each path in the archive, with a slash at its end; or nothing.
+    /// Prepended to each path in the archive. Empty, or ends with a slash.
     private let prefix: String
     let reading: String
-    /// What is neither asked for nor written.
+    /// Matching files are neither requested nor written.
     private let ignored: IgnoreRules
     private var members = CircularBuffer<Member>()
-    /// How many of these have been looked at for what to ask for.
+    /// The number of leading `members` that `ask` has already processed.
     private var asked = 0
     private var contents: [UInt32: Content] = [:]
     private var aheadBytes: Int64 = 0
     private var count: UInt32 = 0
     private var isListed = false
-    /// Of a large file whose header is written: how much of it is missing.
+    /// The bytes still missing from a large file whose header is written.
     private var missing: Int64?
     private var unread: Set<String> = []
 
     /// - Parameters:
-    ///   - name: of the folder, for messages.
-    ///   - rules: of which the client has not been told.
+    ///   - name: the directory's name, for error messages.
+    ///   - rules: ignore rules that were not sent to the client.
     init(_ name: String, prefix: String = "", ignoring rules: IgnoreRules = IgnoreRules()) {
         reading = name
         self.prefix = prefix
@@ -110,7 +110,7 @@ struct FileReception {
         else { throw Failure(.invalidArgument, "\"\(status.path)\" is no path in \(reading)") }
         if !isIgnored(status) {
             var member = Member(id: count, status: status)
-            // Another name of a file that is not there is the file.
+            // A hard link to an ignored file becomes a regular file.
             if status.mode & Mode.kinds == 0, ignored.excludes(status.link) { member.status.link = "" }
             members.append(member)
         }
@@ -134,7 +134,7 @@ struct FileReception {
                 contents[id] = content
                 return
             }
-            // It may have grown since it was listed: what is listed counts.
+            // The file may have grown since it was listed. Truncate it to the listed size.
             let wanted = data.prefix(Int(clamping: missing ?? first.status.size))
             if missing == nil { answer.archive.writeBytes(header(of: first.status, size: first.status.size)) }
             missing = (missing ?? first.status.size) - Int64(wanted.count)
@@ -149,7 +149,7 @@ struct FileReception {
         contents[id] = content
     }
 
-    /// Writes what is next, as far as it is there.
+    /// Writes the next entries, as far as their content has arrived.
     private mutating func write(to answer: inout Answer) throws(Failure) {
         while let member = members.first {
             if member.isFile {
@@ -190,7 +190,7 @@ struct FileReception {
         answer.unread.append(member.status.path)
     }
 
-    /// Asks for the next files: a large one in its turn alone, small ones many at once.
+    /// Requests the next files: small ones in batches, a large one only when it is next in the archive.
     private mutating func ask(_ answer: inout Answer) {
         let waiting = members.count - asked
         guard
@@ -220,7 +220,7 @@ struct FileReception {
 
     private func header(of status: BuildKitFileStatus, size: Int64) -> [UInt8] { header(status, .file, size: size) }
 
-    /// Nil for sockets, which no archive has, and for devices.
+    /// nil for sockets, which tar cannot store, and for devices.
     private func header(of status: BuildKitFileStatus) -> [UInt8]? {
         switch status.mode & Mode.kinds {
         case Mode.folder: header(status, .folder)

@@ -1,11 +1,11 @@
 import Archives
 import Primitives
 
-/// The files of an archive as BuildKit's clients want them listed: folders before what is in them, neighbours by the bytes of their names,
-/// and of a file with several names the first one as the file. Of a link with several names each is a link.
+/// An archive's files in the order that BuildKit clients expect: directories before their contents, siblings sorted
+/// bytewise. The first of several hard links carries the file. Hard links to a symlink are each listed as a symlink.
 struct FolderListing {
     let statuses: [BuildKitFileStatus]
-    /// Which content is asked for by which number, by the paths in the archive.
+    /// The number under which the client requests each file's content, by archive path.
     private let numbers: [String: UInt32]
 
     init(_ entries: [TarEntry]) {
@@ -43,7 +43,7 @@ struct FolderListing {
                     numbers[origin] = UInt32(statuses.count)
                     status.size = file?.sizeBytes ?? 0
                 }
-            // Devices are for who runs the image. Of a name without a file there is nothing to send.
+            // Skip devices, which matter only when the image runs, and hard links without a target.
             case .other, .hardLink, nil: continue
             }
             statuses.append(status)
@@ -52,7 +52,7 @@ struct FolderListing {
         self.numbers = numbers
     }
 
-    /// Nil for what is no file.
+    /// nil unless the entry is a regular file.
     func number(of entry: TarEntry) -> UInt32? {
         guard case .file = entry.kind else { return nil }
         return numbers[FolderListing.path(entry.path)]

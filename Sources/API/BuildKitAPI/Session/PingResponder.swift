@@ -9,7 +9,7 @@ final class PingResponder: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     private var separation: PingSeparation
-    /// Answers that were written while the other end did not read.
+    /// The number of acknowledgements queued while the peer was not reading.
     private var pendingAnswers = 0
     private var hasWritten = false
 
@@ -27,7 +27,7 @@ final class PingResponder: ChannelInboundHandler {
         let (frames, pings) = separation.take(unwrapInboundIn(data))
         for ping in pings {
             pendingAnswers = context.channel.isWritable ? 0 : pendingAnswers + 1
-            // The other end asks and does not read: answers would fill the memory.
+            // The peer pings without reading, so the acknowledgements would exhaust memory.
             guard pendingAnswers <= BuildKitLimits.pendingPings else { return context.close(promise: nil) }
             context.write(wrapOutboundOut(ping.answer), promise: nil)
             hasWritten = true
@@ -63,7 +63,7 @@ struct PingSeparation {
     private static let prefaceBytes = 24
     private static let headerBytes = 9
 
-    /// Remaining bytes of the preface or of a frame that is no ping.
+    /// Remaining bytes of the preface or of a non-ping frame.
     private var passing: Int
     /// The beginning of a frame whose kind is unknown yet, or of a ping.
     private var held = ByteBuffer()
@@ -71,7 +71,7 @@ struct PingSeparation {
     /// - Parameter hasPreface: clients send one before their first frame.
     init(hasPreface: Bool) { passing = hasPreface ? PingSeparation.prefaceBytes : 0 }
 
-    /// - Returns: what is not a ping, in whole headers, and the pings.
+    /// - Returns: the other frames, never with a partial header, and the pings.
     mutating func take(_ bytes: ByteBuffer) -> (frames: ByteBuffer, pings: [Ping]) {
         var input = bytes
         if held.readableBytes > 0 {
@@ -81,7 +81,7 @@ struct PingSeparation {
         }
         var frames = ByteBuffer()
         var pings: [Ping] = []
-        /// Where the bytes begin that are passed on together, up to the next ping.
+        /// The start of the bytes that are passed on as one slice, up to the next ping.
         var start = input.readerIndex
         var place = start
         while place < input.writerIndex {

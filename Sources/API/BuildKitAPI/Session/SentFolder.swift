@@ -4,14 +4,14 @@ import NIOCore
 import Primitives
 import SwiftProtobuf
 
-/// A folder of the client as members of a tar archive, made while it is sent: no faster than it is read.
+/// A client's directory as tar entries, converted as it arrives, with backpressure.
 struct SentFolder: AsyncSequence, Sendable {
     typealias Element = ByteBuffer
 
     let packets: RPCAsyncSequence<BuildKitPacket, any Error>
     let requests: AsyncStream<[BuildKitPacket]>.Continuation
     let reception: FileReception
-    /// Hears what has come.
+    /// Called with the result of each received packet.
     let report: @Sendable (FileReception.Answer) -> Void
 
     func makeAsyncIterator() -> Iterator {
@@ -50,7 +50,7 @@ struct SentFolder: AsyncSequence, Sendable {
                 report(answer)
                 if answer.archive.readableBytes > 0 { return answer.archive }
             }
-            // The client says goodbye, too; it would take an earlier end for a failure.
+            // Wait for the client to end the stream. It would treat an earlier close as a failure.
             while try await packets.next(isolation: actor) != nil {}
             return nil
         }
@@ -68,7 +68,7 @@ struct SentFolder: AsyncSequence, Sendable {
     }
 }
 
-/// An archive that a client has made itself.
+/// An archive that the client has created itself.
 struct SentArchive: AsyncSequence, Sendable {
     typealias Element = ByteBuffer
 
@@ -87,13 +87,13 @@ struct SentArchive: AsyncSequence, Sendable {
     }
 }
 
-/// Several archives without their ends as one, behind a first piece.
+/// Concatenates a leading chunk and several archives that have no end markers.
 struct JoinedArchive: AsyncSequence, Sendable {
     typealias Element = ByteBuffer
 
     var first: ByteBuffer
     var parts: [UploadBody]
-    /// What stands behind the last part.
+    /// The bytes after the last part.
     var end: [UInt8]
 
     func makeAsyncIterator() -> Iterator { Iterator(self) }

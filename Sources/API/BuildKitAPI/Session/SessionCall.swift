@@ -7,7 +7,8 @@ import Primitives
 import SwiftProtobuf
 
 extension BuildKitServer {
-    /// A session whose connection is a call: clients that build several things of one folder have one for all of them.
+    /// Runs a session that is tunnelled through a gRPC call. Clients that build several targets from one directory
+    /// share one such session.
     func carry(
         _ id: String, _ pieces: RPCAsyncSequence<BuildKitPiece, any Error>, to writer: RPCWriter<BuildKitPiece>
     ) async throws {
@@ -28,7 +29,7 @@ extension BuildKitServer {
                         try await writer.write(.with { $0.data = Data(piece.readableBytesView) })
                     }
                 }
-                // Either end is that of both.
+                // When either direction ends, close both.
                 defer { group.cancelAll() }
                 try await group.next()
             }

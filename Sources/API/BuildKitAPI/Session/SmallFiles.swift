@@ -1,16 +1,16 @@
 import FoundationEssentials
 import Primitives
 
-/// A few files of a client's folder, as texts in memory.
+/// A few files from a client's directory, held in memory as text.
 ///
-/// The client lists more than was named: what links lead to, and all of a folder that has such a name.
+/// The client lists more than the named paths: also link targets, and the contents of a directory with such a name.
 struct SmallFiles {
     private let wanted: [String]
-    /// All that can be asked for, by path: its number and its size as it was listed.
+    /// The files that can be requested, by path, with their number and listed size.
     private var listed: [String: (id: UInt32, size: Int64)] = [:]
     private var links: [String: String] = [:]
     private var count: UInt32 = 0
-    /// What was asked for and is not complete.
+    /// Requested files that are not complete yet.
     private var open: [UInt32: String] = [:]
     private var contents: [String: Data] = [:]
     private var bytes = 0
@@ -18,7 +18,7 @@ struct SmallFiles {
 
     init(_ paths: [String]) { wanted = paths }
 
-    /// - Returns: the numbers of files to ask for, and whether all is there.
+    /// - Returns: the numbers of the files to request, and whether everything has arrived.
     mutating func take(_ packet: BuildKitPacket) throws(Failure) -> (requests: [UInt32], isComplete: Bool) {
         var requests: [UInt32] = []
         switch packet.kind {
@@ -42,7 +42,7 @@ struct SmallFiles {
 
     private mutating func add(_ status: BuildKitFileStatus) {
         if !status.link.isEmpty {
-            // Another name of a file is said from the folder on.
+            // A hard link's target is relative to the directory's root.
             let isName = status.mode & FileReception.Mode.kinds == 0
             links[status.path] = (isName ? "/" : "") + status.link
         } else if status.mode & FileReception.Mode.kinds == 0 {
@@ -65,10 +65,10 @@ struct SmallFiles {
         }
     }
 
-    /// Clients send no file that is out of the folder.
+    /// Helps to explain a missing file: clients do not send link targets outside the directory.
     func isLink(_ path: String) -> Bool { links[path] != nil }
 
-    /// Nil where it is not there.
+    /// nil if the file does not exist.
     func text(of path: String) -> String? {
         resolved(path).flatMap { contents[$0] }.map { String(decoding: $0, as: UTF8.self) }
     }
@@ -79,9 +79,9 @@ struct SmallFiles {
 enum LinkedPath {
     private static let mostLinks = 40
 
-    /// The path without links, which are followed within the folder; nil for one that goes round in circles.
+    /// Resolves the links in a path without leaving the root directory. Returns nil for a link loop.
     ///
-    /// - Parameter target: where the link at a path leads; nil for other files.
+    /// - Parameter target: returns the target of the link at a path; nil for other files.
     static func resolve(_ path: String, _ target: (String) -> String?) -> String? {
         var rest = Array(path.split(separator: "/").reversed())
         var place: [Substring] = []
