@@ -1,4 +1,4 @@
-/// The cluster as a manager knows it: `swarm_manager_…` as `dockerd` calls them, and services and nodes by name.
+/// Cluster metrics from a manager: `swarm_manager_…` as named by `dockerd`, and series per service and node.
 public enum ClusterMetric: Metric, CaseIterable {
     case leader, nodes, services, tasks, networks, secrets, configs
     case nodeUp
@@ -35,7 +35,7 @@ public enum ClusterMetric: Metric, CaseIterable {
     }
 }
 
-/// Agreement between managers.
+/// Consensus between managers.
 public enum RaftMetric: Metric, CaseIterable {
     case term, commitIndex, appliedIndex, hasLeader, voters, reachableVoters
     case transactionLatency, syncLatency, snapshotLatency, failedSnapshots

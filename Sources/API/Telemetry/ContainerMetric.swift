@@ -1,6 +1,6 @@
-// What containers use, under cAdvisor's names, so that its dashboards show it. The machine as a whole is `id="/"`.
+// Containers' resource usage under cAdvisor's metric names, so that its dashboards work. The whole machine is `id="/"`.
 
-/// Processors and memory.
+/// CPU and memory.
 public enum UsageMetric: Metric, CaseIterable {
     case lastSeen, startTime
     case processorTime, userTime, systemTime, periods, throttledPeriods, throttledTime
@@ -28,7 +28,7 @@ public enum UsageMetric: Metric, CaseIterable {
         case .swap: .gauge("container_memory_swap", "Memory that is swapped out, in bytes.")
         case .pageFaults: .counter("container_memory_failures_total", "Page faults.")
         case .peakMemory: .gauge("container_memory_max_usage_bytes", "The most memory that was used at a time.")
-        // A counter of cAdvisor's, but without the end that OpenMetrics wants of one.
+        // A counter in cAdvisor, but its name lacks the `_total` suffix that OpenMetrics requires of counters.
         case .memoryLimitHits:
             .gauge("container_memory_failcnt", "How often the limit of memory was reached, since the start.")
         case .outOfMemoryKills:
@@ -40,7 +40,7 @@ public enum UsageMetric: Metric, CaseIterable {
     }
 }
 
-/// Time that was lost because something was scarce; with cgroup v2, and of the machine.
+/// Pressure stall information (PSI), for containers on cgroup v2 and for the machine.
 public enum PressureMetric: Metric, CaseIterable {
     case processorWaiting, processorStalled, memoryWaiting, memoryStalled, diskWaiting, diskStalled
 
@@ -91,7 +91,7 @@ public enum TrafficMetric: Metric, CaseIterable {
     }
 }
 
-/// What they may use at most.
+/// Resource limits.
 public enum LimitMetric: Metric, CaseIterable {
     case threads, processorPeriod, processorQuota, processorShares
     case memory, memoryReservation, memoryAndSwap

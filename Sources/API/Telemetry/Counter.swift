@@ -1,6 +1,6 @@
 import Synchronization
 
-/// Counts what happens, for whoever looks later. It may be called from any thread, and costs one instruction.
+/// A thread-safe counter. An increment costs one atomic instruction.
 public final class Counter: Sendable {
     private let count = Atomic<UInt64>(0)
 
@@ -10,6 +10,6 @@ public final class Counter: Sendable {
 
     public func add(_ amount: UInt64 = 1) { count.wrappingAdd(amount, ordering: .relaxed) }
 
-    /// For what has a number of its own already, such as an index.
+    /// For values that are already counted elsewhere, such as an index.
     public func set(_ value: UInt64) { count.store(value, ordering: .relaxed) }
 }

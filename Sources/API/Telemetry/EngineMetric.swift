@@ -1,4 +1,4 @@
-/// This node's daemon: `engine_daemon_…` and `swarm_node_…` as `dockerd` calls them.
+/// Metrics of this node's daemon, with `engine_daemon_…` and `swarm_node_…` as named by `dockerd`.
 public enum EngineMetric: Metric, CaseIterable {
     case info, processors, memory, containerStates
     case containerActions, healthChecks, failedHealthChecks

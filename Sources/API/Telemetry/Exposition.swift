@@ -1,17 +1,17 @@
 import Primitives
 
-/// What a scrape of Prometheus is answered with: each metric once, with all its figures.
+/// The response to a Prometheus scrape. Each metric appears once, with all its samples.
 ///
 /// https://prometheus.io/docs/instrumenting/exposition_formats/ and https://prometheus.io/docs/specs/om/open_metrics_spec/
 public struct Exposition: Sendable {
     public enum Format: Sendable {
         case prometheus
-        /// Nearly the same; Prometheus asks for it first.
+        /// Nearly identical. Prometheus prefers it.
         case openMetrics
 
-        /// The one that is wanted most, or is named first.
+        /// Selects the format with the highest weight, or on a tie the first one listed.
         ///
-        /// - Parameter accept: the request's header of this name.
+        /// - Parameter accept: the request's `Accept` header.
         public init(accept: String?) {
             self = .prometheus
             var most = 0.0
@@ -43,7 +43,7 @@ public struct Exposition: Sendable {
         bytes.reserveCapacity(count)
     }
 
-    /// - Parameter body: gives all figures of the metric; without any it is left out.
+    /// - Parameter body: adds all samples of the metric. A metric without samples is omitted.
     public mutating func add(_ metric: some Metric, _ body: (inout Samples) -> Void) {
         var samples = Samples(metric.definition, format)
         swap(&samples.bytes, &bytes)
@@ -51,7 +51,7 @@ public struct Exposition: Sendable {
         swap(&samples.bytes, &bytes)
     }
 
-    /// One that has a single figure.
+    /// Adds a metric with a single sample.
     public mutating func add(_ metric: some Metric, _ value: UInt64, _ labels: MetricLabels = [:]) {
         add(metric) { $0.add(value, labels) }
     }
@@ -65,7 +65,7 @@ public struct Exposition: Sendable {
     }
 }
 
-/// The figures of one metric, a line each.
+/// The samples of one metric, one per line.
 public struct Samples: Sendable {
     private let definition: MetricDefinition
     private let format: Exposition.Format
@@ -83,7 +83,7 @@ public struct Samples: Sendable {
         bytes.append(UInt8(ascii: "\n"))
     }
 
-    /// In seconds, which all times are told in.
+    /// Writes the value in seconds, the unit of all time metrics.
     public mutating func add(nanoseconds: UInt64, _ labels: MetricLabels = [:]) {
         begin(labels)
         bytes.append(seconds: nanoseconds)
@@ -110,11 +110,11 @@ public struct Samples: Sendable {
         bytes.append(UInt8(ascii: "\n"))
     }
 
-    /// A line up to its value; before the first one what the metric is.
+    /// Writes a line up to its value. The first line is preceded by the metric's HELP and TYPE.
     private mutating func begin(_ labels: MetricLabels, _ part: String = "") {
         if !isBegun {
             isBegun = true
-            // OpenMetrics takes the end of a counter's name for a part of the line.
+            // In OpenMetrics, `_total` belongs to the sample's name but not to the counter's.
             let isCut = format == .openMetrics && definition.kind == .counter
             let name = isCut ? definition.name.dropLast("_total".count) : definition.name[...]
             bytes += "# HELP \(name) \(definition.help)\n# TYPE \(name) \(definition.kind.rawValue)\n".utf8
@@ -131,9 +131,9 @@ public struct Samples: Sendable {
 }
 
 extension [UInt8] {
-    /// Exactly, as a floating-point number would not be: `1500000000` becomes `1.5`.
+    /// Writes exact seconds without floating point: `1500000000` becomes `1.5`.
     ///
-    /// - Parameter isWholeMarked: writes `1.0` for one second, as OpenMetrics has it in labels.
+    /// - Parameter isWholeMarked: writes `1.0` for one second, as OpenMetrics requires in labels.
     fileprivate mutating func append(seconds nanoseconds: UInt64, isWholeMarked: Bool = false) {
         append(decimal: nanoseconds / 1_000_000_000)
         var rest = nanoseconds % 1_000_000_000

@@ -1,33 +1,33 @@
-/// How long things have taken, sorted into a few buckets. It may be told from any thread, without a lock.
+/// A histogram of durations. Thread-safe and lock-free.
 public final class Histogram: Sendable {
-    /// Between which durations is told apart.
+    /// The upper bounds of the buckets.
     public struct Buckets: Sendable {
-        /// Nanoseconds, ascending. What is longer than the last one is counted, too.
+        /// Nanoseconds, ascending. Longer durations go into an overflow bucket.
         let bounds: [UInt64]
 
         private init(microseconds: [UInt64]) { bounds = microseconds.map { $0 * 1_000 } }
 
-        /// Of disks and requests: 0.1 ms to 10 s.
+        /// For disk operations and requests: 0.1 ms to 10 s.
         public static let latency = Buckets(
             microseconds: [
                 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
                 2_500_000, 5_000_000, 10_000_000,
             ])
-        /// Of what goes over a network as a whole: 0.1 s to 10 minutes.
+        /// For complete network transfers: 0.1 s to 10 minutes.
         public static let transfer = Buckets(
             microseconds: [0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600].map { UInt64($0 * 1_000_000) })
     }
 
-    /// What was counted at one moment.
+    /// A snapshot of the counts.
     struct Reading {
-        /// Nanoseconds, and how many took so long at the most.
+        /// Each upper bound in nanoseconds, with the cumulative count.
         var buckets: [(bound: UInt64, count: UInt64)]
         var count: UInt64
         var sumNanoseconds: UInt64
     }
 
     private let bounds: [UInt64]
-    /// One more than bounds.
+    /// One per bound, plus the overflow bucket.
     private let counts: [Counter]
     private let sum = Counter()
 
@@ -36,7 +36,7 @@ public final class Histogram: Sendable {
         counts = (0...buckets.bounds.count).map { _ in Counter() }
     }
 
-    /// - Parameter duration: one below zero, of a clock that was set back, counts as none.
+    /// - Parameter duration: a negative value, from a clock that was set back, counts as zero.
     public func note(_ duration: Duration) {
         let (seconds, attoseconds) = duration.components
         let nanoseconds = UInt64(clamping: seconds) &* 1_000_000_000 &+ UInt64(clamping: attoseconds / 1_000_000_000)
@@ -44,7 +44,7 @@ public final class Histogram: Sendable {
         sum.add(nanoseconds)
     }
 
-    /// The whole follows from the parts: others may count on meanwhile.
+    /// The total is summed from the buckets, so that it stays consistent with them while other threads keep counting.
     var reading: Reading {
         var count: UInt64 = 0
         let buckets = zip(bounds, counts).map { bound, counter in

@@ -1,12 +1,12 @@
-/// Every bound of this module, and of what is told by it.
+/// The limits of this module and of the exported metrics.
 public enum TelemetryLimits {
-    /// Of a label's value; longer ones are cut.
+    /// Maximum size of a label value; longer ones are truncated.
     static let labelBytes = 512
-    /// Of a container's own labels those with Docker's names come first, and others are left out.
+    /// Maximum number of a container's own labels that are exported. Docker's labels take priority.
     public static let containerLabels = 32
-    /// Running containers of this node that have figures of their own.
+    /// Maximum number of running containers with their own series.
     public static let containers = 1_000
-    /// Services and nodes of the cluster that have figures of their own.
+    /// Maximum number of services, and of nodes, with their own series.
     public static let services = 1_000
     public static let nodes = 1_000
 }

@@ -1,4 +1,4 @@
-/// What a metric is called and what it tells.
+/// A metric's type, name and help text.
 public struct MetricDefinition: Hashable, Sendable {
     public enum Kind: String, Hashable, Sendable {
         case counter, gauge, histogram
@@ -21,7 +21,7 @@ public struct MetricDefinition: Hashable, Sendable {
     static func histogram(_ name: String, _ help: String) -> Self { Self(.histogram, name, help) }
 }
 
-/// Metrics of one subject. Only what stands here can be told, so that ``Metrics/all`` has everything.
+/// The metrics of one subject. Only conforming types can be exported, so that ``Metrics/all`` is complete.
 public protocol Metric: Sendable {
     var definition: MetricDefinition { get }
 }

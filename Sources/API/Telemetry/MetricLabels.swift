@@ -1,6 +1,6 @@
 import Primitives
 
-/// Names with values that tell one figure of a metric from the others, as they are written: `state="down",role="manager"`.
+/// The labels of a sample, stored in their serialized form: `state="down",role="manager"`.
 public struct MetricLabels: Hashable, Sendable, ExpressibleByDictionaryLiteral {
     private(set) var bytes: [UInt8] = []
 
@@ -11,7 +11,7 @@ public struct MetricLabels: Hashable, Sendable, ExpressibleByDictionaryLiteral {
         for (name, value) in elements { add(name, value) }
     }
 
-    /// Without a value there is nothing to tell: an empty label is the same as none.
+    /// Skips an empty value, because an empty label is the same as none.
     public mutating func add(_ name: String, _ value: String) {
         if value.isEmpty { return }
         if !bytes.isEmpty { bytes.append(UInt8(ascii: ",")) }
@@ -43,7 +43,7 @@ public struct MetricLabels: Hashable, Sendable, ExpressibleByDictionaryLiteral {
     }
 
     /// A container's own labels as cAdvisor names them: `com.docker.swarm.service.name` becomes
-    /// `container_label_com_docker_swarm_service_name`. Where two become the same, the first in order counts.
+    /// `container_label_com_docker_swarm_service_name`. If two names collide, the first in sort order wins.
     public mutating func add(containerLabels labels: [String: String]) {
         func isOfDocker(_ name: String) -> Bool { name.hasPrefix("com.docker.") }
         let names = labels.keys.sorted { a, b in
@@ -56,7 +56,7 @@ public struct MetricLabels: Hashable, Sendable, ExpressibleByDictionaryLiteral {
         }
     }
 
-    /// Whatever the name of a metric's label cannot have becomes an underscore.
+    /// Replaces characters that are invalid in a label name with underscores.
     private static func name(from text: String) -> String {
         let letters = text.unicodeScalars.map { letter in
             switch letter {
@@ -67,7 +67,7 @@ public struct MetricLabels: Hashable, Sendable, ExpressibleByDictionaryLiteral {
         return String(decoding: letters, as: UTF8.self)
     }
 
-    /// At the end of a character.
+    /// Truncates to the size limit at a Unicode scalar boundary.
     private static func cut(_ value: String) -> Substring {
         guard value.utf8.count > TelemetryLimits.labelBytes else { return value[...] }
         var end = value.startIndex

@@ -1,4 +1,4 @@
-/// The encrypted overlay and the names of containers.
+/// The encrypted overlay and the containers' DNS resolver.
 public enum NetworkMetric: Metric, CaseIterable {
     case sessions, frames, bytes, drops, failedSends, handshakes
     case queries, answers, forwarded
