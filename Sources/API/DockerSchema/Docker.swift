@@ -1,13 +1,13 @@
 /// Docker's JSON, as the Engine API 1.24 to 1.50 defines it.
 ///
-/// The fields bear Docker's own names, so a struct is its schema; a nil one is left out. A field that the cluster
-/// cannot hold is missing here, so a request that sets it gets a warning (``RequestBody``).
+/// The fields have Docker's own names, so each struct is its schema, and nil fields are omitted. Fields that the
+/// cluster cannot store are not declared, so a request that sets one gets a warning (``RequestBody``).
 public enum Docker {
-    /// The newest API version that is answered.
+    /// The newest supported API version.
     public static let apiVersion = APIVersion(major: 1, minor: 50)
-    /// The newest one that all releases of this project answer: nodes of a cluster are not all upgraded at once.
+    /// The newest version that every release of this project supports, because a cluster's nodes are not all upgraded
+    /// at once.
     public static let commonAPIVersion = APIVersion(major: 1, minor: 47)
-    /// The oldest one.
     public static let oldestAPIVersion = APIVersion(major: 1, minor: 24)
 }
 

@@ -1,7 +1,7 @@
-/// Every bound of this module.
+/// All limits of this module.
 enum SchemaLimits {
-    /// Lists and objects inside each other: reading them takes the thread's stack.
+    /// Maximum nesting of arrays and objects, because parsing them is recursive.
     static let jsonDepth = 512
-    /// Between two slashes of a path: the kernel's.
+    /// The kernel's maximum length of a path component.
     static let fileNameBytes = 255
 }

@@ -135,7 +135,7 @@ extension ClusterModel.Mount {
             guard name.lowercased() == kind + "options" else {
                 throw Failure(.invalidArgument, "\(field).\(name).Subpath has no effect on a mount of type \(kind)")
             }
-            // Inside it could only mean what it means without.
+            // Reject absolute paths and `..`: within the mount, a plain relative path can say the same.
             guard !subpath.hasPrefix("/"), !subpath.split(separator: "/").contains("..") else {
                 throw Failure(
                     .invalidArgument,
@@ -192,7 +192,7 @@ extension VolumeDefinition {
 }
 
 extension Docker.Driver {
-    /// Nil for a folder of the node.
+    /// nil for a plain directory volume on the node.
     init?(_ definition: VolumeDefinition) {
         guard !definition.isFolder else { return nil }
         self.init(Name: definition.driverName, Options: definition.options.nonEmpty)
@@ -200,6 +200,6 @@ extension Docker.Driver {
 }
 
 enum MountDefaults {
-    /// Docker's for a tmpfs without a mode.
+    /// Docker's default mode for a tmpfs.
     static let tmpfsMode: UInt32 = 0o1777
 }

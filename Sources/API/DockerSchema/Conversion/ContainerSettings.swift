@@ -1,7 +1,7 @@
 public import ClusterModel
 
-/// Simple settings of containers: one value that no format changes. A row names the key in compose files, which `stack diff` prints too, and
-/// where each format has the value. The options are in `SwarmCommands/Flags`.
+/// Container settings whose value is the same in every format. Each row has the key in compose files, which `stack
+/// diff` also prints, and the value's location in each format. The command-line options are in `SwarmCommands/Flags`.
 public enum ContainerSettings {
     public static let texts: [ContainerSetting<String>] = [
         .init("hostname", \.hostname, service: \.Hostname, plain: .config(\.Hostname)),
@@ -15,7 +15,7 @@ public enum ContainerSettings {
         .init("stdin_open", \.openStdin, service: \.OpenStdin, plain: .config(\.OpenStdin)),
         .init("read_only", \.readOnly, service: \.ReadOnly, plain: .host(\.ReadonlyRootfs)),
     ]
-    /// With the values that compose files and plain containers may have.
+    /// Each with the range allowed in compose files and for plain containers.
     public static let numbers: [(setting: ContainerSetting<Int>, range: ClosedRange<Int>)] = [
         (
             .init("oom_score_adj", \.oomScoreAdjustment, service: \.OomScoreAdj, plain: .host(\.OomScoreAdj)),
@@ -36,7 +36,8 @@ public enum ContainerSettings {
 }
 
 extension Docker.ContainerSpec {
-    /// The same settings without key paths, which would take as long as all else here: lists have thousands of tasks.
+    /// Copies the same settings without key paths, which would double the conversion time. Lists have thousands of
+    /// tasks.
     mutating func copySettings(of spec: ClusterModel.ContainerSpec) {
         Hostname = spec.hostname.nonEmpty
         User = spec.user.nonEmpty
@@ -56,9 +57,9 @@ extension Docker.ContainerSpec {
 
 public typealias SettingPath<Format, Value> = any WritableKeyPath<Format, Value> & Sendable
 
-/// Formats are `inout` also where they are only read: a key path copies any other one as a whole.
+/// Formats are passed `inout` even if they are only read, because a key path would otherwise copy the whole struct.
 public struct ContainerSetting<Value: Encodable & Sendable>: AnyContainerSetting {
-    /// The part of a plain container's definition that has it.
+    /// The setting's location in a plain container's definition.
     enum Plain: Sendable {
         case config(SettingPath<Docker.ContainerConfig, Value?>)
         case host(SettingPath<Docker.HostConfig, Value?>)
@@ -117,7 +118,7 @@ public struct ContainerSetting<Value: Encodable & Sendable>: AnyContainerSetting
     }
 }
 
-/// A ``ContainerSetting`` of any type of value. What is not in one format changes nothing in the other.
+/// A type-erased ``ContainerSetting``. A value that is absent in the source leaves the destination unchanged.
 public protocol AnyContainerSetting: Sendable {
     var key: String { get }
     func copy(_ docker: inout Docker.ContainerSpec, into spec: inout ContainerSpec)

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 
 extension Docker.GenericResource {
-    /// Nil for none, as Docker writes it.
+    /// nil for an empty list, as Docker writes it.
     static func all(_ resources: [ClusterModel.GenericResource]) -> [Self]? {
         resources.flatMap { resource in
             switch resource.amount {
@@ -14,7 +14,7 @@ extension Docker.GenericResource {
         }.nonEmpty
     }
 
-    /// - Returns: each kind once, ordered.
+    /// - Returns: one entry per kind, sorted by kind.
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     static func read(_ resources: [Self]?, field: String) throws(Failure) -> [ClusterModel.GenericResource] {
         var found: [String: ClusterModel.GenericResource.Amount] = [:]

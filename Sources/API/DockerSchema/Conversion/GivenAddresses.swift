@@ -1,12 +1,12 @@
 public import Primitives
 
-/// What a user wants of a network's addresses.
+/// The IPv4 address settings that a user requests for a network.
 public struct GivenAddresses: Hashable, Sendable {
     public let subnet: IPv4Network?
-    /// What containers get theirs from; nil is all of the subnet.
+    /// The range from which containers get addresses; nil means the whole subnet.
     public let range: IPv4Network?
     public let gateway: IPv4Address?
-    /// Kept free for others, by their names.
+    /// Auxiliary addresses that are never allocated, by name.
     public let reserved: [String: IPv4Address]
 
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.

@@ -1,16 +1,17 @@
 import ClusterModel
 public import Primitives
 
-/// What a user wants of IPv6 in a network, overlay or bridge: IPv4 is there in any case, and its addresses decide about the others.
+/// The IPv6 settings that a user requests for an overlay or bridge network. IPv4 is always enabled, and IPv6 addresses
+/// are derived from the IPv4 ones.
 public struct GivenIPv6: Hashable, Sendable {
-    /// nil: some that nobody has.
+    /// nil means that an unused subnet is chosen.
     public let subnet: IPv6Network?
 
-    /// nil where it is not asked for.
+    /// Returns nil if IPv6 is not requested.
     ///
     /// - Parameters:
-    ///   - mtu: nil is the usual one.
-    ///   - addresses: of IPv4.
+    ///   - mtu: nil for the default.
+    ///   - addresses: the network's IPv4 settings.
     /// - Throws: ``Failure`` naming the field.
     public init?(_ request: Docker.NetworkCreate, mtu: UInt16?, beside addresses: GivenAddresses) throws(Failure) {
         let configs = (request.IPAM?.Config ?? []).filter(\.isOfIPv6)
@@ -58,7 +59,7 @@ extension Docker.IPAMConfig {
 }
 
 extension GivenAddresses {
-    /// Of the gateway in the subnet: the one asked for, else the first that is not reserved.
+    /// The gateway's offset in the subnet: the requested one, otherwise the first that is not reserved.
     fileprivate var gatewayPlace: UInt32 {
         guard let subnet else { return 1 }
         if let gateway { return gateway.value - subnet.address.value }

@@ -7,7 +7,7 @@ public protocol DockerNamed: CaseIterable, Sendable {
 }
 
 extension DockerNamed {
-    /// Reads Docker's string; nil and an empty one are the default.
+    /// Parses Docker's string. nil and the empty string yield the default.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field and the choices.
     public init(dockerName text: String?, default: Self, field: String) throws(Failure) {

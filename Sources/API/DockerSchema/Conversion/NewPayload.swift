@@ -1,6 +1,6 @@
 public import Primitives
 
-/// What a secret or a config is to be made of: the body of its `create` request.
+/// The parsed body of a request to create a secret or config.
 public struct NewPayload: Hashable, Sendable {
     public var name: String
     public var labels: [String: String]
@@ -21,7 +21,7 @@ public struct NewPayload: Hashable, Sendable {
 }
 
 extension Docker.PayloadSpec {
-    /// - Throws: ``Failure`` `invalidArgument` for another driver than there is.
+    /// - Throws: ``Failure`` `invalidArgument` for an unsupported template driver.
     public func isTemplate() throws(Failure) -> Bool {
         guard let name = Templating?.Name?.nonEmpty else { return false }
         guard name == Docker.templateDriver else {
@@ -32,8 +32,9 @@ extension Docker.PayloadSpec {
     }
 }
 
-/// `{"Name":"…","Data":"…"}`, without labels and escapes, as most programs send it: read in one go, where the general way makes
-/// several copies of the content. Whatever is more than that, or wrong, is for that one.
+/// Fast path for `{"Name":"…","Data":"…"}` without labels or escapes, as most programs send it. It parses in one pass,
+/// whereas the general decoder copies the content several times. Any other input, valid or not, is left to that
+/// decoder.
 struct PlainPayload {
     private(set) var name = ""
     private(set) var data: [UInt8] = []
@@ -84,7 +85,7 @@ struct PlainPayload {
             return true
         }
 
-        /// Where a text stands that has no escapes.
+        /// The range of the next string's content; nil if it has escapes or is malformed.
         mutating func text() -> Range<Int>? {
             guard skip("\"") else { return nil }
             let start = position

@@ -17,7 +17,7 @@ extension ClusterModel.NodeSpec {
 }
 
 extension ClusterModel.ClusterSpec {
-    /// What the request leaves out stays as it is.
+    /// Applies the request's settings. Omitted fields are unchanged.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public mutating func merge(_ docker: Docker.SwarmSpec) throws(Failure) {
@@ -26,7 +26,7 @@ extension ClusterModel.ClusterSpec {
         }
         labels = docker.Labels ?? labels
         taskHistoryLimit = docker.Orchestration?.TaskHistoryRetentionLimit ?? taskHistoryLimit
-        // Clients write 0 for: the default.
+        // Clients send 0 for "not set".
         if let period = docker.Dispatcher?.HeartbeatPeriod?.nonZero {
             let former = heartbeatPeriod
             heartbeatPeriod = try Field.duration(period, default: heartbeatPeriod, "Dispatcher.HeartbeatPeriod")
@@ -48,7 +48,7 @@ extension ClusterModel.ClusterSpec {
 }
 
 extension ClusterModel.NetworkSpec {
-    /// - Parameter configuration: of this node, where `ConfigFrom` names it.
+    /// - Parameter configuration: the local config-only network that `ConfigFrom` names, if any.
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public init(_ docker: Docker.NetworkCreate, from configuration: Docker.Network? = nil) throws(Failure) {
         if docker.Driver == "macvlan" {
@@ -90,12 +90,13 @@ extension ClusterModel.NetworkSpec {
             driverOptions: docker.Options ?? [:])
         guard let ipv6 = try GivenIPv6(docker, mtu: mtu, beside: addresses) else { return }
         if isIngress { throw Failure(.unimplemented, "EnableIPv6: the ingress network only supports IPv4") }
-        // Until one is chosen there is an option without a value.
+        // The option is empty until a subnet is chosen.
         driverOptions[NetworkSpec.ipv6Option] = ""
         if let subnet = ipv6.subnet { ipv6Subnet = subnet }
     }
 
-    /// The addresses are those of this node's configuration, and the managers give them: no two nodes give the same.
+    /// Takes the address settings from this node's config-only network. The managers allocate the addresses, so that
+    /// they are unique across nodes.
     private init(macvlan docker: Docker.NetworkCreate, from configuration: Docker.Network?) throws(Failure) {
         guard let configuration else {
             throw Failure(
@@ -125,9 +126,9 @@ extension ClusterModel.NetworkSpec {
     }
 }
 
-/// What of an overlay network would have no effect.
+/// Rejects settings that would have no effect on an overlay network.
 extension ClusterModel.NetworkSpec {
-    /// Every overlay is encrypted: that it is asked for changes nothing.
+    /// Accepted and ignored, because every overlay is encrypted.
     private static let encrypted = "encrypted"
 
     fileprivate static func checkOptions(_ options: [String: String]) throws(Failure) {

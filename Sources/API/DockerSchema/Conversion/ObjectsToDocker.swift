@@ -3,9 +3,9 @@ public import Primitives
 
 extension Docker.Node {
     /// - Parameters:
-    ///   - manager: the node's place in Raft, where it is a manager.
-    ///   - authority: the cluster's; nil leaves out what is known of the node's certificate.
-    ///   - now: by which a certificate has expired or not.
+    ///   - manager: the node's Raft status, if it is a manager.
+    ///   - authority: the cluster's CA; nil omits the node's TLS information.
+    ///   - now: the time against which the certificate's expiry is checked.
     public init(
         _ node: ClusterModel.Node, manager: Docker.ManagerStatus?, authority: Authority?, now: Primitives.Timestamp
     ) {
@@ -45,14 +45,14 @@ extension Docker.NodeDescription {
 }
 
 extension Docker.NodeStatus {
-    /// - Parameter now: by which the node's certificate has expired or not.
+    /// - Parameter now: the time against which the certificate's expiry is checked.
     public init(of node: ClusterModel.Node, now: Primitives.Timestamp) {
         State = node.status.state.dockerName
         Message = Docker.NodeStatus.message(of: node, now: now).nonEmpty
         Addr = node.status.address.nonEmpty
     }
 
-    /// What the managers saw, and where the node's certificate ran out meanwhile, how it comes back.
+    /// The node's status message, with instructions for rejoining if its certificate has expired.
     private static func message(of node: ClusterModel.Node, now: Primitives.Timestamp) -> String {
         guard node.status.state != .ready, let end = node.description?.certificate?.expiresAt, end != .zero, end < now
         else { return node.status.message }
@@ -64,18 +64,18 @@ extension Docker.NodeStatus {
 }
 
 extension Docker.TLSInfo {
-    /// Of the cluster: the root that all nodes trust, and the issuer of the certificates that they get now.
+    /// For the cluster: the root that all nodes trust, and the issuer of new certificates.
     init(_ authority: Authority, issuer: CertificateInfo?) {
         self.init(
             TrustRoot: authority.commonRoot, CertIssuerSubject: issuer.map { DockerJSON.base64($0.issuerSubject) },
             CertIssuerPublicKey: issuer.map { DockerJSON.base64($0.issuerPublicKey) })
     }
 
-    /// Of a node. What it trusts is known where it is what it is to trust.
+    /// For a node. Its trusted roots are known only if its trust digest matches the cluster's.
     init?(_ info: CertificateInfo?, _ authority: Authority) {
         guard let root = authority.rootCertificate.nonEmpty else { return nil }
         let roots = ([authority.rootCertificate] + authority.earlier.map(\.certificate)).joined()
-        // Told nothing: no root was ever replaced.
+        // The digest is empty if the root was never rotated.
         let isCurrent = authority.trustDigest.isEmpty || info?.trustDigest == authority.trustDigest
         self.init(
             TrustRoot: isCurrent ? (authority.isRotating ? roots : root) : "",
@@ -108,13 +108,14 @@ extension Docker.Task {
 }
 
 extension ClusterTask {
-    /// A job's task is to be complete, as one that is has been. Docker's clients know one state for tasks that are prepared and wait.
+    /// The desired state as Docker clients expect it: `complete` for a job's running or completed task, and `ready` for
+    /// a task that is prepared and waiting.
     public var shownDesiredState: TaskState {
         if awaitsPredecessor { return .ready }
         guard isOfJob else { return desiredState }
         if status.state == .complete { return .complete }
         guard desiredState == .running else { return desiredState }
-        // Nothing more will come of it.
+        // A task that has ended otherwise can no longer complete.
         return status.state.isTerminal ? .shutdown : .complete
     }
 }
@@ -153,7 +154,7 @@ extension Docker.TaskStatus {
 }
 
 extension Docker.Payload {
-    /// A secret's bytes are never written.
+    /// Never includes the secret's data.
     public init(_ secret: ClusterModel.Secret) {
         self.init(
             id: secret.id.description, meta: secret.meta,
@@ -213,7 +214,7 @@ extension Docker.Network {
 }
 
 extension Docker.Network {
-    /// As the cluster's services name it; each node has its own of that name.
+    /// A predefined network as services reference it. Each node has its own network of that name.
     public init(_ network: PredefinedNetwork) {
         self.init(
             Name: network.rawValue, Id: network.id.description, Created: Primitives.Timestamp.zero.rfc3339,
@@ -224,8 +225,8 @@ extension Docker.Network {
 
 extension Docker.Swarm {
     /// - Parameters:
-    ///   - issuer: of the certificates that nodes get now.
-    ///   - tokens: the join tokens, where the caller may see them.
+    ///   - issuer: the issuer of new node certificates.
+    ///   - tokens: the join tokens, if the caller may see them.
     public init(_ cluster: ClusterModel.Cluster, issuer: CertificateInfo?, tokens: Docker.JoinTokens?) {
         ID = cluster.id.description
         Version = Docker.ObjectVersion(Index: cluster.meta.specVersion)

@@ -1,9 +1,9 @@
 public import ClusterModel
 public import Primitives
 
-/// How names and ids in a request are found in the cluster.
+/// Resolves the names and ids in a request to cluster objects.
 public struct References: Sendable {
-    /// A network by id, name or the beginning of an id.
+    /// Finds a network by id, name or id prefix.
     public var network: @Sendable (String) throws(Failure) -> NetworkID
     public var secret: @Sendable (String) throws(Failure) -> Secret
     public var config: @Sendable (String) throws(Failure) -> Config

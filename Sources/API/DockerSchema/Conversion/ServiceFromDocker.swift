@@ -2,7 +2,7 @@ public import ClusterModel
 public import Primitives
 
 extension ClusterModel.ServiceSpec {
-    /// Reads a request's spec; what it leaves out gets Docker's default.
+    /// Reads a request's spec. Omitted fields get Docker's defaults.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public init(_ docker: Docker.ServiceSpec, resolving references: References) throws(Failure) {
@@ -116,7 +116,7 @@ extension ClusterModel.TaskSpec {
         } catch { throw Failure(error.code, "\(field).Resources: \(error.message)") }
     }
 
-    /// Both would say how much of the processors there is.
+    /// Rejects NanoCPUs together with a CPU period or quota, because both set the CPU limit.
     func checkProcessorTime() throws(Failure) {
         guard limits.nanoCPUs > 0, container.host.cpuPeriod != 0 || container.host.cpuQuota != 0 else { return }
         throw Failure(
@@ -147,7 +147,7 @@ extension ClusterModel.TaskSpec {
 }
 
 extension ClusterModel.LogDriver {
-    /// Options without a name are the default driver's.
+    /// Options without a driver name apply to the default driver.
     public init?(_ docker: Docker.Driver) {
         let options = docker.Options ?? [:]
         guard let name = docker.Name?.nonEmpty ?? (options.isEmpty ? nil : LogDriver.standard) else { return nil }
@@ -161,7 +161,7 @@ extension ClusterModel.ResourceLimits {
         self.init(
             nanoCPUs: try Field.notNegative(limits?.NanoCPUs, "\(field).Limits.NanoCPUs"),
             memoryBytes: try Field.notNegative(limits?.MemoryBytes, "\(field).Limits.MemoryBytes"),
-            // Docker writes -1 as well as 0 for: no limit.
+            // Docker uses both -1 and 0 for "no limit".
             pids: max(0, limits?.Pids ?? 0), swapBytes: docker?.SwapBytes)
         guard let swapBytes else { return }
         guard memoryBytes > 0 else {
@@ -206,7 +206,7 @@ extension ClusterModel.Placement {
             }
             spread.append(descriptor)
         }
-        // What belongs to no platform, as signatures, is listed as of an unknown one.
+        // Manifests without a platform, such as signatures, are listed with the OS "unknown".
         let platforms = (docker?.Platforms ?? []).filter { $0.OS != "unknown" }.map {
             Platform(architecture: $0.Architecture ?? "", os: $0.OS ?? "")
         }
@@ -217,7 +217,7 @@ extension ClusterModel.Placement {
 }
 
 extension Docker.Service {
-    /// How its tasks keep to the nodes that have their volumes.
+    /// How strongly the service's tasks are tied to the nodes that have their volumes.
     ///
     /// - Parameter keepers: ``Docker/NodeDescription/ServicesWithVolumes`` of all nodes.
     public func volumeTie(_ keepers: Set<String>) -> VolumeTie {
@@ -227,7 +227,7 @@ extension Docker.Service {
 }
 
 extension Docker.ServiceSpec {
-    /// The members that say where its tasks may be.
+    /// A spec with only the fields that determine the volume tie.
     fileprivate var placed: ClusterModel.ServiceSpec? {
         guard let mode = try? ClusterModel.ServiceMode(Mode) else { return nil }
         var container = ClusterModel.ContainerSpec(image: "")

@@ -3,8 +3,8 @@ public import Primitives
 
 extension Docker.Service {
     /// - Parameters:
-    ///   - update: what is said of a job in the place of an update.
-    ///   - network: gives those that its virtual IPs are in.
+    ///   - update: a job's outcome, reported in place of the update status.
+    ///   - network: looks up the networks of the service's virtual IPs.
     public init(
         _ service: ClusterModel.Service, status: Docker.ServiceStatus? = nil, update: Docker.UpdateStatus? = nil,
         network: (NetworkID) -> ClusterModel.Network? = { _ in nil }
@@ -34,7 +34,7 @@ extension Docker.Service {
 }
 
 extension Docker.UpdateStatus {
-    /// What is said of a job here, where Docker's clients look for an end.
+    /// For a job's outcome, which is reported in this field because Docker clients wait on it.
     public init(_ state: UpdateState, _ message: String) {
         self.init(State: state.dockerName, Message: message)
     }

@@ -1,6 +1,6 @@
 /// RFC 4648 §4 and §5: the standard alphabet or the one for URLs, padded or not.
 enum Base64 {
-    /// Of each character; above 63 for those that have none.
+    /// The value of each character; above 63 for invalid ones.
     private static let values: [UInt8] = {
         var values = [UInt8](repeating: 0xff, count: 256)
         let alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
@@ -10,11 +10,11 @@ enum Base64 {
         return values
     }()
 
-    /// nil for anything else.
+    /// nil for invalid input.
     static func decode(_ characters: UnsafeBufferPointer<UInt8>) -> [UInt8]? {
         let padding = characters.suffix(2).count { $0 == UInt8(ascii: "=") }
         let count = characters.count - padding
-        // One character holds six bits of a byte, and where no byte is cut short there is no padding.
+        // A single trailing character holds only six bits, and complete groups take no padding.
         guard count % 4 != 1, padding == 0 || count % 4 != 0 else { return nil }
         var isValid = true
         let bytes = [UInt8](unsafeUninitializedCapacity: (count / 4 + 1) * 3) { bytes, length in

@@ -25,9 +25,10 @@ public enum DockerJSON {
         try explained { try JSONReader.read(type, from: try JSONParser.parse(bytes)) }
     }
 
-    /// Reads a daemon's answer as Docker's clients do: fields that an earlier version did not have are empty.
+    /// Decodes a daemon's response as Docker clients do: fields missing from an older version's response become empty
+    /// values.
     ///
-    /// - Throws: as ``decode(_:from:)``, for values of another type.
+    /// - Throws: like ``decode(_:from:)``, on a type mismatch.
     public static func decode<Value: Decodable>(
         _ type: Value.Type = Value.self, answer bytes: some Sequence<UInt8>
     ) throws(Failure) -> Value {
@@ -88,7 +89,7 @@ public enum DockerJSON {
 private protocol JSONListMarker {}
 extension Array: JSONListMarker {}
 
-/// A decoded request, and the paths of what it set that the cluster cannot hold.
+/// A decoded request body, which can report the fields it sets that the cluster does not support.
 public struct RequestBody<Value: Codable & Sendable>: Sendable {
     public var value: Value
     private let text: JSONText
@@ -101,14 +102,15 @@ public struct RequestBody<Value: Codable & Sendable>: Sendable {
         }
     }
 
-    /// As the client spelled them: `TaskTemplate.ContainerSpec.Privileges.SELinuxContext`.
+    /// The paths of unsupported fields as the client spelled them:
+    /// `TaskTemplate.ContainerSpec.Privileges.SELinuxContext`.
     public func unsupported() throws(Failure) -> [String] {
         let unknown = UnknownFields()
         _ = try DockerJSON.explained { try JSONReader.read(Value.self, from: text, unknown: unknown) }
         return unknown.paths
     }
 
-    /// Refuses texts that the kernel would take for shorter ones.
+    /// Rejects strings with a zero byte, at which the kernel would truncate them.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public func checkZeroBytes() throws(Failure) {
@@ -116,7 +118,7 @@ public struct RequestBody<Value: Codable & Sendable>: Sendable {
         throw Failure(.invalidArgument, "\(path.joined): texts must not contain zero bytes")
     }
 
-    /// One line for each path.
+    /// One warning per unsupported field.
     public func warnings() throws(Failure) -> [String] {
         try unsupported().map { "\($0) is not supported and was ignored" }
     }

@@ -1,4 +1,4 @@
-/// A member's name or an item's index, on the way to a value.
+/// One component of a path to a value: a member's name or an array index.
 struct PathStep: CodingKey {
     let stringValue: String
     let intValue: Int?
@@ -23,7 +23,7 @@ extension [any CodingKey] {
     }
 }
 
-/// The name of a field, to be looked for among an object's members.
+/// A field name, prepared for matching against an object's members.
 struct FieldName {
     let text: String
     private let shape: Shape
@@ -33,14 +33,14 @@ struct FieldName {
         shape = Shape(text)
     }
 
-    /// Whether both are the same but for the case of ASCII's letters; all fields are named with these.
+    /// Compares names ignoring ASCII case. All field names are ASCII.
     func matches(_ member: JSONText.Member) -> Bool {
         guard member.shape == shape else { return false }
         return member.name == text
             || zip(member.name.utf8, text.utf8).allSatisfy { Shape.lowercase($0) == Shape.lowercase($1) }
     }
 
-    /// Length, first and last letter: tells most names apart at once.
+    /// A name's length and its first and last letter, which rule out most mismatches in one comparison.
     struct Shape: Hashable, Sendable {
         private let value: Int
 

@@ -1,29 +1,29 @@
 import Primitives
 
-/// Puts JSON together by hand, for answers that are made again and again. Whoever does that sees to it that the whole is JSON, with the
-/// members in the order of their names, as ``DockerJSON/encode(_:pretty:)`` has them.
+/// Builds JSON by hand, for frequently sent responses. The caller must produce valid JSON with members sorted by name,
+/// as ``DockerJSON/encode(_:pretty:)`` does.
 public struct HandwrittenJSON: Sendable {
     public private(set) var bytes: [UInt8] = []
 
     public init(reserving count: Int) { bytes.reserveCapacity(count) }
 
-    /// As it is.
+    /// Appends the text verbatim.
     public mutating func add(_ json: StaticString) { json.withUTF8Buffer { bytes.append(contentsOf: $0) } }
 
-    /// - Parameter json: what stands before the number.
+    /// - Parameter json: written verbatim before the number.
     public mutating func add(_ json: StaticString, _ number: UInt64) {
         add(json)
         JSONSpelling.write(number, to: &bytes)
     }
 
-    /// - Parameter json: what stands before the text, which is put in quotes.
+    /// - Parameter json: written verbatim before the text, which is quoted and escaped.
     public mutating func add(_ json: StaticString, _ text: String) {
         add(json)
         JSONSpelling.write(text, to: &bytes)
     }
 }
 
-/// How numbers and texts are written.
+/// Writes JSON numbers and strings.
 enum JSONSpelling {
     static func write(_ number: UInt64, to bytes: inout [UInt8]) { bytes.append(decimal: number) }
 

@@ -4,17 +4,17 @@ struct JSONFields<Key: CodingKey>: KeyedDecodingContainerProtocol {
     let members: [JSONText.Member]
 
     var codingPath: [any CodingKey] { reader.codingPath }
-    /// Without those that are spelled otherwise.
+    /// Only the keys that match a field's name exactly.
     var allKeys: [Key] { members.compactMap { Key(stringValue: $0.name) } }
 
-    /// With the name as it is spelled; nil where it is missing.
+    /// The member for a field, with its name as spelled in the input; nil if it is missing.
     private func member(_ key: Key) -> JSONText.Member? {
         let name = FieldName(key.stringValue)
         var found: JSONText.Member?
         var earlier: [JSONText] = []
         for index in members.indices where name.matches(members[index]) {
             let member = members[index]
-            // The exact name of another field is that one's.
+            // A member whose name exactly matches another field belongs to that field.
             guard member.name == name.text || Key(stringValue: member.name) == nil else { continue }
             reader.noteKnown(index)
             if let found { earlier.append(found.value) }
@@ -56,7 +56,7 @@ struct JSONFields<Key: CodingKey>: KeyedDecodingContainerProtocol {
     func superDecoder(forKey key: Key) throws -> any Decoder { try required(key) }
 }
 
-/// An object whose members are the entries of a map; of repeated ones the last counts.
+/// An object whose members are the entries of a map. For repeated keys the last one wins.
 struct JSONMap<Key: CodingKey>: KeyedDecodingContainerProtocol {
     private let reader: JSONReader
     private let values: [String: JSONText]
@@ -65,7 +65,7 @@ struct JSONMap<Key: CodingKey>: KeyedDecodingContainerProtocol {
     init(reader: JSONReader, _ members: [JSONText.Member]) {
         self.reader = reader
         values = Dictionary(members.map { ($0.name, $0.value) }, uniquingKeysWith: { _, last in last })
-        // In their order, so that of several errors the first is told.
+        // Keep the input order, so that the first of several errors is reported.
         allKeys = members.compactMap { Key(stringValue: $0.name) }
     }
 

@@ -12,12 +12,12 @@ extension JSONValue: ExpressibleByNilLiteral, ExpressibleByBooleanLiteral, Expre
 }
 
 extension JSONValue {
-    /// The same value as a tree.
+    /// Converts an encodable value to a JSON tree.
     public init(encoding value: some Encodable) throws {
         self = try DockerJSON.decode(JSONValue.self, from: try DockerJSON.encode(value))
     }
 
-    /// With the members of `defaults` that it lacks, also in objects inside it.
+    /// Adds the missing members from `defaults`, recursively.
     public func completed(with defaults: JSONValue) -> JSONValue {
         guard case .object(let members) = self, case .object(let others) = defaults else { return self }
         return .object(members.merging(others) { own, other in own.completed(with: other) })

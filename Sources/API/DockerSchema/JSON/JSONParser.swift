@@ -6,7 +6,7 @@ struct JSONParser {
 
     private init(_ bytes: [UInt8]) { self.bytes = bytes }
 
-    /// - Throws: `DecodingError.dataCorrupted` that says what is wrong where.
+    /// - Throws: `DecodingError.dataCorrupted` with the problem and its position.
     static func parse(_ bytes: some Sequence<UInt8>) throws -> JSONText {
         var parser = JSONParser(Array(bytes))
         // A byte order mark, which some editors write.
@@ -16,7 +16,7 @@ struct JSONParser {
         return value
     }
 
-    /// The next byte that is no white space; it is not taken.
+    /// Skips white space and returns the next byte without consuming it.
     private mutating func next() -> UInt8? {
         while position < bytes.count {
             switch bytes[position] {
@@ -118,7 +118,7 @@ struct JSONParser {
     private mutating func string() throws -> String {
         position += 1
         let start = position
-        // What stands before the last escape; nothing in nearly all strings.
+        // The decoded bytes up to the last escape; empty for nearly all strings.
         var unescaped: [UInt8] = []
         var pieceStart = start
         while position < bytes.count {
@@ -157,7 +157,7 @@ struct JSONParser {
         case UInt8(ascii: "u"):
             if let first = hexadecimal() {
                 if let scalar = Unicode.Scalar(first) { return scalar }
-                // Above 0xffff it takes two, a high and a low surrogate.
+                // Code points above 0xffff take two escapes, a high and a low surrogate.
                 if bytes[position...].starts(with: "\\u".utf8) {
                     position += 2
                     if let second = hexadecimal(), UTF16.isLeadSurrogate(first), UTF16.isTrailSurrogate(second),

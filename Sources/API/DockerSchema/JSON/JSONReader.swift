@@ -1,5 +1,5 @@
-/// Makes values of a JSON text as Go's encoding/json does, for which Docker's clients are written: the names of fields are matched
-/// without regard to case, and a field that occurs again is read into what it had. Keys of maps are taken as they are.
+/// Decodes JSON like Go's encoding/json, which Docker clients are written for: field names match case-insensitively,
+/// and a repeated field is merged into its earlier value. Map keys match exactly.
 final class JSONReader: Decoder {
     private let text: JSONText
     private let parent: JSONReader?
@@ -7,7 +7,8 @@ final class JSONReader: Decoder {
     private let unknown: UnknownFields?
     /// Whether missing and null values are read as empty ones, as in Go.
     let fillsGaps: Bool
-    /// Whether the type has each member of an object; empty before it asked, and where nobody wants to know.
+    /// For each member of an object, whether the type has read it. Empty until the type requests a container, or if
+    /// unknown fields are not collected.
     private var isKnown: [Bool] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
 
@@ -19,7 +20,7 @@ final class JSONReader: Decoder {
         self.fillsGaps = fillsGaps
     }
 
-    /// - Parameter unknown: gets the members that the type does not have.
+    /// - Parameter unknown: collects the members that the type does not have.
     static func read<Value: Decodable>(
         _ type: Value.Type, from text: JSONText, unknown: UnknownFields? = nil, fillsGaps: Bool = false
     ) throws -> Value {
@@ -42,7 +43,7 @@ final class JSONReader: Decoder {
 
     private var isGap: Bool { fillsGaps && text.isNull }
 
-    /// The value that the text stands for as a whole.
+    /// Decodes this reader's value, and records its unknown members.
     func read<Value: Decodable>(_ type: Value.Type) throws -> Value {
         let value = try type.init(from: self)
         if let unknown, case .object(let members) = text {
@@ -53,7 +54,7 @@ final class JSONReader: Decoder {
         return value
     }
 
-    /// For a type that holds any text.
+    /// The raw JSON, for a type that accepts any value. Marks all members as known.
     func anything() -> JSONText {
         if case .object(let members) = text { expect(members.count, areKnown: true) }
         return text
@@ -69,7 +70,7 @@ final class JSONReader: Decoder {
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
         guard case .object(let members) = isGap ? .object([]) : text else { throw mismatch([String: Any].self) }
-        // Fields have fixed names; a key that may be any text is a map's.
+        // Fields have fixed names, so a key type that accepts any string belongs to a map.
         let isMap = Key(stringValue: "") != nil
         expect(members.count, areKnown: isMap)
         return isMap
@@ -128,12 +129,12 @@ extension JSONReader: SingleValueDecodingContainer {
     }
 }
 
-/// What a text has and the type that is read from it has not.
+/// Collects the JSON members that the decoded type does not have.
 final class UnknownFields {
     /// `EndpointSpec.Ports[0].HostIP`, spelled as in the text.
     private(set) var paths: [String] = []
 
-    /// What is empty asks for nothing.
+    /// Ignores empty values, which request nothing.
     func add(_ member: JSONText.Member, at path: [any CodingKey]) {
         if !JSONValue(member.value).isEmpty { paths.append((path + [PathStep(member.name)]).joined) }
     }

@@ -22,7 +22,7 @@ enum JSONText: Hashable, Sendable {
     var isNull: Bool { if case .null = self { true } else { false } }
     private var isObject: Bool { if case .object = self { true } else { false } }
 
-    /// Where a text or a name with a zero byte is.
+    /// The path of the first string or member name that contains a zero byte.
     var pathOfZeroByte: [any CodingKey]? {
         switch self {
         case .null, .bool, .number: return nil
@@ -40,7 +40,7 @@ enum JSONText: Hashable, Sendable {
         return nil
     }
 
-    /// What a field has that is set to one value after the other: Go reads an object into the one before it.
+    /// The value of a field that occurs several times. As in Go, an object is merged into the preceding one.
     static func merged(_ values: [JSONText]) -> JSONText {
         var members: [Member] = []
         for value in values.reversed().prefix(while: \.isObject).reversed() {
@@ -63,7 +63,7 @@ enum JSONText: Hashable, Sendable {
 }
 
 extension JSONValue {
-    /// Of repeated members the last one counts.
+    /// For repeated members the last one wins.
     init(_ text: JSONText) {
         switch text {
         case .null: self = .null

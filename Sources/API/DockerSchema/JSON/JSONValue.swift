@@ -8,7 +8,7 @@ public enum JSONValue: Hashable, Sendable, Codable {
     case array([JSONValue])
     case object([String: JSONValue])
 
-    /// - Throws: `DecodingError` for another decoder than ``DockerJSON``'s.
+    /// - Throws: `DecodingError` for any decoder other than ``DockerJSON``'s.
     public init(from decoder: any Decoder) throws {
         guard let reader = decoder as? JSONReader else {
             throw DecodingError.dataCorrupted(
@@ -31,7 +31,7 @@ public enum JSONValue: Hashable, Sendable, Codable {
         }
     }
 
-    /// Go's zero value: what a client means nothing by.
+    /// Whether this is a Go zero value, which clients send for unset fields.
     public var isEmpty: Bool {
         switch self {
         case .null: true

@@ -1,7 +1,7 @@
-/// Encodes values as JSON: the same bytes as Foundation's encoder, in a quarter of its time. A hundred containers' usage a second is
-/// some ten thousand fields.
+/// Encodes values as JSON, with the same output as Foundation's encoder in a quarter of the time. The stats of a
+/// hundred containers are about ten thousand fields per second.
 final class JSONWriter: Encoder {
-    /// Not kept: nothing but a number that JSON does not have can fail, and that names itself.
+    /// Not tracked: only a non-finite number can fail, and the error names it.
     let codingPath: [any CodingKey] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
     private var value: JSONPiece?
@@ -15,7 +15,7 @@ final class JSONWriter: Encoder {
     }
 
     fileprivate static func piece<Value: Encodable>(of value: Value) throws -> JSONPiece {
-        // The elements of lists and maps come this way; the others find their own functions.
+        // Fast path for the elements of arrays and maps. Fields use the typed overloads.
         if Value.self == String.self, let text = value as? String { return .text(text) }
         if Value.self == UInt64.self, let number = value as? UInt64 { return .unsigned(number) }
         let writer = JSONWriter()
@@ -24,7 +24,7 @@ final class JSONWriter: Encoder {
         return writer.value ?? .object(JSONObject())
     }
 
-    /// A type that asks again goes on in the same object.
+    /// Repeated requests for a container return the same object.
     fileprivate func object() -> JSONObject {
         if case .object(let object) = value { return object }
         let object = JSONObject()
@@ -49,7 +49,7 @@ final class JSONWriter: Encoder {
     fileprivate func set(_ piece: JSONPiece) { value = piece }
 }
 
-/// A part of a text that is written once all of it is known.
+/// A JSON value that is buffered until it is complete.
 private enum JSONPiece {
     case null
     case bool(Bool)
@@ -59,7 +59,7 @@ private enum JSONPiece {
     case text(String)
     case list(JSONList)
     case object(JSONObject)
-    /// What a type's super class or a later call adds to.
+    /// A nested encoder that a superclass or a later call still writes to.
     case writer(JSONWriter)
 
     init(_ number: some BinaryFloatingPoint & CustomStringConvertible) throws {
@@ -106,7 +106,7 @@ private final class JSONObject {
     var members: [(key: String, value: JSONPiece)] = []
 
     func write(to bytes: inout [UInt8]) {
-        // Of a key that comes twice the later value counts.
+        // For a repeated key the later value wins.
         let order = members.indices.sorted { one, other in
             let (key, otherKey) = (members[one].key, members[other].key)
             return key == otherKey ? one > other : key < otherKey

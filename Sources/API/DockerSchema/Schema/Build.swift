@@ -1,15 +1,15 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// A line of the answer to `POST /build`.
+    /// A line of the response to `POST /build`.
     public struct BuildLine: Codable, Hashable, Sendable {
         public var stream: String?
-        /// What ``aux`` is, where a build has a session.
+        /// The kind of ``aux`` in a session build.
         public var id: String?
         public var aux: Aux?
         public var error: String?
         public var errorDetail: BuildError?
-        /// Not Docker's, and for those alone who ask with `steps=1`.
+        /// Not in Docker's API. Sent only to clients that pass `steps=1`.
         public var step: BuildStep?
 
         public init(stream: String? = nil, step: BuildStep? = nil) {
@@ -24,7 +24,7 @@ extension Docker {
             aux = .result(BuildResult(ID: imageID))
         }
 
-        /// - Parameter trace: a message of BuildKit's.
+        /// - Parameter trace: a serialized BuildKit status message.
         public init(trace: [UInt8]) {
             id = "moby.buildkit.trace"
             aux = .trace(trace)
@@ -64,7 +64,7 @@ extension Docker {
     }
 
     public struct BuildError: Codable, Hashable, Sendable {
-        /// Of the command that has failed; 0 where it was something else.
+        /// The exit code of the failed command; 0 for other errors.
         public var code: Int32?
         public var message: String?
         public init(code: Int32?, message: String) {
@@ -73,7 +73,7 @@ extension Docker {
         }
     }
 
-    /// What has happened to one step of a build.
+    /// An event of one build step.
     public struct BuildStep: Codable, Hashable, Sendable {
         public enum Event: String, Codable, Hashable, Sendable {
             case begun, said, ended, warning
@@ -82,7 +82,7 @@ extension Docker {
         /// 0 for a warning.
         public var number: Int
         public var event: Event
-        /// Its title, a line of its output, or how it has ended.
+        /// The step's title, a line of its output, or its outcome.
         public var text: String
         public init(number: Int, event: Event, text: String) {
             self.number = number
@@ -91,18 +91,19 @@ extension Docker {
         }
     }
 
-    /// What `swarmctl` sends before the archive of a build, in a line of its own: the archive could be on a disk.
+    /// The line that `swarmctl` sends before a build's archive. It is separate because the archive may be stored on
+    /// disk.
     public struct BuildPreface: Codable, Hashable, Sendable {
-        /// Its text, where it is in no context.
+        /// The Dockerfile's text, if it is not in a context.
         public var Dockerfile: String?
         public var DockerfileName: String?
-        /// Base64 by id.
+        /// Base64-encoded secrets, by id.
         public var Secrets: [String: String]?
-        /// Sockets of this machine, by id.
+        /// Paths of local SSH agent sockets, by id.
         public var Agents: [String: String]?
-        /// What names stand for: `docker-image://…`, a git repository, or `upload:` and a folder of the archive.
+        /// Named contexts: `docker-image://…`, a git repository, or `upload:` and a directory in the archive.
         public var Contexts: [String: String]?
-        /// The archive has a folder `context`, and one below `contexts` for each of the others.
+        /// The archive has a directory `context`, and one under `contexts` for each other uploaded context.
         public var HasNames: Bool?
         public init() {}
 
@@ -111,7 +112,7 @@ extension Docker {
         public static let imageScheme = "docker-image://"
     }
 
-    /// One thing that the build cache has, in `GET /system/df`.
+    /// A build cache entry in `GET /system/df`.
     public struct BuildCacheRecord: Codable, Hashable, Sendable {
         public var ID: String
         public var Parents: [String]?
@@ -145,7 +146,7 @@ extension Docker {
         }
     }
 
-    /// The answer to `POST /build/prune`.
+    /// The response to `POST /build/prune`.
     public struct BuildCachePruned: Codable, Hashable, Sendable {
         public var CachesDeleted: [String]?
         public var SpaceReclaimed: Int64

@@ -18,11 +18,11 @@ extension Docker {
         public init() {}
     }
 
-    /// The answer to a service's create.
+    /// The response to creating a service.
     public struct Created: Codable, Hashable, Sendable {
         public var ID: String
         public var Warnings: [String]?
-        /// Not Docker's: the service's version with this change. Earlier daemons leave it out.
+        /// Not in Docker's API: the service's version after this change. Older daemons omit it.
         public var Version: ObjectVersion?
         public init(ID: String, Warnings: [String]? = nil, Version: ObjectVersion? = nil) {
             self.ID = ID
@@ -39,10 +39,10 @@ extension Docker {
         }
     }
 
-    /// The answer to a service's update.
+    /// The response to updating a service.
     public struct Updated: Codable, Hashable, Sendable {
         public var Warnings: [String]?
-        /// As of ``Created``.
+        /// See ``Created``.
         public var Version: ObjectVersion?
         public init(Warnings: [String]? = nil, Version: ObjectVersion? = nil) {
             self.Warnings = Warnings
@@ -57,7 +57,7 @@ extension Docker {
         }
     }
 
-    /// A driver by name; of a log, a network, a volume.
+    /// A log, network or volume driver with its options.
     public struct Driver: Codable, Hashable, Sendable {
         public var Name: String?
         public var Options: [String: String]?

@@ -32,16 +32,16 @@ extension Docker {
         public var CapabilityDrop: [String]?
         public var Ulimits: [Ulimit]?
         public var OomScoreAdj: Int?
-        /// Not Docker's: what a plain container says there of its machine, where a service has no other place for it. Where an
-        /// update leaves it out, it stays; an empty object gives all of it up.
+        /// Not in Docker's API: host settings of plain containers for which services have no other field. An update
+        /// that omits it keeps them; an empty object clears them.
         public var HostConfig: HostConfig?
-        /// Not Docker's: programs that are run in the container once it has started, and before it is stopped. Where an update
-        /// leaves them out, they stay.
+        /// Not in Docker's API: programs that run in the container after it has started, and before it is stopped. An
+        /// update that omits them keeps them.
         public var PostStart: [Hook]?
         public var PreStop: [Hook]?
         public init(Image: String? = nil) { self.Image = Image }
 
-        /// As `DNSConfig`, which is nil where it says nothing.
+        /// A non-optional view of `DNSConfig`, which is nil when empty.
         public var dns: DNSConfig {
             get { DNSConfig ?? Docker.DNSConfig() }
             set { DNSConfig = newValue == Docker.DNSConfig() ? nil : newValue }
@@ -56,7 +56,7 @@ extension Docker {
         public init(NoNewPrivileges: Bool? = nil) { self.NoNewPrivileges = NoNewPrivileges }
     }
 
-    /// Containers have no label; accepted and not kept.
+    /// Accepted but not stored: containers have no SELinux label.
     public struct SELinuxContext: Codable, Hashable, Sendable {
         public var Disable: Bool?
     }
@@ -64,7 +64,7 @@ extension Docker {
     public struct SeccompOptions: Codable, Hashable, Sendable {
         /// `default`, `unconfined` or `custom`.
         public var Mode: String?
-        /// Of `custom`: JSON in base64.
+        /// For the mode `custom`: base64-encoded JSON.
         public var Profile: String?
         public init(Mode: String? = nil, Profile: String? = nil) {
             self.Mode = Mode
@@ -72,7 +72,7 @@ extension Docker {
         }
     }
 
-    /// Containers have no AppArmor profile; accepted and not kept.
+    /// Accepted but not stored: containers have no AppArmor profile.
     public struct AppArmorOptions: Codable, Hashable, Sendable {
         /// `default` or `disabled`.
         public var Mode: String?
@@ -166,7 +166,7 @@ extension Docker {
         public var Source: String?
         public var Target: String?
         public var ReadOnly: Bool?
-        /// A hint for Docker Desktop; accepted and not kept.
+        /// A hint for Docker Desktop; accepted but not stored.
         public var Consistency: String?
         public var BindOptions: BindOptions?
         public var VolumeOptions: VolumeOptions?
@@ -187,12 +187,12 @@ extension Docker {
 
     public struct BindOptions: Codable, Hashable, Sendable {
         public var Propagation: String?
-        /// Mounts below the folder are left out.
+        /// Submounts are not included.
         public var NonRecursive: Bool?
         public var CreateMountpoint: Bool?
-        /// Mounts below the folder of a read-only bind stay writable.
+        /// Submounts of a read-only bind stay writable.
         public var ReadOnlyNonRecursive: Bool?
-        /// Mounts below the folder are read-only, too, or the container does not start.
+        /// Submounts are read-only too, or the container fails to start.
         public var ReadOnlyForceRecursive: Bool?
         public init(Propagation: String? = nil, CreateMountpoint: Bool? = nil) {
             self.Propagation = Propagation
@@ -204,7 +204,7 @@ extension Docker {
         public var NoCopy: Bool?
         public var Labels: [String: String]?
         public var DriverConfig: Driver?
-        /// A path in the volume that is mounted in its place.
+        /// A path inside the volume to mount instead of its root.
         public var Subpath: String?
         public init(
             NoCopy: Bool? = nil, Labels: [String: String]? = nil, DriverConfig: Driver? = nil, Subpath: String? = nil
@@ -217,7 +217,7 @@ extension Docker {
     }
 
     public struct ImageOptions: Codable, Hashable, Sendable {
-        /// A path in the image that is mounted in its place.
+        /// A path inside the image to mount instead of its root.
         public var Subpath: String?
         public init(Subpath: String? = nil) { self.Subpath = Subpath }
     }

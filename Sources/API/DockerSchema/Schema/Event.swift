@@ -15,7 +15,7 @@ extension Docker {
         /// Seconds since 1970.
         public var time: Int64
         public var timeNano: Int64
-        /// The action, id and image again, where older clients read them: of containers and images.
+        /// Copies of the action, id and image for older clients, in container and image events.
         public var status: String?
         public var id: String?
         public var from: String?
@@ -33,7 +33,7 @@ extension Docker {
         }
     }
 
-    /// How a stream of JSON ends that cannot go on.
+    /// The last line of a JSON stream that fails.
     public struct StreamError: Codable, Hashable, Sendable {
         public struct Detail: Codable, Hashable, Sendable {
             public var message: String

@@ -9,12 +9,12 @@ extension Docker {
         /// Seconds since 1970.
         public var Created: Int64
         public var Size: Int64
-        /// The same again, where clients before API 1.44 read it.
+        /// A copy of `Size` for clients before API 1.44.
         public var VirtualSize: Int64?
         public var SharedSize: Int64
         public var Containers: Int64
         public var Labels: [String: String]?
-        /// For who asks for them.
+        /// Set only on request.
         public var Manifests: [ImageManifestSummary]?
 
         public init(
@@ -41,14 +41,14 @@ extension Docker {
         public var Architecture: String
         public var Os: String
         public var Size: Int64
-        /// The same again, where clients before API 1.44 read it.
+        /// A copy of `Size` for clients before API 1.44.
         public var VirtualSize: Int64?
         public var Config: ImageConfig
         public var RootFS: RootFS
         public var Variant: String?
         public var Descriptor: Docker.Descriptor?
         public var Metadata: ImageMetadata?
-        /// For who asks for them.
+        /// Set only on request.
         public var Manifests: [ImageManifestSummary]?
 
         public init(
@@ -67,7 +67,7 @@ extension Docker {
         }
     }
 
-    /// What a node knows of an image beside its content.
+    /// Node-local metadata of an image.
     public struct ImageMetadata: Codable, Hashable, Sendable {
         public var LastTagTime: String
         public init(LastTagTime: String) { self.LastTagTime = LastTagTime }
@@ -103,7 +103,7 @@ extension Docker {
         }
     }
 
-    /// What a removal did; one of both.
+    /// One effect of an image removal. Exactly one field is set.
     public struct ImageDeleted: Codable, Hashable, Sendable {
         public var Untagged: String?
         public var Deleted: String?
@@ -165,7 +165,7 @@ extension Docker {
         public init() {}
     }
 
-    /// Not Docker's: an account that the cluster has at a registry, without its password.
+    /// Not in Docker's API: the cluster's login at a registry, without its password.
     public struct RegistryLogin: Codable, Hashable, Sendable {
         /// As images name it: `docker.io`, `registry.example:5000`.
         public var Registry: String
@@ -218,7 +218,7 @@ extension Docker {
         public var Scope: String
         public var Options: [String: String]?
         public var Status: [String: JSONValue]?
-        /// Of `GET /system/df` alone.
+        /// Only in `GET /system/df`.
         public var UsageData: VolumeUsage?
         public init(
             Name: String, Driver: String = "local", Mountpoint: String, CreatedAt: String?, Labels: [String: String]?,

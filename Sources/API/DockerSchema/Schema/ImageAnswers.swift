@@ -3,7 +3,7 @@
 extension Docker {
     /// One step of `docker history`.
     public struct ImageHistory: Codable, Hashable, Sendable {
-        /// `<missing>` for a step that is no image of its own.
+        /// `<missing>` for a step that has no image of its own.
         public var Id: String
         /// Seconds since 1970.
         public var Created: Int64
@@ -22,7 +22,7 @@ extension Docker {
         }
     }
 
-    /// The answer to `POST /images/prune`.
+    /// The response to `POST /images/prune`.
     public struct ImagesPruned: Codable, Hashable, Sendable {
         public var ImagesDeleted: [ImageDeleted]
         public var SpaceReclaimed: Int64

@@ -1,8 +1,8 @@
 extension Docker.Image {
-    /// Members that clients look for in an image's inspection, and that say nothing here.
+    /// Fields that clients expect when they inspect an image, and that carry no information here.
     ///
-    /// `ContainerConfig` has gone from Docker's newest answers, and with it Compose's version 1 cannot replace a container any more: it
-    /// reads there which volumes the image declares.
+    /// Docker's newest versions omit `ContainerConfig`, but Compose v1 needs it to recreate a container: it reads the
+    /// image's declared volumes from it.
     public func defaults() throws -> JSONValue {
         [
             "Author": "", "Comment": "", "ContainerConfig": try JSONValue(encoding: Config), "DockerVersion": "",

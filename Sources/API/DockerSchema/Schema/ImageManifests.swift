@@ -1,12 +1,12 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// One platform's image behind a name, since API 1.47.
+    /// One platform's image under a name, since API 1.47.
     public struct ImageManifestSummary: Codable, Hashable, Sendable {
         public struct Sizes: Codable, Hashable, Sendable {
-            /// Of the blobs, as registries have them.
+            /// The size of the blobs as stored in registries.
             public var Content: Int64
-            /// With what is unpacked.
+            /// `Content` plus the unpacked size.
             public var Total: Int64
 
             public init(Content: Int64, Total: Int64) {
@@ -23,7 +23,7 @@ extension Docker {
         public struct ImageProperties: Codable, Hashable, Sendable {
             public var Platform: DistributionPlatform
             public var Size: Unpacked
-            /// Ids of those that are made of it.
+            /// The ids of the containers created from this image.
             public var Containers: [String]
 
             public init(Platform: DistributionPlatform, Size: Unpacked, Containers: [String]) {
@@ -35,7 +35,7 @@ extension Docker {
 
         public var ID: String
         public var Descriptor: Docker.Descriptor
-        /// Whether all of it is here.
+        /// Whether all of the image's content is on this node.
         public var Available: Bool
         public var Size: Sizes
         public var Kind: String

@@ -15,13 +15,13 @@ extension Docker {
         public var Ingress: Bool
         public var ConfigFrom: ConfigSource
         public var ConfigOnly: Bool
-        /// Of this node, by the container's id.
+        /// This node's containers in the network, by container id.
         public var Containers: [String: NetworkMember]
         public var Options: [String: String]
         public var Labels: [String: String]
-        /// Of an overlay, the nodes with a container in it.
+        /// For an overlay: the nodes that have a container in it.
         public var Peers: [NetworkPeer]?
-        /// Of an overlay, where it is asked for: by the service's name.
+        /// For an overlay, on request: its services by name.
         public var Services: [String: NetworkService]?
 
         public init(Name: String, Id: String, Created: String, Scope: String, Driver: String) {
@@ -44,13 +44,13 @@ extension Docker {
         }
     }
 
-    /// A service's place in a network of the cluster's.
+    /// A service's endpoint in a cluster network.
     public struct NetworkService: Codable, Hashable, Sendable {
-        /// Empty where its name leads to its tasks' addresses.
+        /// Empty if the service's name resolves to its tasks' addresses.
         public var VIP: String
         /// `Target: 80, Publish: 8080`, in the ingress network.
         public var Ports: [String]
-        /// Of IPVS, which there is none of.
+        /// Docker's IPVS index; always 0, since IPVS is not used.
         public var LocalLBIndex: Int
         public var Tasks: [NetworkTask]
 
@@ -77,7 +77,7 @@ extension Docker {
         }
     }
 
-    /// A container's place in a network, as the network's inspection shows it.
+    /// A container's endpoint, as shown when the network is inspected.
     public struct NetworkMember: Codable, Hashable, Sendable {
         public var Name: String
         public var EndpointID: String
@@ -149,7 +149,7 @@ extension Docker {
 
     public struct IPAMConfig: Codable, Hashable, Sendable {
         public var Subnet: String?
-        /// What addresses are given from; the whole subnet where it is missing.
+        /// The range from which addresses are allocated; the whole subnet by default.
         public var IPRange: String?
         public var Gateway: String?
         public var AuxiliaryAddresses: [String: String]?

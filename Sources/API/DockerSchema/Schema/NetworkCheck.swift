@@ -1,13 +1,13 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// The answer of `GET /swarm/network/check` and `GET /nodes/{id}/network/check`, which Docker does not have.
+    /// The response to `GET /swarm/network/check` and `GET /nodes/{id}/network/check`, which Docker does not have.
     public struct NetworkCheck: Codable, Hashable, Sendable {
-        /// What somebody else had changed, and `swarmd` has put right.
+        /// An external change to the network state that `swarmd` has reverted.
         public struct Repair: Codable, Hashable, Sendable {
-            /// In the words of ``NetworkCheck/Differences``.
+            /// Worded like ``NetworkCheck/Differences``.
             public var Difference: String
-            /// Of the last time.
+            /// The time of the last occurrence.
             public var Time: String
             public var Count: Int
 
@@ -20,13 +20,14 @@ extension Docker {
 
         public var NodeID: String
         public var Hostname: String
-        /// Where the node's kernel is not as the managers want it, a sentence each; empty when all is well.
+        /// One sentence for each deviation of the node's kernel from the managers' desired state; empty if there is
+        /// none.
         public var Differences: [String]
-        /// Packets between nodes that went no further, by reason, as in `swarm_overlay_dropped_total`. Nil where nobody can tell.
+        /// Dropped packets between nodes by reason, as in `swarm_overlay_dropped_total`; nil if unknown.
         public var Dropped: [String: UInt64]?
         /// As in `swarm_overlay_send_failures_total`.
         public var SendFailures: UInt64?
-        /// The latest one last.
+        /// Oldest first.
         public var Repairs: [Repair]?
 
         public init(NodeID: String, Hostname: String, Differences: [String]) {

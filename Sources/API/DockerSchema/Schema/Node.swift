@@ -13,7 +13,7 @@ extension Docker {
     }
 
     public struct NodeSpec: Codable, Hashable, Sendable {
-        /// Accepted and not kept: nodes are named by their hostname.
+        /// Accepted but not stored: nodes are named by their hostname.
         public var Name: String?
         public var Labels: [String: String]?
         public var Role: String?
@@ -32,7 +32,7 @@ extension Docker {
         public var Resources: Resources
         public var Engine: EngineDescription
         public var TLSInfo: TLSInfo?
-        /// Ids of services that have volumes without a name here. Docker does not know it.
+        /// Not in Docker's API: the ids of the services that have anonymous volumes on this node.
         public var ServicesWithVolumes: [String]?
     }
 
@@ -48,7 +48,7 @@ extension Docker {
     public struct Resources: Codable, Hashable, Sendable {
         public var NanoCPUs: Int64?
         public var MemoryBytes: Int64?
-        /// Of limits only.
+        /// Only in limits.
         public var Pids: Int64?
         public var GenericResources: [GenericResource]?
         public init(
@@ -62,7 +62,7 @@ extension Docker {
         }
     }
 
-    /// One of the two: a single one with a name, or so many.
+    /// Either a single named resource or a count.
     public struct GenericResource: Codable, Hashable, Sendable {
         public var NamedResourceSpec: NamedGenericResource?
         public var DiscreteResourceSpec: DiscreteGenericResource?

@@ -7,7 +7,7 @@ extension Docker {
         public init(UnlockKey: String) { self.UnlockKey = UnlockKey }
     }
 
-    /// `POST /swarm/recover`; with `dryrun` set nothing is done. Not Docker's.
+    /// The body of `POST /swarm/recover`, which is not in Docker's API. With `dryrun`, nothing is changed.
     public struct RecoveryRequest: Codable, Hashable, Sendable {
         public var ListenAddr: String?
         public var AdvertiseAddr: String?
@@ -27,12 +27,12 @@ extension Docker {
         }
     }
 
-    /// What a cluster of one has of the one before it.
+    /// The result of a recovery: the remaining manager and the state it keeps.
     public struct RecoveryPlan: Codable, Hashable, Sendable {
         public var NodeID: String
         /// `HOST:PORT`.
         public var Addr: String
-        /// Of the last change that is kept.
+        /// The Raft index of the last change that is kept.
         public var Index: UInt64
         public var LostManagers: [LostManager]
         public var Workers: Int
@@ -41,7 +41,7 @@ extension Docker {
         public var Networks: Int
         public var Secrets: Int
         public var Configs: Int
-        /// Managers need their key after a restart, as before.
+        /// Autolock stays enabled: managers need the unlock key after a restart.
         public var Locked: Bool
 
         public init(

@@ -3,12 +3,12 @@
 // Docker's API has none of these.
 
 extension Docker {
-    /// What a service or a stack was asked to be at some time.
+    /// The spec of a service or stack at one point in its history.
     public struct Revision: Codable, Hashable, Sendable {
         public var Number: UInt64
-        /// Since when it was so.
+        /// The time when this revision took effect.
         public var Since: String
-        /// By name; of a service, itself.
+        /// Sorted by name. A service's revision contains only that service.
         public var Services: [ServiceSpec]
 
         public init(Number: UInt64, Since: String, Services: [ServiceSpec]) {
@@ -18,18 +18,18 @@ extension Docker {
         }
     }
 
-    /// The answer to what remembers a stack as it is, or goes back.
+    /// The response to recording a stack's revision or rolling it back.
     public struct RevisionNumber: Codable, Hashable, Sendable {
-        /// 0 for a stack that is not there.
+        /// 0 if the stack does not exist.
         public var Number: UInt64
         public init(Number: UInt64) { self.Number = Number }
     }
 
-    /// The body of `POST /services/placement`: what somebody thinks of deploying.
+    /// The body of `POST /services/placement`: a deployment to simulate.
     public struct PlacementTrial: Codable, Hashable, Sendable {
-        /// In the order in which they would be deployed. Networks, secrets and configs that are yet to be made have any id.
+        /// In deployment order. Networks, secrets and configs that do not exist yet may have any id.
         public var Services: [ServiceSpec]?
-        /// Ids or names of services that would be removed before.
+        /// Ids or names of services that would be removed first.
         public var Removed: [String]?
 
         public init(Services: [ServiceSpec]? = nil, Removed: [String]? = nil) {
@@ -38,21 +38,21 @@ extension Docker {
         }
     }
 
-    /// What would become of one of them.
+    /// The predicted outcome for one service.
     public struct TrialOutcome: Codable, Hashable, Sendable {
         public var Name: String
-        /// Why the managers would refuse it; all else is empty then.
+        /// The reason why the managers would reject the service. The other results are then empty.
         public var Refusal: String?
         /// How many tasks it would have.
         public var Tasks: Int
-        /// Of those of today.
+        /// How many of the current tasks would be kept, and how many replaced.
         public var Kept: Int
         public var Replaced: Int
         /// How many new tasks would run on each node, by its hostname.
         public var Nodes: [String: Int]
-        /// Why others would find no node; empty where each does.
+        /// The reasons why the remaining tasks would find no node; empty if all are placed.
         public var Obstacles: [PlacementObstacle]
-        /// Why new tasks that start before old ones stop would wait, though there is room without these.
+        /// The reasons why new `start-first` tasks would wait, although they fit once the old tasks have stopped.
         public var ObstaclesBesideOldTasks: [PlacementObstacle]
 
         public init(
@@ -71,7 +71,7 @@ extension Docker {
         }
     }
 
-    /// One of the scheduler's filters, and how many nodes it keeps away.
+    /// A scheduler filter, and the number of nodes that it excludes.
     public struct PlacementObstacle: Codable, Hashable, Sendable {
         /// `resources`, `constraints`, `hostPorts` and so on.
         public var Filter: String

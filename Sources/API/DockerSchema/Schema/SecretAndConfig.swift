@@ -3,7 +3,7 @@
 extension Docker {
     public static let templateDriver = "golang"
 
-    /// A secret or a config: they are written alike.
+    /// A secret or a config; both have the same JSON.
     public struct Payload: Codable, Hashable, Sendable {
         public var ID: String
         public var Version: ObjectVersion
@@ -15,7 +15,7 @@ extension Docker {
     public struct PayloadSpec: Codable, Hashable, Sendable {
         public var Name: String?
         public var Labels: [String: String]?
-        /// Base64; never answered for a secret.
+        /// Base64. Never returned for a secret.
         public var Data: String?
         /// `golang`: its placeholders are filled in for each task.
         public var Templating: Driver?

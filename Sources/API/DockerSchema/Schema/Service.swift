@@ -10,28 +10,28 @@ extension Docker {
         public var PreviousSpec: ServiceSpec?
         public var Endpoint: Endpoint
         public var UpdateStatus: UpdateStatus?
-        /// Not Docker's: of the last rebalance; its states are moving, completed and stopped.
+        /// Not in Docker's API: the status of the last rebalance, which is moving, completed or stopped.
         public var RebalanceStatus: UpdateStatus?
-        /// Not Docker's: of a service whose number of replicas follows from what its tasks use.
+        /// Not in Docker's API: set for an autoscaled service.
         public var AutoscaleStatus: AutoscaleStatus?
-        /// In lists, where it is asked for.
+        /// Set in lists, on request.
         public var ServiceStatus: ServiceStatus?
-        /// Of a job.
+        /// Set for jobs.
         public var JobStatus: JobStatus?
     }
 
     public struct AutoscaleStatus: Codable, Hashable, Sendable {
         public var MinReplicas: UInt64
         public var MaxReplicas: UInt64
-        /// When it changed the number last, and why; nil where it has not yet.
+        /// The time and reason of the last change of the replica count; nil before the first.
         public var ChangedAt: String?
         public var Message: String?
     }
 
     public struct JobStatus: Codable, Hashable, Sendable {
-        /// Which run the newest one is: another number than those before, not the next one.
+        /// Identifies the newest run. Differs from earlier runs, but is not consecutive.
         public var JobIteration: ObjectVersion
-        /// When it began; without it the job has not run yet.
+        /// The start of the newest run; nil if the job has not run yet.
         public var LastExecution: String?
 
         public init(JobIteration: ObjectVersion, LastExecution: String? = nil) {
@@ -69,7 +69,7 @@ extension Docker {
             self.GlobalJob = GlobalJob
         }
 
-        /// - Throws: `DecodingError` for a mode of another name: without it, the service would become a replicated one.
+        /// - Throws: `DecodingError` for an unknown mode, which would otherwise silently yield a replicated service.
         public init(from decoder: any Decoder) throws {
             let fields = try decoder.container(keyedBy: CodingKeys.self)
             Replicated = try fields.decodeIfPresent(ReplicatedService.self, forKey: .Replicated)
@@ -135,7 +135,7 @@ extension Docker {
         public var TargetPort: UInt16?
         public var PublishedPort: UInt16?
         public var PublishMode: String?
-        /// Not Docker's: the host address to bind, where it is not every one.
+        /// Not in Docker's API: the host address to bind; nil for all addresses.
         public var HostIP: String?
 
         public init(
@@ -184,7 +184,7 @@ extension Docker {
         public var Message: String?
     }
 
-    /// The answer of `POST /services/{id}/rebalance`, which Docker does not have: at first the tasks that go elsewhere.
+    /// The response to `POST /services/{id}/rebalance`, which Docker does not have. Lists the first tasks to be moved.
     public struct RebalanceAnswer: Codable, Hashable, Sendable {
         public var Moves: [TaskMove]
         /// If there are no moves: a move that would spread the tasks better, but to a node without room.

@@ -31,7 +31,7 @@ extension Docker {
         public var Orchestration: OrchestrationConfig?
         public var Dispatcher: DispatcherConfig?
         public var CAConfig: CAConfig?
-        /// Accepted and not kept: the consensus core has its own settings.
+        /// Accepted but not stored: the consensus core has its own settings.
         public var Raft: RaftConfig?
         public var EncryptionConfig: EncryptionConfig?
         public init() {}
@@ -53,9 +53,9 @@ extension Docker {
     public struct CAConfig: Codable, Hashable, Sendable {
         /// Nanoseconds.
         public var NodeCertExpiry: Int64?
-        /// Another number than before asks for a new root.
+        /// Changing this number rotates the root.
         public var ForceRotate: UInt64?
-        /// PEM; in requests alone.
+        /// PEM; only in requests.
         public var SigningCACert: String?
         public var SigningCAKey: String?
         public var ExternalCAs: [JSONValue]?
@@ -103,22 +103,22 @@ extension Docker {
         public var DataPathAddr: String?
         public var RemoteAddrs: [String]?
         public var JoinToken: String?
-        /// Not Docker's: a member comes back as who it is.
+        /// Not in Docker's API: readmit a member under its existing identity.
         public var Renew: Bool?
         public var Availability: String?
-        /// Not Docker's: of the new node.
+        /// Not in Docker's API: labels for the new node.
         public var NodeLabels: [String: String]?
         public init() {}
     }
 
-    /// The answer of `POST /swarm/join` where something was not done; Docker's has no body.
+    /// The response to `POST /swarm/join` if some setting was not applied. Docker's response has no body.
     public struct JoinAnswer: Codable, Hashable, Sendable {
         public var Warning: String
 
         public init(Warning: String) { self.Warning = Warning }
     }
 
-    /// The answer of `POST /swarm/leave` where something is left to do; Docker's has no body.
+    /// The response to `POST /swarm/leave` if further steps are needed. Docker's response has no body.
     public struct LeaveAnswer: Codable, Hashable, Sendable {
         public var Warning: String
 

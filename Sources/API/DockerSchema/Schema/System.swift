@@ -46,7 +46,7 @@ extension Docker {
         public var SwapLimit: Bool = false
         public var PidsLimit: Bool = false
         public var CPUShares: Bool = false
-        /// Daemons of 0.1.0 do not say it.
+        /// Daemons of version 0.1.0 omit it.
         public var CPUSet: Bool?
         public var CpuCfsPeriod: Bool = false
         public var CpuCfsQuota: Bool = false
@@ -94,7 +94,7 @@ extension Docker {
         ]
     }
 
-    /// `GET /system/df`; what was not asked for is missing.
+    /// `GET /system/df`. Object types that were not requested are omitted.
     public struct DiskUsage: Codable, Hashable, Sendable {
         public var LayersSize: Int64?
         public var Images: [ImageSummary]?

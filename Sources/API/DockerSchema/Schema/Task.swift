@@ -14,10 +14,10 @@ extension Docker {
         public var NodeID: String?
         public var Status: TaskStatus
         public var DesiredState: String
-        /// Of a job's task.
+        /// Set for a job's task.
         public var JobIteration: ObjectVersion?
         public var NetworksAttachments: [NetworkAttachment]?
-        /// What it has of its node's.
+        /// The generic resources assigned to this task.
         public var GenericResources: [GenericResource]?
     }
 
@@ -34,9 +34,9 @@ extension Docker {
         public var ContainerID: String?
         public var PID: Int32?
         public var ExitCode: Int32?
-        /// Not Docker's: `starting`, `healthy` or `unhealthy`, where the task has a check.
+        /// Not in Docker's API: `starting`, `healthy` or `unhealthy`, if the task has a health check.
         public var Health: String?
-        /// Not Docker's: whether it takes clients, where it runs and is asked.
+        /// Not in Docker's API: whether the task is ready for clients, if it is running and has a readiness probe.
         public var Ready: Bool?
     }
 
@@ -50,7 +50,7 @@ extension Docker {
         public var Addresses: [String]?
     }
 
-    /// The network of an attachment, as the swarm's objects are written.
+    /// The network of an attachment, in the format of swarm objects.
     public struct AttachedNetwork: Codable, Hashable, Sendable {
         public var ID: String
         public var Spec: AttachedNetworkSpec?
@@ -77,9 +77,9 @@ extension Docker {
     public struct ResourceRequirements: Codable, Hashable, Sendable {
         public var Limits: Resources?
         public var Reservations: Resources?
-        /// Beside the limit of memory; -1 is unlimited.
+        /// Swap in addition to the memory limit; -1 is unlimited.
         public var SwapBytes: Int64?
-        /// 0 to 100; -1 is as the node has it.
+        /// 0 to 100; -1 keeps the node's setting.
         public var MemorySwappiness: Int64?
         public init(
             Limits: Resources? = nil, Reservations: Resources? = nil, SwapBytes: Int64? = nil,
@@ -106,7 +106,7 @@ extension Docker {
         public var Constraints: [String]?
         public var Preferences: [PlacementPreference]?
         public var MaxReplicas: UInt64?
-        /// What the image runs on, as a client found out.
+        /// The image's platforms, as resolved by the client.
         public var Platforms: [Platform]?
         public init() {}
     }
@@ -124,8 +124,8 @@ extension Docker {
     public struct NetworkAttachmentConfig: Codable, Hashable, Sendable {
         public var Target: String?
         public var Aliases: [String]?
-        /// Not Docker's: the one that each task has, where there is one task at a time. Where an update leaves it out, it stays;
-        /// an empty text gives it up.
+        /// Not in Docker's API: a fixed address for the task, for services that run one task at a time. An update that
+        /// omits it keeps it; an empty string releases it.
         public var IPv4Address: String?
         public init(Target: String? = nil, Aliases: [String]? = nil, IPv4Address: String? = nil) {
             self.Target = Target

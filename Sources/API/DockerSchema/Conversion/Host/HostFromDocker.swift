@@ -2,10 +2,10 @@ import ClusterModel
 import Primitives
 
 extension ClusterModel.HostSettings {
-    /// What plain containers and those of services say of their node in the same words.
+    /// Reads the host settings that plain containers and services share.
     ///
-    /// - Parameter isPlain: it may be in the namespaces of another container, which are no part of this.
-    /// - Throws: ``Failure`` with code `invalidArgument`, naming the field; in Docker's words where it has some.
+    /// - Parameter isPlain: allow joining another container's namespaces. That choice is not stored in these settings.
+    /// - Throws: ``Failure`` with code `invalidArgument`, naming the field, with Docker's message if there is one.
     init(_ docker: Docker.HostConfig, isPlain: Bool) throws(Failure) {
         self.init()
         try docker.refuseWhatIsMissing()
@@ -51,7 +51,7 @@ extension ClusterModel.HostSettings {
             )
         }
         sharesProcesses = try isHost("PidMode", docker.PidMode, own: ["", "private"], others: isPlain)
-        // Each container's /dev/shm is its own; whether others may join is not kept from them.
+        // `private` and `shareable` are equivalent: each container has its own /dev/shm, and others may always join.
         let isShared = try isHost(
             "IpcMode", docker.IpcMode, own: ["", "private", "shareable", "none"], others: isPlain)
         interProcess = isShared ? .host : docker.IpcMode == "none" ? .none : .own
@@ -95,7 +95,7 @@ extension ClusterModel.HostSettings {
         }
         blockWeight = try checked(docker.BlkioWeight)
         for device in docker.BlkioWeightDevice ?? [] {
-            // Plain containers were made with any, and must start again.
+            // Existing plain containers were created with unchecked weights, and must still start.
             let weight = isPlain ? UInt32(device.Weight ?? 0) : try checked(device.Weight)
             blockLimits.append(BlockLimit(.weight, path: try Docker.device(device.Path), value: UInt64(weight)))
         }
@@ -131,10 +131,10 @@ extension ClusterModel.HostDevice {
 }
 
 extension Docker {
-    /// The kernel's, in microseconds: 44 bits.
+    /// The kernel's limit: 44 bits of microseconds.
     fileprivate static let maximumCPUQuota: Int64 = 1 << 44 - 1
 
-    /// -1 leaves it as the node has it.
+    /// Returns nil for -1, which keeps the node's setting.
     static func swappiness(_ value: Int64?) throws(Failure) -> Int64? {
         guard let value, value != -1 else { return nil }
         guard (0...100).contains(value) else {
@@ -160,7 +160,7 @@ extension Docker.HostConfig {
         }
     }
 
-    /// Options that would have no effect.
+    /// Rejects options that would have no effect.
     fileprivate func refuseWhatIsMissing() throws(Failure) {
         func refuse(_ field: String, _ value: String, _ advice: String) throws(Failure) {
             throw Failure(.invalidArgument, "\(field) \"\(value)\" is not supported: \(advice)")
@@ -195,6 +195,6 @@ extension Docker.HostConfig {
 
 extension Docker {
     fileprivate static let runtimeName = "container-init"
-    /// The others are what Docker calls its own.
+    /// Docker's names for its default runtime are accepted too.
     fileprivate static let runtimeNames: Set = ["", runtimeName, "runc", "io.containerd.runc.v2"]
 }

@@ -2,7 +2,7 @@ public import ClusterModel
 import Primitives
 
 extension Docker.HostConfig {
-    /// What ``ClusterModel/HostSettings`` reads back; nothing is set that is as usual.
+    /// The inverse of reading ``ClusterModel/HostSettings``. Fields with default values stay nil.
     public init(_ host: HostSettings) {
         self.init()
         Privileged = host.isPrivileged.ifTrue

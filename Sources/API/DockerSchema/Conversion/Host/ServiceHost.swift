@@ -1,20 +1,21 @@
 public import ClusterModel
 public import Primitives
 
-/// What the containers of services have of their nodes stands in three places: where Docker's services have one, it is there, and the
-/// rest in a `HostConfig`.
+/// A service's host settings are spread over three places: `Privileges` and `Resources` for those that Docker's
+/// services have, and a `HostConfig` for the rest.
 extension Docker.HostConfig {
-    /// Of a plain container's, what a service's may hold; the others have a place of their own in its spec, or services have no such thing.
+    /// The `HostConfig` fields that a service may set. The others have their own place in its spec, or do not apply to
+    /// services.
     private static let ofServices: Set<String> = [
         "Privileged", "Devices", "DeviceCgroupRules", "PidMode", "IpcMode", "UTSMode", "UsernsMode", "CgroupnsMode",
         "ShmSize", "MaskedPaths", "ReadonlyPaths", "CpuShares", "CpuQuota", "CpuPeriod", "CpusetCpus", "CpusetMems",
         "OomKillDisable", "BlkioWeight", "BlkioWeightDevice", "BlkioDeviceReadBps", "BlkioDeviceWriteBps",
         "BlkioDeviceReadIOps", "BlkioDeviceWriteIOps", "CpuRealtimePeriod", "CpuRealtimeRuntime", "CgroupParent",
-        // Refused with their reasons.
+        // Rejected later, with a specific reason.
         "Cgroup", "StorageOpt", "Runtime", "Isolation", "DeviceRequests",
     ]
 
-    /// - Throws: ``Failure`` with code `invalidArgument`, naming what would have no effect.
+    /// - Throws: ``Failure`` with code `invalidArgument`, naming a field that would have no effect.
     func checkForService(_ field: String) throws(Failure) {
         let fields: [String: JSONValue]
         do {
@@ -27,7 +28,7 @@ extension Docker.HostConfig {
             "\(field).\(name) is only for plain containers: services have another field for it, or do not support it")
     }
 
-    /// nil where all is as usual.
+    /// nil if all settings are defaults.
     init?(ofService host: HostSettings) {
         var others = host
         (others.systemCalls, others.swappiness) = (.usual, nil)
@@ -37,7 +38,7 @@ extension Docker.HostConfig {
 }
 
 extension ClusterModel.ContainerSpec {
-    /// What of a service's `HostConfig` and `Privileges` is about the node.
+    /// Reads the host settings from a service's `HostConfig` and `Privileges`.
     mutating func readHost(_ docker: Docker.ContainerSpec, field: String) throws(Failure) {
         if let config = docker.HostConfig {
             try config.checkForService("\(field).HostConfig")
@@ -60,7 +61,7 @@ extension ClusterModel.ContainerSpec {
         throw Failure(.invalidArgument, "\(field): conflicting options: hostname and the UTS mode")
     }
 
-    /// Fields that Docker's services have had since a version of the API: clients of before cannot have meant to give them up.
+    /// Keeps fields that are newer than the client's API version: it cannot have omitted them on purpose.
     fileprivate mutating func keepWhatIsNewer(
         than client: APIVersion, of current: ClusterModel.ContainerSpec, _ asked: Docker.ContainerSpec?
     ) {
@@ -83,12 +84,13 @@ extension ClusterModel.ContainerSpec {
 }
 
 extension ClusterModel.TaskSpec {
-    /// Docker's clients do not know all that a service says of its nodes, and send its spec back without.
+    /// Keeps the host settings and hooks that Docker clients do not know, and therefore omit when they send a spec
+    /// back.
     ///
     /// - Parameters:
-    ///   - asked: what the client sent.
-    ///   - client: the version of the API that it speaks; nil is the newest.
-    /// - Throws: ``Failure`` where what is kept contradicts what was sent.
+    ///   - asked: the spec that the client sent.
+    ///   - client: the client's API version; nil means the newest.
+    /// - Throws: ``Failure`` if a kept setting conflicts with one that was sent.
     public mutating func keepHost(
         of current: ClusterModel.TaskSpec, asked: Docker.TaskSpec?, client: APIVersion?
     ) throws(Failure) {
@@ -129,7 +131,7 @@ extension ClusterModel.HostSettings.SystemCalls {
 }
 
 extension Docker {
-    /// What can be told without a node; it says which of its rules it cannot have.
+    /// Checks only what needs no node. The node reports the rules that it does not support.
     fileprivate static func checkSeccompProfile(_ text: String, field: String) throws(Failure) {
         let profile: JSONValue
         do throws(Failure) {
@@ -142,7 +144,7 @@ extension Docker {
 }
 
 extension Docker.Privileges {
-    /// nil where all is as usual.
+    /// nil if all settings are defaults.
     init?(_ spec: ClusterModel.ContainerSpec) {
         self.init(NoNewPrivileges: spec.noNewPrivileges.ifTrue)
         Seccomp = Docker.SeccompOptions(spec.host.systemCalls)
@@ -151,7 +153,7 @@ extension Docker.Privileges {
 }
 
 extension Docker.SeccompOptions {
-    /// nil for the usual ones.
+    /// nil for the default profile.
     public init?(_ systemCalls: HostSettings.SystemCalls) {
         switch systemCalls {
         case .usual: return nil

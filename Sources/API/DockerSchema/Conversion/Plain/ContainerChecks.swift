@@ -2,9 +2,9 @@ import ClusterModel
 public import Primitives
 
 extension Docker.ContainerCreate {
-    /// Refuses what is no sense by itself, or contradicts itself so that a part of it would have no effect.
+    /// Rejects invalid values, and conflicting options of which one would have no effect.
     ///
-    /// - Throws: ``Failure`` with code `invalidArgument` in Docker's words, where it has some.
+    /// - Throws: ``Failure`` with code `invalidArgument`, with Docker's message if there is one.
     public func check() throws(Failure) {
         var (config, host) = (config, HostConfig ?? Docker.HostConfig())
         if let folder = config.WorkingDir?.nonEmpty, !folder.hasPrefix("/") {
@@ -51,7 +51,7 @@ extension Docker.ContainerCreate {
             throw Failure(.invalidArgument, "invalid network mode: use container:NAME or container:ID")
         }
         try refuse(hasLinks, "container type network can't be used with links")
-        // Its resolver is the other container's.
+        // The container uses the other container's resolver.
         let resolver = [host.Dns, host.DnsSearch, host.DnsOptions]
         try refuse(resolver.contains { $0?.isEmpty == false }, "dns and the network mode")
         try refuse(host.ExtraHosts?.isEmpty == false, "custom host-to-IP mapping and the network mode")
@@ -63,7 +63,7 @@ extension Docker.ContainerCreate {
 extension Docker.HealthConfig {
     fileprivate static let shortest: Int64 = 1_000_000
 
-    /// A check without a pause would keep a processor busy.
+    /// A health check without a minimum interval would keep a CPU busy.
     fileprivate func checkTimes() throws(Failure) {
         let times = [
             ("Interval", Interval), ("Timeout", Timeout), ("StartPeriod", StartPeriod),

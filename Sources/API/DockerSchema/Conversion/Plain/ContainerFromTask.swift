@@ -1,9 +1,9 @@
 public import ClusterModel
 
 extension Docker.ContainerCreate {
-    /// A task's container in the words of a plain one's definition.
+    /// Describes a task's container as a plain container's definition.
     ///
-    /// - Parameter labels: those of its container.
+    /// - Parameter labels: the container's labels.
     public init(_ task: ClusterTask, labels: [String: String]) {
         let spec = task.spec.container
         var service = Docker.ContainerSpec(spec)

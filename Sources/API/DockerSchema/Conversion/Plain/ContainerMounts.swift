@@ -60,7 +60,7 @@ extension Docker.Mount {
             throw invalid("\"\(source)\" is neither an absolute path nor a volume's name")
         }
         self.init(mountType: isBind ? "bind" : "volume", Source: source, Target: target)
-        // A missing folder is made, unlike that of `--mount`.
+        // A missing source directory is created, unlike with `--mount`.
         var bindOptions = Docker.BindOptions(CreateMountpoint: true)
         var volumeOptions = Docker.VolumeOptions()
         if let driver = driver?.nonEmpty { volumeOptions.DriverConfig = Docker.Driver(Name: driver) }
@@ -68,7 +68,7 @@ extension Docker.Mount {
             switch option {
             case "ro": ReadOnly = true
             case "rw": ReadOnly = false
-            // SELinux labels, which this node has none of, and hints for Docker Desktop.
+            // Ignored: SELinux labels, which are not supported, and hints for Docker Desktop.
             case "z", "Z", "consistent", "cached", "delegated", "default": break
             case "nocopy" where !isBind: volumeOptions.NoCopy = true
             case "private", "rprivate", "shared", "rshared", "slave", "rslave":
@@ -80,7 +80,8 @@ extension Docker.Mount {
         if isBind { BindOptions = bindOptions } else { VolumeOptions = volumeOptions }
     }
 
-    /// As `--tmpfs /run:size=64m,mode=1777` sends it; ``Docker/ContainerCreate/tmpfsTexts()`` has what a service's has not.
+    /// Parses `--tmpfs /run:size=64m,mode=1777`. ``Docker/ContainerCreate/tmpfsTexts()`` has the options that a
+    /// service's mount lacks.
     init(tmpfs target: String, options text: String) throws(Failure) {
         self.init(mountType: "tmpfs", Target: target)
         let options = try Docker.TmpfsText(text, at: target)
@@ -88,7 +89,7 @@ extension Docker.Mount {
         TmpfsOptions = Docker.TmpfsOptions(SizeBytes: options.sizeBytes, Mode: options.mode)
     }
 
-    /// Absolute, without dots, doubled slashes or one at the end.
+    /// Normalizes an absolute path: no dot components, repeated slashes or trailing slash.
     static func cleaned(_ path: String) throws(Failure) -> String {
         guard path.hasPrefix("/") else {
             throw Failure(.invalidArgument, "invalid mount path: '\(path)' mount path must be absolute")

@@ -1,20 +1,20 @@
-/// The keys that take somebody off a terminal without ending what runs there, looked for in what is typed.
+/// Scans terminal input for the key sequence that detaches a client without stopping the program.
 public struct DetachKeys: Hashable, Sendable {
     private let sequence: [UInt8]
-    /// The beginning of the sequence, as far as it was typed; the program has not got it.
+    /// The prefix of the sequence typed so far, withheld from the program.
     private var held: [UInt8] = []
 
-    /// Docker's: control with p, then with q.
+    /// Docker's default: ctrl-p, ctrl-q.
     public static let usual = DetachKeys(sequence: [16, 17])
 
     private init(sequence: [UInt8]) { self.sequence = sequence }
 
-    /// What stands in a text between two commas, and is no key.
+    /// An item of the comma-separated list that is not a key.
     public struct UnknownKey: Error {
         public var text: String
     }
 
-    /// - Parameter text: keys with commas between them: single characters, or `ctrl-` and a letter or one of `@[\]^_`.
+    /// - Parameter text: comma-separated keys: single characters, or `ctrl-` and a letter or one of `@[\]^_`.
     public init(_ text: String) throws(UnknownKey) {
         var sequence: [UInt8] = []
         for key in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -34,7 +34,8 @@ public struct DetachKeys: Hashable, Sendable {
         }
     }
 
-    /// What the program is to get of these bytes; and whether the sequence is whole, in which case nothing behind it counts.
+    /// Returns the bytes to forward to the program, and whether the sequence is complete. Bytes after a complete
+    /// sequence are dropped.
     public mutating func scan(_ bytes: some Sequence<UInt8>) -> (input: [UInt8], isWhole: Bool) {
         var input: [UInt8] = []
         for byte in bytes {

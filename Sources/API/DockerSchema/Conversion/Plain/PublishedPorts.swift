@@ -1,14 +1,14 @@
 public import ClusterModel
 public import Primitives
 
-/// A port of a plain container that is to be reached through the node.
+/// A plain container's port that is published on the node.
 public struct PublishedPort: Hashable, Sendable {
     public var kind: PortProtocol
-    /// In the container.
+    /// The port in the container.
     public var target: UInt16
-    /// Of the node.
+    /// The host address to bind.
     public var binding: HostBinding
-    /// One of these; nil is any that is free.
+    /// The host ports to choose from; nil means any free port.
     public var choice: ClosedRange<UInt16>?
 
     /// As Docker writes it: `80/tcp`.
@@ -16,7 +16,7 @@ public struct PublishedPort: Hashable, Sendable {
 }
 
 extension Docker.ContainerCreate {
-    /// What `-p` and `-P` ask for, in the order of the container's ports.
+    /// The ports that `-p` and `-P` request, sorted by container port.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, quoting what is wrong.
     public func publishedPorts() throws(Failure) -> [PublishedPort] {
@@ -48,7 +48,7 @@ extension Docker.ContainerCreate {
 }
 
 extension PublishedPort {
-    /// On a node without IPv6: who asks for all of its addresses gets those that there are.
+    /// For a node without IPv6: a binding to all IPv6 addresses becomes one to all IPv4 addresses.
     public var withoutIPv6: PublishedPort {
         var port = self
         if port.binding == .allIPv6 { port.binding = .allIPv4 }

@@ -2,17 +2,17 @@ public import ClusterModel
 public import Primitives
 
 extension Docker {
-    /// What `--security-opt` asks for.
+    /// The parsed `--security-opt` options.
     public struct SecurityOptions: Hashable, Sendable {
         public var systemCalls = HostSettings.SystemCalls.usual
         public var noNewPrivileges = false
-        /// As it was written; nil where none is asked for.
+        /// The `label` option verbatim; nil if none is requested.
         public private(set) var label: String?
 
-        /// - Throws: ``Failure`` with code `invalidArgument`, quoting what there is not.
+        /// - Throws: ``Failure`` with code `invalidArgument`, quoting the unsupported option.
         public init(_ options: [String]) throws(Failure) {
             for option in options {
-                // `seccomp:unconfined` is the spelling of before.
+                // `seccomp:unconfined` is the older syntax.
                 guard let separator = option.firstIndex(where: { $0 == "=" || $0 == ":" }) else {
                     guard option == "no-new-privileges" else { throw SecurityOptions.refusal(option) }
                     noNewPrivileges = true
@@ -52,7 +52,7 @@ extension Docker {
                     default: .profile(value)
                     }
             case "apparmor":
-                // No profile is ever set here.
+                // Containers never get an AppArmor profile.
                 guard value == "unconfined" else {
                     throw Failure(
                         .invalidArgument,

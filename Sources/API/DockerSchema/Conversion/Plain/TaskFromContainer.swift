@@ -2,9 +2,9 @@ public import ClusterModel
 public import Primitives
 
 extension ClusterModel.TaskSpec {
-    /// What of a plain container's definition a task can have, too; the image's part is filled in already.
+    /// Converts the settings of a plain container that tasks also have. The image's defaults must already be filled in.
     ///
-    /// - Parameter mounts: as ``Docker/ContainerCreate/mounts(inherited:)`` gives them.
+    /// - Parameter mounts: the result of ``Docker/ContainerCreate/mounts(inherited:)``.
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public init(_ docker: Docker.ContainerCreate, mounts: [Docker.Mount]) throws(Failure) {
         var config = docker.config
@@ -37,7 +37,7 @@ extension ClusterModel.TaskSpec {
 }
 
 extension LogDriver {
-    /// Nil where nothing is said. Options without a driver's name are those of the usual one.
+    /// nil if neither a driver nor options are given. Options without a driver name apply to the default driver.
     public init?(_ docker: Docker.ContainerCreate) {
         let log = docker.HostConfig?.LogConfig
         let options = log?.Config ?? [:]
@@ -47,7 +47,7 @@ extension LogDriver {
 }
 
 extension Docker.ContainerCreate {
-    /// How the container's health is asked for.
+    /// The container's health check.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public func healthcheck() throws(Failure) -> Healthcheck? {
@@ -56,7 +56,7 @@ extension Docker.ContainerCreate {
 }
 
 extension References {
-    /// For what has no secrets or configs.
+    /// For plain containers, which have no secrets or configs.
     fileprivate static let none = References(
         network: { (name) throws(Failure) in throw Failure(.notFound, "network \(name) not found") },
         secret: { (name) throws(Failure) in throw Failure(.notFound, "secret \(name) not found") },
@@ -64,7 +64,7 @@ extension References {
 }
 
 extension ClusterModel.ResourceLimits {
-    /// As Docker checks them.
+    /// Validates the limits as Docker does.
     fileprivate init(_ host: Docker.HostConfig) throws(Failure) {
         let memory = try Field.notNegative(host.Memory, "Memory")
         guard memory == 0 || memory >= Docker.minimumMemoryBytes else {
@@ -100,7 +100,7 @@ extension Docker {
     /// PID_MAX_LIMIT of the kernel.
     fileprivate static let maximumPids: Int64 = 4 << 20
 
-    /// `NAME:ADDRESS`, the address perhaps in brackets, as a line of /etc/hosts.
+    /// Converts `NAME:ADDRESS`, with the address optionally in brackets, to a line of /etc/hosts.
     fileprivate static func hostsLine(_ text: String) throws(Failure) -> String {
         guard let separator = text.firstIndex(where: { $0 == ":" || $0 == "=" }) else {
             throw Failure(.invalidArgument, "bad format for add-host: \"\(text)\": use NAME:ADDRESS")

@@ -1,7 +1,7 @@
 public import Primitives
 
 extension Docker {
-    /// What `--tmpfs` says behind the path: `size=64m,mode=1777,exec`. Unless it says so, nothing there can be executed.
+    /// The options after the path in `--tmpfs`: `size=64m,mode=1777,exec`. The default is `noexec`.
     public struct TmpfsText: Hashable, Sendable {
         public var sizeBytes: Int64?
         public var mode: UInt32?
@@ -13,14 +13,14 @@ extension Docker {
         public var group: UInt32 = 0
         public var accessTimes = AccessTimes.relative
         public var hasFolderAccessTimes = true
-        /// Options that the kernel reads itself, by name.
+        /// Options that are passed to the kernel verbatim, by name.
         public var others: [String: String] = [:]
 
         public enum AccessTimes: Hashable, Sendable {
             case relative, never, always
         }
 
-        /// - Throws: ``Failure`` with code `invalidArgument`, quoting an option that there is not.
+        /// - Throws: ``Failure`` with code `invalidArgument`, quoting the unsupported option.
         public init(_ text: String, at target: String) throws(Failure) {
             for option in text.split(separator: ",") {
                 let (name, value) = (String(option.prefix { $0 != "=" }), option.drop { $0 != "=" }.dropFirst())
@@ -53,7 +53,7 @@ extension Docker {
             return true
         }
 
-        /// Memory is neither written to a disk nor shared with other namespaces.
+        /// Accepted and ignored: a tmpfs is neither written to disk nor shared with other namespaces.
         private static let flagsWithoutEffect: Set<String> = [
             "defaults", "async", "sync", "dirsync", "mand", "nomand", "private", "rprivate", "shared", "rshared",
             "slave", "rslave",
@@ -90,7 +90,7 @@ extension Docker {
 }
 
 extension Docker.ContainerCreate {
-    /// The options of `--tmpfs`, by the place in the container.
+    /// The options of `--tmpfs`, by mount point.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, quoting what is wrong.
     public func tmpfsTexts() throws(Failure) -> [String: Docker.TmpfsText] {

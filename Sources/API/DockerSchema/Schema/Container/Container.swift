@@ -1,7 +1,7 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// `GET /containers/{id}/json`. ``Container/defaults`` has what else clients look for in it.
+    /// `GET /containers/{id}/json`. ``Container/defaults`` has the other fields that clients expect.
     public struct Container: Codable, Hashable, Sendable {
         public var Id: String
         public var Created: String
@@ -11,9 +11,9 @@ extension Docker {
         /// `sha256:…`.
         public var Image: String
         public var LogPath: String
-        /// Programs that were prepared in it and have not ended.
+        /// The container's execs that have not exited.
         public var ExecIDs: [String]?
-        /// With a slash before it.
+        /// With a leading slash.
         public var Name: String
         public var RestartCount: Int
         public var HostConfig: HostConfig
@@ -42,7 +42,7 @@ extension Docker {
 
     public struct ContainerState: Codable, Hashable, Sendable {
         public var Status: String
-        /// Also while it is paused or about to be started again.
+        /// Also true while the container is paused or restarting.
         public var Running: Bool
         public var Paused: Bool
         public var Restarting: Bool
@@ -55,7 +55,8 @@ extension Docker {
         public var StartedAt: String
         public var FinishedAt: String
         public var Health: Health?
-        /// Not Docker's: whether a service's container takes clients, where it is asked. `Error` says why it does not.
+        /// Not in Docker's API: whether a service's container is ready for clients, if it has a readiness probe.
+        /// `Error` has the reason if it is not.
         public var Ready: Bool?
 
         public static let never = "0001-01-01T00:00:00Z"
@@ -82,7 +83,7 @@ extension Docker {
             }
         }
 
-        /// `starting`, `healthy` or `unhealthy`; the last one, too, once the container has ended.
+        /// `starting`, `healthy` or `unhealthy`. Also `unhealthy` once the container has exited.
         public var Status: String
         public var FailingStreak: Int
         /// The last five, the oldest first.
@@ -94,9 +95,9 @@ extension Docker {
         }
     }
 
-    /// The addresses beside `Networks` are those in the network `bridge`; older clients read them alone.
+    /// The top-level addresses are those in the network `bridge`, for older clients that do not read `Networks`.
     public struct NetworkSettings: Codable, Hashable, Sendable {
-        /// By `80/tcp`; null where a port is exposed and not published.
+        /// Keyed like `80/tcp`; null for a port that is exposed but not published.
         public var Ports: [String: [PortBinding]?] = [:]
         public var EndpointID: String = ""
         public var Gateway: String = ""

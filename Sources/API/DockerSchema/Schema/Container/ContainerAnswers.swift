@@ -1,7 +1,7 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// The answer to `POST /containers/create` and `POST /containers/{id}/exec`.
+    /// The response to `POST /containers/create` and `POST /containers/{id}/exec`.
     public struct ContainerCreated: Codable, Hashable, Sendable {
         public var Id: String
         public var Warnings: [String]?
@@ -11,7 +11,7 @@ extension Docker {
         }
     }
 
-    /// The answer to `POST /containers/{id}/wait`.
+    /// The response to `POST /containers/{id}/wait`.
     public struct ContainerWait: Codable, Hashable, Sendable {
         public var StatusCode: Int64
         public var Error: WaitError?
@@ -45,13 +45,13 @@ extension Docker {
         }
     }
 
-    /// The answer to `POST /containers/{id}/update`.
+    /// The response to `POST /containers/{id}/update`.
     public struct ContainerUpdated: Codable, Hashable, Sendable {
         public var Warnings: [String]
         public init(Warnings: [String]) { self.Warnings = Warnings }
     }
 
-    /// What `POST /containers/{id}/exec` takes.
+    /// The body of `POST /containers/{id}/exec`.
     public struct ExecCreate: Codable, Hashable, Sendable {
         public var User: String?
         public var Privileged: Bool?
@@ -65,12 +65,12 @@ extension Docker {
         public var Env: [String]?
         public var WorkingDir: String?
         public var Cmd: [String]?
-        /// Of the client's own; `POST /exec/{id}/start` decides.
+        /// Ignored here; `POST /exec/{id}/start` decides.
         public var Detach: Bool?
         public init() {}
     }
 
-    /// What `POST /exec/{id}/start` takes.
+    /// The body of `POST /exec/{id}/start`.
     public struct ExecStart: Codable, Hashable, Sendable {
         public var Detach: Bool?
         public var Tty: Bool?
@@ -100,7 +100,7 @@ extension Docker {
 
         public var ID: String
         public var Running: Bool
-        /// Null until it has ended.
+        /// Null until the exec has exited.
         public var ExitCode: Int32?
         public var ProcessConfig: Process
         public var OpenStdin: Bool

@@ -1,8 +1,8 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// What `POST /containers/create` takes, and what is kept of a container: the part that could go to another machine, the part that
-    /// is about this one, and its networks.
+    /// The body of `POST /containers/create`, also stored as the container's definition: the portable configuration,
+    /// the host-specific configuration, and the networks.
     public struct ContainerCreate: Codable, Hashable, Sendable {
         public var config: ContainerConfig
         public var HostConfig: HostConfig?
@@ -20,7 +20,7 @@ extension Docker {
             case HostConfig, NetworkingConfig
         }
 
-        /// The fields of `config` stand beside the other two.
+        /// The fields of `config` are at the top level, next to the other two.
         public init(from decoder: any Decoder) throws {
             config = try ContainerConfig(from: decoder)
             let fields = try decoder.container(keyedBy: CodingKeys.self)
@@ -66,7 +66,7 @@ extension Docker {
         public init() {}
     }
 
-    /// A command: a list of words, or one text, which is a list of one (moby's strslice).
+    /// A command: a list of words, or a single string, read as a list of one (moby's strslice).
     public struct Words: Codable, Hashable, Sendable {
         public var list: [String]
 
@@ -74,7 +74,7 @@ extension Docker {
 
         public init(from decoder: any Decoder) throws {
             let value = try decoder.singleValueContainer()
-            // What is neither is refused as a list.
+            // Any other type fails as a malformed list.
             if let text = try? value.decode(String.self) {
                 list = [text]
             } else {
@@ -90,7 +90,7 @@ extension Docker {
 }
 
 extension Docker.ContainerConfig {
-    /// As ``Docker/Container/defaults``.
+    /// See ``Docker/Container/defaults``.
     static let defaults: JSONValue = [
         "AttachStderr": false, "AttachStdin": false, "AttachStdout": false, "Cmd": nil, "Domainname": "",
         "Entrypoint": nil,

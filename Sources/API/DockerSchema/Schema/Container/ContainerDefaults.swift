@@ -1,6 +1,6 @@
 extension Docker.Container {
-    /// Members that Docker's inspection always has, with what stands there where nobody asked for anything: programs read them
-    /// without a look whether they are there.
+    /// The default values of fields that Docker's inspect response always has. Programs read them without checking that
+    /// they exist.
     public static let defaults: JSONValue = [
         "AppArmorProfile": "", "Args": [], "Config": Docker.ContainerConfig.defaults, "Driver": "overlay2",
         "ExecIDs": nil,
@@ -9,7 +9,7 @@ extension Docker.Container {
         "ProcessLabel": "", "ResolvConfPath": "",
     ]
 
-    /// The same for its place in each of its networks.
+    /// ``defaults``, plus the defaults for the container's endpoint in each of its networks.
     public var defaultsWithNetworks: JSONValue {
         let endpoints = NetworkSettings.Networks.mapValues { _ in Docker.Container.endpoint }
         return Docker.Container.defaults.completed(with: ["NetworkSettings": ["Networks": .object(endpoints)]])

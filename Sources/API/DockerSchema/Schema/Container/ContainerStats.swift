@@ -1,10 +1,11 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// A line of `GET /containers/{id}/stats`. Clients make percentages of two samples: `cpu_stats` and the one before it.
+    /// A line of `GET /containers/{id}/stats`. Clients compute percentages from two samples, `cpu_stats` and
+    /// `precpu_stats`.
     public struct ContainerStats: Codable, Hashable, Sendable {
         public var id: String
-        /// With a slash before it.
+        /// With a leading slash.
         public var name: String
         public var read: String
         public var preread: String
@@ -15,7 +16,7 @@ extension Docker {
         public var cpu_stats: CPUStats = CPUStats()
         public var precpu_stats: CPUStats = CPUStats()
         public var memory_stats: MemoryStats = MemoryStats()
-        /// By the interface's name; none where the container shares its machine's.
+        /// Keyed by interface name; absent if the container uses the host's network.
         public var networks: [String: InterfaceStats]?
 
         public init(id: String, name: String) {
@@ -63,7 +64,7 @@ extension Docker {
         }
 
         public struct Throttling: Codable, Hashable, Sendable {
-            /// Periods in which a quota was counted.
+            /// The number of CFS enforcement periods.
             public var periods: UInt64 = 0
             public var throttled_periods: UInt64 = 0
             public var throttled_time: UInt64 = 0
@@ -71,7 +72,7 @@ extension Docker {
         }
 
         public var cpu_usage: Usage = Usage()
-        /// Of the whole machine.
+        /// CPU time of the whole machine.
         public var system_cpu_usage: UInt64?
         public var online_cpus: Int?
         public var throttling_data: Throttling = Throttling()
@@ -80,7 +81,8 @@ extension Docker {
 
     public struct MemoryStats: Codable, Hashable, Sendable {
         public var usage: UInt64?
-        /// Of these, clients take off what the kernel can take back: `total_inactive_file` with cgroup v1, `inactive_file` with v2.
+        /// Clients subtract reclaimable memory from the usage: `total_inactive_file` with cgroup v1, `inactive_file`
+        /// with v2.
         public var stats: [String: UInt64]?
         public var limit: UInt64?
         public init() {}

@@ -4,7 +4,7 @@ extension Docker {
     /// A container in `GET /containers/json`.
     public struct ContainerSummary: Codable, Hashable, Sendable {
         public var Id: String
-        /// With a slash before each.
+        /// Each with a leading slash.
         public var Names: [String]
         public var Image: String
         public var ImageID: String
@@ -12,14 +12,14 @@ extension Docker {
         /// Seconds since 1970.
         public var Created: Int64
         public var Ports: [Port]
-        /// Where they were asked for.
+        /// The sizes are set only on request.
         public var SizeRw: Int64?
         public var SizeRootFs: Int64?
         /// Bytes of its log, in `GET /system/df` only. Docker has no such member.
         public var SizeLog: Int64?
         public var Labels: [String: String]
         public var State: String
-        /// For people: `Up 3 minutes (healthy)`.
+        /// Human-readable: `Up 3 minutes (healthy)`.
         public var Status: String
         public var HostConfig: SummaryHostConfig
         public var NetworkSettings: SummaryNetworks
@@ -52,7 +52,7 @@ extension Docker {
     }
 
     public struct SummaryNetworks: Codable, Hashable, Sendable {
-        /// By the network's name.
+        /// Keyed by network name.
         public var Networks: [String: EndpointSettings] = [:]
         public init() {}
     }
@@ -78,7 +78,7 @@ extension Docker {
 
     public struct MountPoint: Codable, Hashable, Sendable {
         public var mountType: String
-        /// Of a volume.
+        /// The volume's name.
         public var Name: String?
         public var Source: String
         public var Destination: String

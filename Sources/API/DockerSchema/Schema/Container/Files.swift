@@ -1,11 +1,11 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// What lies at a path of a container; the header `X-Docker-Container-Path-Stat` has it in base64.
+    /// The status of a path in a container, sent base64-encoded in the header `X-Docker-Container-Path-Stat`.
     public struct PathStatus: Codable, Hashable, Sendable {
         public var name: String
         public var size: Int64
-        /// As Go has modes: the kind is in the upper bits.
+        /// Go's file mode, with the file type in the upper bits.
         public var mode: UInt32
         /// RFC 3339.
         public var mtime: String
@@ -32,7 +32,7 @@ extension Docker {
         }
     }
 
-    /// The answer to a commit.
+    /// The response to a commit.
     public struct Committed: Codable, Hashable, Sendable {
         public var Id: String
         public init(Id: String) { self.Id = Id }

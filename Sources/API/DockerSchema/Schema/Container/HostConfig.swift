@@ -24,7 +24,7 @@ extension Docker {
         public var DeviceCgroupRules: [String]?
         public var DeviceRequests: [DeviceRequest]?
         public var MemoryReservation: Int64?
-        /// With memory; -1 is unlimited.
+        /// Memory plus swap; -1 is unlimited.
         public var MemorySwap: Int64?
         public var MemorySwappiness: Int64?
         public var OomKillDisable: Bool?
@@ -38,7 +38,7 @@ extension Docker {
         public var LogConfig: LogConfig?
         /// `bridge`, `host`, `none`, `container:NAME` or a network's name.
         public var NetworkMode: String?
-        /// By `80/tcp`.
+        /// Keyed like `80/tcp`.
         public var PortBindings: [String: [PortBinding]?]?
         public var RestartPolicy: ContainerRestartPolicy?
         public var AutoRemove: Bool?
@@ -95,12 +95,12 @@ extension Docker {
     public struct DeviceMapping: Codable, Hashable, Sendable {
         public var PathOnHost: String?
         public var PathInContainer: String?
-        /// Of `r`, `w` and `m`.
+        /// A combination of `r`, `w` and `m`.
         public var CgroupPermissions: String?
         public init() {}
     }
 
-    /// What `--gpus` sends.
+    /// Sent for `--gpus`.
     public struct DeviceRequest: Codable, Hashable, Sendable {
         public var Driver: String?
         public var Count: Int?
@@ -146,12 +146,12 @@ extension Docker {
     }
 
     public struct NetworkingConfig: Codable, Hashable, Sendable {
-        /// By the network's name.
+        /// Keyed by network name.
         public var EndpointsConfig: [String: EndpointSettings?]?
         public init(EndpointsConfig: [String: EndpointSettings?]? = nil) { self.EndpointsConfig = EndpointsConfig }
     }
 
-    /// A container's place in a network: what was asked for, and what it got.
+    /// A container's endpoint in a network: the requested settings and the assigned addresses.
     public struct EndpointSettings: Codable, Hashable, Sendable {
         public var IPAMConfig: EndpointAddresses?
         public var Links: [String]?
@@ -180,7 +180,7 @@ extension Docker {
 }
 
 extension Docker.HostConfig {
-    /// As ``Docker/Container/defaults``.
+    /// See ``Docker/Container/defaults``.
     static let defaults: JSONValue = JSONValue.object([:])
         .completed(with: limits).completed(with: streams).completed(with: confinement)
 
