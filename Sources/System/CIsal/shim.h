@@ -3,9 +3,9 @@
 
 #include <isa-l/igzip_lib.h>
 
-// Swift sees a pointer alone: it would import the decoder's tables element by element.
+// Swift gets only an opaque pointer: it would import the decoder's tables element by element.
 
-/// What one call has read and written. `status` is below zero for damaged data.
+/// The bytes read and written by one call. `status` is negative for corrupt data.
 struct inflater_step {
     unsigned int read;
     unsigned int written;
@@ -13,10 +13,10 @@ struct inflater_step {
     int is_finished;
 };
 
-/// How much memory a decoder takes, aligned to 64 bytes. It needs nothing else.
+/// The size of a decoder's state, which must be aligned to 64 bytes. It allocates nothing else.
 static inline unsigned long inflater_size(void) { return sizeof(struct inflate_state); }
 
-/// A deflate stream begins, also behind another one. The CRC-32 of what comes out is kept.
+/// Starts a deflate stream, also after a previous one. Tracks the CRC-32 of the output.
 static inline void inflater_begin(void *inflater) {
     struct inflate_state *state = inflater;
     isal_inflate_init(state);
@@ -38,7 +38,8 @@ static inline struct inflater_step inflater_run(
 
 static inline uint32_t inflater_checksum(const void *inflater) { return ((const struct inflate_state *)inflater)->crc; }
 
-/// Bytes behind the stream's end that were read with it, the first one lowest. Returns how many there are: 8 at the most.
+/// Takes the bytes that were read past the end of the stream, the first in the lowest bits. Returns their count, at
+/// most 8.
 static inline unsigned int inflater_take_rest(void *inflater, uint64_t *bytes) {
     struct inflate_state *state = inflater;
     unsigned int bits = state->read_in_length > 0 ? (unsigned int)state->read_in_length : 0;

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-// The headers stay as they are from one call to the next, but for what the kernel writes.
+// The headers are reused between calls, except for the fields that the kernel writes.
 struct clinux_datagrams {
     struct mmsghdr received[CLINUX_DATAGRAMS], sent[CLINUX_DATAGRAMS];
     struct iovec questions[CLINUX_DATAGRAMS], answers[CLINUX_DATAGRAMS];
@@ -74,7 +74,7 @@ void clinux_datagrams_send(struct clinux_datagrams *batch, int fd) {
         } else if (errno == EAGAIN || errno == ENOBUFS) {
             break;
         } else if (errno != EINTR) {
-            // That one alone.
+            // Skip only the datagram that failed.
             done++;
         }
     }

@@ -59,7 +59,7 @@ int clinux_signalfd_read(int fd) {
 int clinux_socketpair_seqpacket(int fds[2]) { return socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds); }
 int clinux_socketpair_stream(int fds[2]) { return socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds); }
 
-// A path ends with its zero; a name of the abstract namespace begins with one, and ends with the address (unix(7)).
+// A path ends with a NUL byte. An abstract name starts with one, and its end is given by the address length (unix(7)).
 static socklen_t unix_address(const char *name, int is_abstract, struct sockaddr_un *address) {
     size_t length = strlen(name) + 1;
     if (length > sizeof address->sun_path) {

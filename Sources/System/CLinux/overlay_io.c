@@ -39,7 +39,7 @@ static int make_nonblocking(int fd) {
     return fcntl(fd, F_SETFD, FD_CLOEXEC) < 0 ? -errno : 0;
 }
 
-// SO_*BUFFORCE passes the system's limit where the process may; else the limit is taken.
+// SO_*BUFFORCE overrides the system limit if the process is privileged; otherwise the size is capped at the limit.
 static void set_buffer(int fd, int forced, int plain, int bytes) {
     if (setsockopt(fd, SOL_SOCKET, forced, &bytes, sizeof bytes) < 0)
         setsockopt(fd, SOL_SOCKET, plain, &bytes, sizeof bytes);
@@ -107,7 +107,7 @@ int overlay_udp_join(int fd) {
     struct sockaddr_storage address;
     socklen_t length = sizeof address;
     int one = 1;
-    // Only now: who binds such a socket finds no port in use that another one like it has.
+    // Set SO_REUSEPORT only now: at the first bind it would hide a conflict with another socket that has it.
     if (getsockname(fd, (struct sockaddr *)&address, &length) < 0 ||
         setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &one, sizeof one) < 0)
         return -errno;
@@ -223,7 +223,7 @@ static int open_tap(const char *name, short queues) {
 
 int overlay_tap_open(const char *name, int has_queues) {
     int fd = open_tap(name, has_queues ? IFF_MULTI_QUEUE : 0);
-    // One that is there already is of its kind.
+    // An existing TAP keeps its queue mode, so retry with the other one.
     return fd == -EINVAL ? open_tap(name, has_queues ? 0 : IFF_MULTI_QUEUE) : fd;
 }
 
@@ -238,7 +238,7 @@ int overlay_tap_join(int fd) {
     int queue = here < 0 || setns(there, CLONE_NEWNET) < 0 ? -errno : 0;
     if (queue == 0) {
         queue = open_tap(request.ifr_name, IFF_MULTI_QUEUE);
-        // It was there just now. Whatever the thread opened from here on would be in the wrong place.
+        // Returning should never fail. If it did, the thread would open everything in the wrong namespace.
         if (setns(here, CLONE_NEWNET) < 0) abort();
     }
     close(there);

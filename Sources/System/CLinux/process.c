@@ -22,7 +22,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-// The enumeration of <sys/resource.h> is a type of its own in C++ and GNU C: the number is converted here, once.
+// The enumeration of <sys/resource.h> is a distinct type in C++ and GNU C, so the number is converted here, once.
 typedef __rlimit_resource_t resource_t;
 
 pid_t clinux_clone(uint64_t flags, int cgroup_fd, int *pidfd) {
@@ -94,7 +94,7 @@ int clinux_spawn(
     posix_spawnattr_setsigdefault(&attributes, &all);
     short flags = POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF;
     if (new_session) flags |= POSIX_SPAWN_SETSID;
-    // The program must not have it from the calling thread.
+    // The program must not inherit SCHED_BATCH from the calling thread.
     if (sched_getscheduler(0) == SCHED_BATCH) {
         struct sched_param parameters = {0};
         posix_spawnattr_setschedpolicy(&attributes, SCHED_OTHER);
@@ -191,7 +191,7 @@ int clinux_is_secure(void) { return getauxval(AT_SECURE) != 0; }
 
 void clinux_tune_heaps(int count, int trim_bytes, int mapped_bytes) {
     mallopt(M_ARENA_MAX, count);
-    // Set, neither of them moves by itself any more (mallopt(3)).
+    // Setting either threshold disables their dynamic adjustment (mallopt(3)).
     mallopt(M_TRIM_THRESHOLD, trim_bytes);
     mallopt(M_MMAP_THRESHOLD, mapped_bytes);
 }

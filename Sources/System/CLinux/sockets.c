@@ -15,7 +15,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-// The length of the socket address, 0 when the text is none.
+// Returns the length of the socket address; 0 if the text is not an IP address.
 static socklen_t parse(const char *text, uint16_t port, struct sockaddr_storage *storage) {
     memset(storage, 0, sizeof *storage);
     struct sockaddr_in *v4 = (struct sockaddr_in *)storage;
@@ -40,7 +40,7 @@ static int fail(int fd) {
     return -1;
 }
 
-// Leaves IPv4's addresses to others, and has datagrams tell which address they were sent to.
+// Makes the socket IPv6-only, and has datagrams report their destination address.
 static int restrict_to_inet6(int fd, int type) {
     int one = 1;
     if (setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof one) < 0) return -1;
@@ -57,7 +57,7 @@ static int bind_socket(const char *address, uint16_t port, int type, int is_inet
     int fd = socket(storage.ss_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) return -1;
     int one = 1;
-    // A listener comes back on its port at once though connections of the former one are in TIME_WAIT.
+    // Lets a restarted listener rebind at once, even with old connections in TIME_WAIT.
     if (type == SOCK_STREAM && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) < 0) return fail(fd);
     if (is_inet6_alone && restrict_to_inet6(fd, type) < 0) return fail(fd);
     if (bind(fd, (struct sockaddr *)&storage, length) < 0) return fail(fd);
@@ -69,7 +69,7 @@ int clinux_inet_bind(const char *address, uint16_t port, int type) { return bind
 
 int clinux_inet6_bind(const char *address, uint16_t port, int type) { return bind_socket(address, port, type, 1); }
 
-// What an answer has to be sent to, and from.
+// The destination and source address for a reply.
 struct caller {
     struct sockaddr_in6 sender;
     struct in6_pktinfo called;
@@ -93,7 +93,7 @@ ssize_t clinux_inet6_receive(int fd, void *bytes, size_t capacity, uint8_t *call
             memcpy(&found.called, CMSG_DATA(item), sizeof found.called);
         }
     }
-    // The answer may have to leave by another interface, unless the address means something on this one alone.
+    // The reply may have to leave through another interface, unless the address is link-local.
     if (!IN6_IS_ADDR_LINKLOCAL(&found.called.ipi6_addr)) found.called.ipi6_ifindex = 0;
     found.sender.sin6_flowinfo = 0;
     memcpy(caller, &found, sizeof found);
@@ -138,7 +138,7 @@ int clinux_inet_connect_beside(int neighbour, const char *address, uint16_t port
     if (here < 0) return fail(there);
     int fd = setns(there, CLONE_NEWNET) < 0 ? -1 : clinux_inet_connect(address, port, type);
     int error = errno;
-    // It was there just now. Whatever the thread opened from here on would be in the wrong place.
+    // Returning should never fail. If it did, the thread would open everything in the wrong namespace.
     if (setns(here, CLONE_NEWNET) < 0) abort();
     close(there);
     close(here);

@@ -2,7 +2,7 @@ import Glibc
 import NIOCore
 import NIOPosix
 
-/// Why a connection could not be made, or broke, as people read it: `connection refused`.
+/// A human-readable reason why a connection failed or broke: `connection refused`.
 ///
 /// NIO's own text lists all attempts with their types.
 public struct ConnectionFault: Error, Sendable, CustomStringConvertible {
@@ -19,7 +19,7 @@ public struct ConnectionFault: Error, Sendable, CustomStringConvertible {
     }
 
     private static func text(of error: NIOConnectionError) -> String {
-        // All addresses of the host were tried; the first says why as well as the others.
+        // All addresses of the host were tried; the first error is as informative as the others.
         if let first = error.connectionErrors.first { return ConnectionFault(first.error).description }
         if error.dnsAError != nil || error.dnsAAAAError != nil { return "no such host: \(error.host)" }
         return "\(error)"

@@ -37,10 +37,10 @@ public struct Errno: Error, Hashable, Sendable, CustomStringConvertible {
     public static let timedOut = Errno(ETIMEDOUT)
     public static let addressInUse = Errno(EADDRINUSE)
 
-    /// Nothing is wrong with what was asked for: the process or the machine has no room for more open files or memory now.
+    /// Whether the process or machine has run out of descriptors or memory, so the request itself is not at fault.
     public var isShortage: Bool { [EMFILE, ENFILE, ENOMEM, ENOBUFS].contains(rawValue) }
 
-    /// The system's words with a small first letter, as Go's tools print them: `no such file or directory`.
+    /// The strerror text with a lowercase first letter, as Go's tools print it: `no such file or directory`.
     public var description: String {
         guard let text = strerror(rawValue) else { return "error \(rawValue)" }
         let words = String(cString: text)
@@ -48,7 +48,7 @@ public struct Errno: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Calls again while a signal interrupts; -1 becomes the error that `errno` holds.
+/// Retries on EINTR, and throws `errno` for any other result of -1.
 @inline(__always)
 func retrying<Result: SignedInteger>(_ call: () -> Result) throws(Errno) -> Result {
     while true {
@@ -59,7 +59,7 @@ func retrying<Result: SignedInteger>(_ call: () -> Result) throws(Errno) -> Resu
     }
 }
 
-/// Calls once; -1 becomes the error that `errno` holds.
+/// Throws `errno` for a result of -1, without retrying.
 @inline(__always)
 @discardableResult
 package func checked<Result: SignedInteger>(_ result: Result) throws(Errno) -> Result {

@@ -1,12 +1,12 @@
 import CLinux
 import Glibc
 
-/// A file descriptor with one owner, who closes it by letting go of it.
+/// A uniquely owned file descriptor, closed when the value is destroyed.
 public struct OwnedDescriptor: ~Copyable, Sendable {
     /// Valid as long as this value lives.
     public let number: Int32
 
-    /// Takes over a descriptor that nobody else closes.
+    /// Takes ownership of a descriptor; no other code may close it.
     public init(adopting number: Int32) {
         self.number = number
     }
@@ -16,14 +16,14 @@ public struct OwnedDescriptor: ~Copyable, Sendable {
         _ = Glibc.close(number)
     }
 
-    /// Closes and reports what a file system only says now (a delayed write error).
+    /// Closes the descriptor and reports delayed write errors.
     public consuming func close() throws(Errno) {
         let number = self.number
         discard self
         if Glibc.close(number) == -1, Errno.current != .interrupted { throw Errno.current }
     }
 
-    /// Gives the number away; the caller closes it.
+    /// Gives up ownership; the caller must close the descriptor.
     public consuming func release() -> Int32 {
         let number = self.number
         discard self
@@ -54,12 +54,12 @@ extension OwnedDescriptor {
         return bytes
     }
 
-    /// Fills `buffer` as far as bytes are there; 0 at the end of the file.
+    /// Reads into `buffer` and returns the byte count; 0 at the end of the file.
     public func read(into buffer: UnsafeMutableRawBufferPointer) throws(Errno) -> Int {
         try retrying { Glibc.read(number, buffer.baseAddress, buffer.count) }
     }
 
-    /// Fills an array, from an index on, as far as bytes are there, and returns how many came; 0 at the end of the file.
+    /// Reads into an array from index `start` and returns the byte count; 0 at the end of the file.
     public func read(into bytes: inout [UInt8], from start: Int = 0) throws(Errno) -> Int {
         let count = bytes.withUnsafeMutableBytes { whole in
             let buffer = UnsafeMutableRawBufferPointer(rebasing: whole[start...])
@@ -107,7 +107,7 @@ extension OwnedDescriptor {
         if done == nil { try write(all: Array(bytes)) }
     }
 
-    /// Writes what there is room for, and returns how much that was: for descriptors that do not block. `EAGAIN` is thrown.
+    /// One write on a non-blocking descriptor; returns the byte count. `EAGAIN` is thrown.
     public func write(someOf bytes: ArraySlice<UInt8>) throws(Errno) -> Int {
         let count = bytes.withUnsafeBytes { buffer in
             var result = Glibc.write(number, buffer.baseAddress, buffer.count)
@@ -147,7 +147,7 @@ extension OwnedDescriptor {
     }
 }
 
-/// A descriptor that several hold; the last one closes it.
+/// A reference-counted descriptor, closed with its last reference.
 public final class SharedDescriptor: Sendable {
     public let descriptor: OwnedDescriptor
 

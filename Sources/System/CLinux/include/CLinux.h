@@ -1,4 +1,5 @@
-// What Swift cannot express or Glibc's Swift module does not show: variadic and unwrapped system calls, packed structures.
+// Wrappers for what Swift cannot express or Glibc's Swift module omits: variadic and unwrapped system calls, packed
+// structures.
 // Every function returns -1 and sets errno on failure, unless its comment says otherwise.
 #ifndef CLINUX_H
 #define CLINUX_H
@@ -12,23 +13,26 @@
 
 // MARK: Processes
 
-/// fork() with clone3's flags. cgroup_fd: a v2 cgroup folder to be born in, or -1. pidfd: receives a descriptor of the child, or NULL.
+/// fork() with clone3's flags. cgroup_fd: the v2 cgroup directory to create the child in, or -1. pidfd: receives the
+/// child's pidfd, or NULL.
 pid_t clinux_clone(uint64_t flags, int cgroup_fd, int *pidfd);
-/// fork() of a single thread by the system call that a container's filter allows.
+/// fork() for a single-threaded process, using the system call that a container's seccomp filter allows.
 pid_t clinux_fork(void);
-/// The same, but the child is one of this process's parent, which waits for it. To parent and child it returns as fork() does.
+/// Like clinux_fork, but the new process is a child of this process's parent, which reaps it. Return values are as for
+/// fork().
 pid_t clinux_fork_sibling(void);
 int clinux_unshare(int flags);
 int clinux_setns(int fd, int flags);
 int clinux_pivot_root(const char *new_root, const char *put_old);
 int clinux_pidfd_open(pid_t pid);
-/// getauxval(3), AT_SECURE: whether this program has more rights than its caller, so that the loader has dropped settings.
+/// getauxval(3), AT_SECURE: whether this program has more privileges than its caller, so that the loader has dropped
+/// settings.
 int clinux_is_secure(void);
-/// mallopt(3): how many heaps the threads share, what may be free at the top of one before the kernel gets it back, and from
-/// what size on a block is a mapping of its own.
+/// mallopt(3): the number of arenas, the free space at the top of a heap that triggers trimming, and the size from
+/// which a block gets its own mapping.
 void clinux_tune_heaps(int count, int trim_bytes, int mapped_bytes);
 int clinux_pidfd_send_signal(int pidfd, int signal);
-/// Starts a program whose descriptor i is fds[i], which has no other one, no blocked signal and default dispositions.
+/// Starts a program with fds[i] as descriptor i, no other descriptors, no blocked signals and default dispositions.
 /// executable_fd is what runs; argv[0] is only its name. Returns 0 or an errno value; errno is not set.
 int clinux_spawn(
     int executable_fd, char *const argv[], char *const envp[], const int *fds, size_t fd_count, int new_session,
@@ -51,15 +55,15 @@ long clinux_join_new_session_keyring(void);
 int clinux_seccomp_install(const void *filter, size_t bytes, unsigned int flags);
 int clinux_close_range(unsigned int first, unsigned int last, unsigned int flags);
 int clinux_execve(const char *path, char *const argv[], char *const envp[]);
-/// Gives freed memory back to the kernel, and takes the program's own pages out of this process's memory: they stay in the
-/// page cache, and come back as they are needed.
+/// Returns freed memory to the kernel and drops the program's text pages from this process. They stay in the page
+/// cache, and fault back in on demand.
 void clinux_trim_memory(void);
 
 // MARK: Terminals
 
-/// The terminal of an open ptmx, whatever stands at its path (TIOCGPTPEER, Linux 4.13).
+/// Opens the peer of a ptmx descriptor without a path lookup (TIOCGPTPEER, Linux 4.13).
 int clinux_terminal_peer(int master);
-/// Makes a terminal that of the calling process's session, which has none.
+/// Makes a terminal the controlling terminal of the caller's session, which must have none.
 int clinux_terminal_control(int fd);
 int clinux_terminal_resize(int fd, uint16_t columns, uint16_t rows);
 
@@ -81,7 +85,7 @@ struct clinux_event {
 int clinux_epoll_wait(int epoll, struct clinux_event *events, int capacity, int timeout_milliseconds);
 /// Blocks the signals for the calling thread and returns a non-blocking descriptor that delivers them.
 int clinux_signalfd(const int *signals, size_t count);
-/// The next signal of a signalfd; 0 when none waits.
+/// Reads the next signal from a signalfd; 0 if none is pending.
 int clinux_signalfd_read(int fd);
 /// Unblocks every signal and sets every disposition back to the default.
 void clinux_reset_signals(void);
@@ -89,58 +93,58 @@ void clinux_reset_signals(void);
 // MARK: Sockets
 
 int clinux_socketpair_seqpacket(int fds[2]);
-/// Of a stream of bytes.
 int clinux_socketpair_stream(int fds[2]);
-/// A non-blocking socket with its place in the file system, where nobody listens yet.
+/// A non-blocking Unix socket that is bound to a path but not listening yet.
 int clinux_unix_bind(const char *path, int type);
 int clinux_unix_listen(const char *path, int type, int backlog);
 int clinux_unix_connect(const char *path, int type);
-/// name: in the abstract namespace, without the zero that it begins with.
+/// name: in the abstract namespace, without the leading NUL byte.
 int clinux_unix_connect_abstract(const char *name, int type);
-/// One message with descriptors (at most 16) beside it (SCM_RIGHTS); never raises SIGPIPE.
+/// Sends one message with at most 16 descriptors (SCM_RIGHTS); never raises SIGPIPE.
 ssize_t clinux_send_message(int socket, const void *bytes, size_t count, const int *fds, size_t fd_count, int flags);
-/// *fd_count: room in fds, then how many came. A message or control part that did not fit: -1, EMSGSIZE, nothing kept.
+/// *fd_count: the capacity of fds on input, the number received on output. On truncation: -1, EMSGSIZE, no descriptors
+/// kept.
 ssize_t clinux_receive_message(int socket, void *bytes, size_t capacity, int *fds, size_t *fd_count, int flags);
 /// IFF_UP on an interface of the calling thread's network namespace.
 int clinux_interface_up(const char *name);
 
 /// A non-blocking IPv4 or IPv6 socket bound to a numeric address. type: SOCK_DGRAM, or SOCK_STREAM (then it listens).
 int clinux_inet_bind(const char *address, uint16_t port, int type);
-/// As clinux_inet_bind, for IPv6 alone: `::` has none of IPv4's addresses.
+/// Like clinux_inet_bind, but IPv6 only: `::` does not include IPv4 addresses.
 int clinux_inet6_bind(const char *address, uint16_t port, int type);
-/// Who has sent a datagram, and at which address of this machine: equal for those of one flow.
+/// The size of a caller: a datagram's source and local destination address. The bytes are equal within one flow.
 #define CLINUX_CALLER_BYTES 48
-/// One datagram of a socket of clinux_inet6_bind. caller: room for CLINUX_CALLER_BYTES.
+/// Receives one datagram on a socket from clinux_inet6_bind. caller: a buffer of CLINUX_CALLER_BYTES.
 ssize_t clinux_inet6_receive(int fd, void *bytes, size_t capacity, uint8_t *caller);
-/// A datagram to a caller, from the address that it has called.
+/// Sends a datagram to a caller, from the address that it sent to.
 ssize_t clinux_inet6_answer(int fd, const void *bytes, size_t count, const uint8_t *caller);
-/// A non-blocking socket whose connection to a numeric address is made or under way.
+/// A non-blocking socket that is connected or connecting to a numeric address.
 int clinux_inet_connect(const char *address, uint16_t port, int type);
 /// As clinux_inet_connect, in the network namespace of another socket. The calling thread stays in its own.
 int clinux_inet_connect_beside(int neighbour, const char *address, uint16_t port, int type);
 /// One datagram to an IPv4 address and a port in host order.
 ssize_t clinux_inet_send(int fd, const void *bytes, size_t count, uint32_t address, uint16_t port);
-/// Datagrams of IPv4 sockets that are taken together and answered together; how many, and how long they may be.
+/// A batch of IPv4 datagrams that are received and answered together: the batch size and the maximum lengths.
 enum { CLINUX_DATAGRAMS = 64, CLINUX_QUESTION_BYTES = 4096, CLINUX_ANSWER_BYTES = 1280 };
 struct clinux_datagrams;
-/// NULL without memory.
+/// Returns NULL if out of memory.
 struct clinux_datagrams *clinux_datagrams_make(void);
 void clinux_datagrams_free(struct clinux_datagrams *batch);
-/// Takes those that wait and returns how many; the former ones and their answers are gone.
+/// Receives the pending datagrams and returns their count. Discards the previous batch and its answers.
 int clinux_datagrams_receive(struct clinux_datagrams *batch, int fd);
-/// What is longer is cut.
+/// A received datagram, truncated to CLINUX_QUESTION_BYTES.
 const uint8_t *clinux_datagrams_question(const struct clinux_datagrams *batch, int index, size_t *count);
 /// In host order.
 void clinux_datagrams_sender(const struct clinux_datagrams *batch, int index, uint32_t *address, uint16_t *port);
-/// Where the next answer is written; NULL when there are as many as there can be questions.
+/// The buffer for the next answer; NULL if the batch is full.
 uint8_t *clinux_datagrams_room(struct clinux_datagrams *batch);
-/// What was written there goes to the sender of a question, with the others.
+/// Queues the answer in that buffer for the sender of datagram `index`.
 void clinux_datagrams_answer(struct clinux_datagrams *batch, int index, size_t count);
-/// What cannot be sent now is lost, as a datagram may be.
+/// Sends the queued answers, and drops those that cannot be sent now.
 void clinux_datagrams_send(struct clinux_datagrams *batch, int fd);
 /// The port that a socket is bound to, in host order; -1 on failure.
 int clinux_inet_port(int fd);
-/// A netlink(7) socket that waits at most that long for an answer.
+/// A netlink(7) socket with a receive timeout.
 int clinux_netlink_open(int protocol, int timeout_milliseconds);
 
 // MARK: Files and mounts
@@ -149,7 +153,7 @@ int clinux_openat2(int directory, const char *path, uint64_t flags, uint64_t mod
 int clinux_syncfs(int fd);
 /// statfs(2), f_type: the file system's magic number.
 int64_t clinux_file_system_type(int fd);
-/// statx(2): 1 where the file is the root of a mount, 0 where not, -1 with errno.
+/// statx(2): 1 if the file is the root of a mount, 0 if not, -1 with errno.
 int clinux_is_mount_root(int fd);
 int clinux_open_tree(int directory, const char *path, unsigned int flags);
 int clinux_move_mount(int from, int to, unsigned int flags);
@@ -164,7 +168,8 @@ unsigned int clinux_minor(uint64_t device);
 
 // MARK: BPF
 
-/// Loads struct bpf_insn[] of the given program type; *log (capacity bytes) receives the verifier's words on failure.
+/// Loads struct bpf_insn[] of the given program type; *log (log_capacity bytes) receives the verifier's output on
+/// failure.
 int clinux_bpf_load(
     unsigned int type, unsigned int attach_type, const void *instructions, size_t count, char *log, size_t log_capacity);
 int clinux_bpf_attach_cgroup(int cgroup_fd, int program_fd, unsigned int attach_type, unsigned int flags);

@@ -1,4 +1,4 @@
-// Batched UDP with segmentation offload, TAP descriptors and their readiness: what the overlay's data path needs of C.
+// The C parts of the overlay's data path: batched UDP with segmentation offload, TAP descriptors, and polling.
 // Every function returns a negative errno value on failure, unless its comment says otherwise.
 #ifndef OVERLAY_IO_H
 #define OVERLAY_IO_H
@@ -8,7 +8,7 @@
 
 // MARK: UDP
 
-/// What the kernel gives a UDP socket.
+/// The offloads that the kernel supports on a UDP socket.
 enum {
     OVERLAY_UDP_SEGMENT = 1, ///< one send of many datagrams (Linux 4.18)
     OVERLAY_UDP_GRO = 2,     ///< one receive of many datagrams (Linux 5.0)
@@ -28,18 +28,18 @@ int overlay_udp_address(int family, const uint8_t *address, int address_bytes, u
 /// Opens a socket on an IPv4 address (network order).
 int overlay_udp_open(const uint8_t address[4], uint16_t port);
 
-/// Opens another socket at the address of a bound one, in whose network namespace the caller is. Until ``overlay_udp_steer`` the kernel
-/// spreads datagrams over them by their sender.
+/// Opens another socket at the address of a bound one; the caller must be in its network namespace. Until
+/// ``overlay_udp_steer`` is called, the kernel distributes datagrams by sender.
 int overlay_udp_join(int fd);
 
-/// Of the sockets at this one's address a datagram goes to the one whose number this byte of it says, in the order in which they joined;
-/// to the first where there are not so many. Holds for those that join later.
+/// Steers each datagram to the socket whose index, in join order, equals the payload byte at offset `byte`; values of
+/// `count` or more go to the first socket. Also applies to sockets that join later.
 int overlay_udp_steer(int fd, int byte, int count);
 
 struct overlay_send {
     const void *base;
     uint32_t length;
-    /// Above zero: the bytes are datagrams of this size one after the other, the last perhaps shorter.
+    /// If nonzero, the buffer holds consecutive datagrams of this size; the last may be shorter.
     uint32_t segment_bytes;
     const void *address;
     uint32_t address_bytes;
@@ -52,9 +52,9 @@ struct overlay_receive {
     void *base;
     uint32_t capacity;
     uint32_t length;
-    /// Above zero: many datagrams of this size lie one after the other, the last perhaps shorter.
+    /// If nonzero, the buffer holds consecutive datagrams of this size; the last may be shorter.
     uint32_t segment_bytes;
-    /// Set when the datagram was longer than the memory.
+    /// Set if the datagram was longer than the buffer.
     uint32_t truncated;
 };
 
@@ -63,7 +63,7 @@ int overlay_udp_receive(int fd, struct overlay_receive *slots, int count);
 
 // MARK: TAP
 
-/// The offloads a TAP took; what it did not take arrives finished by the kernel.
+/// The offloads that a TAP accepted; the kernel does the work for the others itself.
 enum {
     OVERLAY_TAP_CHECKSUM = 1,
     OVERLAY_TAP_TCP = 2, ///< TCP super-frames over IPv4
@@ -73,14 +73,15 @@ enum {
 /// Bytes of struct virtio_net_hdr in front of each frame.
 #define OVERLAY_VNET_BYTES 10
 
-/// Opens or creates a TAP (IFF_NO_PI, IFF_VNET_HDR), non-blocking, close-on-exec. `has_queues`: a new one may have several
-/// (IFF_MULTI_QUEUE), and of one that has them this is another.
+/// Opens or creates a TAP (IFF_NO_PI, IFF_VNET_HDR), non-blocking, close-on-exec. `has_queues`: create it with
+/// IFF_MULTI_QUEUE. Opening an existing multi-queue TAP adds a queue.
 int overlay_tap_open(const char *name, int has_queues);
-/// Opens another queue of a TAP in whatever network namespace; -EOPNOTSUPP where it can have only one.
+/// Opens another queue of a TAP in any network namespace; -EOPNOTSUPP if it is single-queue.
 int overlay_tap_join(int fd);
-/// Keeps the interface when its last descriptor closes, or not.
+/// Sets whether the interface persists after its last descriptor closes.
 int overlay_tap_persist(int fd, int persist);
-/// Non-blocking, 10-byte header, as many offloads as there are. Returns OVERLAY_TAP_* bits; -EINVAL without IFF_VNET_HDR.
+/// Sets non-blocking mode, the 10-byte header and all available offloads. Returns OVERLAY_TAP_* bits; -EINVAL without
+/// IFF_VNET_HDR.
 int overlay_tap_prepare(int fd);
 
 struct overlay_slice {
@@ -96,12 +97,12 @@ long overlay_tap_read(int fd, void *base, size_t capacity);
 // MARK: Readiness
 
 int overlay_poll_open(void);
-/// token comes back when the descriptor can be read.
+/// overlay_poll_wait returns `token` when the descriptor is readable.
 int overlay_poll_add(int poll, int fd, uint64_t token);
 int overlay_poll_remove(int poll, int fd);
-/// Returns how many tokens were written, 0 after the time or a signal.
+/// Returns how many tokens were written; 0 on timeout or a signal.
 int overlay_poll_wait(int poll, uint64_t *tokens, int capacity, int timeout_milliseconds);
-/// Waits until a descriptor can be written; 0 after the time.
+/// Waits until a descriptor is writable; 0 on timeout.
 int overlay_wait_writable(int fd, int timeout_milliseconds);
 int overlay_wakeup_open(void);
 void overlay_wakeup_signal(int fd);

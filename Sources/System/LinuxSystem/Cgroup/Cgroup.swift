@@ -1,11 +1,11 @@
 import Glibc
 
-/// One group of processes in every cgroup tree of the node, v1 and v2 behind one interface.
+/// A cgroup in every hierarchy of the node, with one interface for v1 and v2.
 ///
-/// A value: it names folders, which `create` makes and `remove` takes away.
+/// The value only names directories; `create` and `remove` manage them.
 public struct Cgroup: Hashable, Sendable {
     public let layout: CgroupLayout
-    /// Below the mount points, without slashes at its ends: `swarm/tasks/ID`.
+    /// The path below the mount points, without leading or trailing slash: `swarm/tasks/ID`.
     public let path: String
 
     public init(layout: CgroupLayout, path: String) {
@@ -16,7 +16,7 @@ public struct Cgroup: Hashable, Sendable {
     /// A group inside this one.
     public func child(_ name: String) -> Cgroup { Cgroup(layout: layout, path: path + "/" + name) }
 
-    /// What went wrong, and with which file.
+    /// An error with the file that it occurred on.
     public struct Failure: Error, Hashable, Sendable, CustomStringConvertible {
         public var path: String
         public var errno: Errno
@@ -24,7 +24,7 @@ public struct Cgroup: Hashable, Sendable {
         public var description: String { "cgroup \(path): \(errno)" }
     }
 
-    /// The folder in the v2 tree, if there is one.
+    /// The directory in the v2 hierarchy, if there is one.
     public var unifiedFolder: String? {
         switch layout {
         case .unified(let root): root + "/" + path
@@ -32,14 +32,14 @@ public struct Cgroup: Hashable, Sendable {
         }
     }
 
-    /// The folders in the v1 trees.
+    /// The directories in the v1 hierarchies.
     public var legacyFolders: [String] { hierarchies.map { $0.root + "/" + path } }
 
     private var hierarchies: [CgroupLayout.Hierarchy] {
         if case .legacy(let hierarchies, _) = layout { hierarchies } else { [] }
     }
 
-    /// The v1 folder of a controller.
+    /// The v1 directory of a controller.
     func legacyFolder(_ controller: String) -> String? {
         hierarchies.first { $0.controllers.contains(controller) }.map { $0.root + "/" + path }
     }
@@ -48,15 +48,15 @@ public struct Cgroup: Hashable, Sendable {
 
     public var exists: Bool { folders.contains(where: File.exists) }
 
-    // MARK: Making
+    // MARK: Creating
 
-    /// Makes the folders, those above included, and hands the controllers down to them.
+    /// Creates the directories and their parents, and enables the controllers for them.
     public func create() throws(Failure) {
         var attempt = 1
         while true {
             var made: [String] = []
             do throws(Failure) { return try create(&made) } catch {
-                // One above was empty, and somebody who had made it for a moment took it away.
+                // A concurrent `visit` may have removed an empty parent.
                 guard error.errno == .noSuchFile, attempt < Cgroup.attempts else { throw error }
                 attempt += 1
             }
@@ -65,7 +65,7 @@ public struct Cgroup: Hashable, Sendable {
 
     private static let attempts = 8
 
-    /// Makes the group for as long as `body` takes, where it is not there. Who uses it by then keeps it.
+    /// Creates the group, if missing, for the duration of `body`. It stays if it has come into use by then.
     public func visit<Value>(_ body: () -> Value) throws(Failure) -> Value {
         var made: [String] = []
         defer { for folder in made.reversed() { rmdir(folder) } }
@@ -73,11 +73,11 @@ public struct Cgroup: Hashable, Sendable {
         return body()
     }
 
-    /// - Parameter made: gets the folders that were not there, those above first.
+    /// - Parameter made: receives the directories that were created, parents first.
     private func create(_ made: inout [String]) throws(Failure) {
         for hierarchy in hierarchies {
             try Cgroup.createFolder(hierarchy.root, path, &made) { (above, folder) throws(Failure) in
-                // A v1 cpuset starts empty, and nothing can enter it then (cpuset(7)).
+                // A v1 cpuset starts empty, and no process can enter an empty one (cpuset(7)).
                 guard hierarchy.controllers.contains("cpuset") else { return }
                 for file in ["cpuset.cpus", "cpuset.mems"] { try Cgroup.inherit(file, from: above, to: folder) }
             }
@@ -120,7 +120,7 @@ public struct Cgroup: Hashable, Sendable {
 
     private static let wantedControllers = ["cpuset", "cpu", "io", "memory", "pids"]
 
-    /// Lets the groups below use the controllers that are there.
+    /// Enables the available controllers for child groups.
     private static func enableControllers(in folder: String) throws(Failure) {
         let there = try read(folder, "cgroup.controllers").split(separator: " ").map(String.init)
         let enabled = try read(folder, "cgroup.subtree_control").split(separator: " ").map(String.init)
@@ -129,11 +129,11 @@ public struct Cgroup: Hashable, Sendable {
         }
     }
 
-    // MARK: Limiting
+    // MARK: Limits
 
     /// Writes the limits.
     ///
-    /// - Returns: those that this kernel does not know, by the names of `docker run`'s options.
+    /// - Returns: the limits that this kernel does not support, named as `docker run` options.
     @discardableResult
     public func apply(_ limits: CgroupLimits) throws(Failure) -> [String] {
         if limits.realtimeRuntimeMicroseconds ?? 0 > 0 { try openRealtimeAbove() }
@@ -143,7 +143,8 @@ public struct Cgroup: Hashable, Sendable {
             do throws(Failure) {
                 try Cgroup.write(folder, known.name, known.value)
             } catch {
-                // Memory may not exceed memory and swap together: which of them has to be first depends on what they were.
+                // The memory limit may not exceed the memory-plus-swap limit, so the valid order depends on their old
+                // values.
                 guard error.errno == .invalidArgument else { throw error }
                 postponed.append((folder, known))
             }
@@ -152,7 +153,7 @@ public struct Cgroup: Hashable, Sendable {
         return missing(limits)
     }
 
-    /// The limits that this kernel does not know, by the names of `docker run`'s options; the group must be there.
+    /// The limits that this kernel does not support, named as `docker run` options. The group must exist.
     public func missing(_ limits: CgroupLimits) -> [String] {
         var options: [String] = []
         for (folder, setting) in settings(for: limits) where !options.contains(setting.option) {
@@ -162,7 +163,7 @@ public struct Cgroup: Hashable, Sendable {
         return options
     }
 
-    /// With the folder of each; nil where nothing on this node counts such a thing.
+    /// The settings with their directories; a directory is nil if this node lacks the controller.
     private func settings(for limits: CgroupLimits) -> [(folder: String?, setting: CgroupSetting)] {
         if case .unified(let root) = layout { return limits.unifiedSettings.map { (root + "/" + path, $0) } }
         return CgroupLimits.legacyControllers.flatMap { controller in
@@ -215,25 +216,25 @@ public struct Cgroup: Hashable, Sendable {
     /// Sends SIGKILL to every member. They may still be there when this returns.
     public func killAll() {
         Cgroup.kill(unified: unifiedFolder, legacy: legacyFolders)
-        // Stopped by v1's controller they would die only when they go on.
+        // Processes frozen by the v1 freezer die only after they are thawed.
         if unifiedFolder == nil { try? thaw() }
     }
 
-    /// Sends SIGKILL to every member of a group that is given by its folders.
+    /// Sends SIGKILL to every member of the group with these directories.
     ///
-    /// - Returns: how many there were.
+    /// - Returns: the number of members.
     @discardableResult
     public static func kill(unified: String?, legacy: [String]) -> Int {
         let members = processes(in: legacy + (unified.map { [$0] } ?? []))
-        // Also those that are made meanwhile.
+        // cgroup.kill also catches processes that are forked meanwhile.
         if let unified { try? File.writeValue(unified + "/cgroup.kill", "1") }
         for pid in members where pid > 0 { Glibc.kill(pid, SIGKILL) }
         return members.count
     }
 
-    /// Kills what is left in the groups and removes them, those below first; groups that are not there are fine.
+    /// Kills remaining processes and removes the groups, children first. Succeeds if they do not exist.
     ///
-    /// Blocks, at most for the deadline: the kernel keeps a group busy until its last process has been reaped.
+    /// Blocks for at most the deadline: the kernel keeps a group busy until its last process has been reaped.
     public func remove(deadlineMilliseconds: Int = 5_000) throws(Failure) {
         var waited = 0
         while true {
@@ -260,8 +261,8 @@ public struct Cgroup: Hashable, Sendable {
 
     // MARK: Files
 
-    /// A v1 group has real-time processor time only from its parent's, and a new one has none to give. Kernels differ in whether they know
-    /// of it.
+    /// Gives the ancestors a real-time CPU budget: a v1 group draws it from its parent, and a new parent has none. Not
+    /// all kernels support this.
     private func openRealtimeAbove() throws(Failure) {
         let file = "cpu.rt_runtime_us"
         guard var above = hierarchies.first(where: { $0.controllers.contains("cpu") })?.root,

@@ -1,14 +1,12 @@
 import Glibc
 
-/// What metrics tell of a group besides; each part is nil where the kernel does not count it.
+/// Additional cgroup figures for metrics; each is nil if the kernel does not provide it.
 public struct CgroupExtras: Hashable, Sendable {
-    /// Of cgroup v2; v1 has it in memory.stat.
+    /// Cgroup v2 only; v1 reports it in memory.stat.
     public var swapBytes: UInt64?
-    /// The most memory that it has used at a time.
     public var memoryPeakBytes: UInt64?
-    /// How often it wanted more memory than its limit.
+    /// How often the group hit its memory limit.
     public var memoryLimitHits: UInt64?
-    /// Processes that were killed for lack of memory.
     public var outOfMemoryKills: UInt64?
     public var processes: UInt64?
     /// File descriptors of these processes; from Linux 6.2 on.
@@ -19,19 +17,19 @@ public struct CgroupExtras: Hashable, Sendable {
 }
 
 extension Cgroup {
-    /// Processes that were killed for lack of memory; 0 where the kernel does not count them.
+    /// The number of OOM kills; 0 if the kernel does not count them.
     public var outOfMemoryKills: UInt64 {
         if case .unified(let root) = layout { return CgroupText(root + "/" + path, "memory.events")["oom_kill"] ?? 0 }
         return legacyFolder("memory").flatMap { CgroupText($0, "memory.oom_control")["oom_kill"] } ?? 0
     }
 }
 
-/// How long tasks have waited for what was scarce (https://docs.kernel.org/accounting/psi.html).
+/// Pressure stall information (https://docs.kernel.org/accounting/psi.html).
 public struct Pressure: Hashable, Sendable {
     public struct Times: Hashable, Sendable {
-        /// While at least one task waited.
+        /// Time in which at least one task was stalled.
         public var waitingNanoseconds: UInt64 = 0
-        /// While all of them did.
+        /// Time in which all tasks were stalled.
         public var stalledNanoseconds: UInt64 = 0
 
         public init(waitingNanoseconds: UInt64 = 0, stalledNanoseconds: UInt64 = 0) {
@@ -39,7 +37,8 @@ public struct Pressure: Hashable, Sendable {
             self.stalledNanoseconds = stalledNanoseconds
         }
 
-        /// `some avg10=0.00 avg60=0.00 avg300=0.00 total=12`, in microseconds, and a line `full` alike.
+        /// Parses `some avg10=0.00 avg60=0.00 avg300=0.00 total=12` and the matching `full` line; totals are in
+        /// microseconds.
         init?(_ text: CgroupText) {
             var isKnown = false
             for words in text.lines {
@@ -58,7 +57,7 @@ public struct Pressure: Hashable, Sendable {
 
     public init() {}
 
-    /// Of all tasks.
+    /// The system-wide pressure.
     public static var ofMachine: Pressure {
         var pressure = Pressure()
         pressure.cpu = Times(CgroupText("/proc/pressure", "cpu"))
@@ -68,20 +67,20 @@ public struct Pressure: Hashable, Sendable {
     }
 }
 
-/// Both versions of cgroups have these files, or lack them.
+/// The open files for ``CgroupExtras``, for either cgroup version. Any of them may be missing.
 struct CgroupExtraFiles {
     private let swap, peak, limitHits, events, processes: CgroupFile
     private let cpuPressure, memoryPressure, ioPressure: CgroupFile
 
     private static let usualBytes = 256
 
-    /// Of cgroup v2.
+    /// For cgroup v2.
     init(unified folder: String) {
         func file(_ name: String) -> CgroupFile {
             CgroupFile(folder, name, usualBytes: CgroupExtraFiles.usualBytes)
         }
         (swap, peak) = (file("memory.swap.current"), file("memory.peak"))
-        // Its events have them.
+        // Cgroup v2 reports limit hits in memory.events.
         limitHits = CgroupFile(nil, "", usualBytes: CgroupExtraFiles.usualBytes)
         events = file("memory.events")
         processes = file("cgroup.procs")
@@ -90,11 +89,11 @@ struct CgroupExtraFiles {
         )
     }
 
-    /// Of cgroup v1.
+    /// For cgroup v1.
     ///
     /// - Parameters:
-    ///   - memory: its folder in the memory controller's tree.
-    ///   - pids: likewise.
+    ///   - memory: the group's directory in the memory hierarchy.
+    ///   - pids: its directory in the pids hierarchy.
     init(legacyMemory memory: String?, pids: String?) {
         func file(_ folder: String?, _ name: String) -> CgroupFile {
             CgroupFile(folder, name, usualBytes: CgroupExtraFiles.usualBytes)
@@ -124,7 +123,7 @@ struct CgroupExtraFiles {
         return extras
     }
 
-    /// The size of the folder that has them, which is their number; before Linux 6.2 it was 0.
+    /// The size of /proc/PID/fd is the number of open files; before Linux 6.2 it is 0.
     private static func openFiles(ofProcess pid: UInt64) -> UInt64 {
         var status = stat()
         return stat("/proc/\(pid)/fd", &status) == 0 ? UInt64(max(0, status.st_size)) : 0

@@ -1,8 +1,8 @@
 import Glibc
 
-/// Stopping all processes of a group without their knowledge.
+/// Freezes all processes of a group, transparently to them.
 extension Cgroup {
-    /// Where the group is stopped and looked at: the kernel's own switch in v2, which hybrid systems have too, or v1's controller.
+    /// The freezer in use: the one built into v2, which hybrid systems have too, or the v1 controller.
     private enum Freezer {
         case unified(String)
         case legacy(String)
@@ -31,8 +31,8 @@ extension Cgroup {
 
     public var isFrozen: Bool { freezer?.isFrozen ?? false }
 
-    /// Stops all its processes, and returns when they stand. Blocks, at most for the deadline: one that waits for a disk stands
-    /// only when it has its answer. They go on then.
+    /// Freezes all processes and waits until they are frozen, at most for the deadline: a process in disk I/O freezes
+    /// only when the I/O completes. On timeout the group is thawed again.
     public func freeze(deadlineMilliseconds: Int = 10_000) throws(Failure) {
         guard let freezer else {
             throw Failure(path: "\(path): there is no tree that stops processes", errno: .noDevice)
@@ -46,7 +46,7 @@ extension Cgroup {
         throw Failure(path: "\(path): a process does not stop", errno: .timedOut)
     }
 
-    /// Lets them go on; a group that does not stand, or is not there any more, is fine.
+    /// Thaws the processes. Succeeds if the group is not frozen or no longer exists.
     public func thaw() throws(Failure) {
         do throws(Failure) {
             try freezer?.set(frozen: false)

@@ -2,7 +2,7 @@
 public enum CgroupLayout: Hashable, Sendable {
     /// cgroup v2 alone.
     case unified(root: String)
-    /// One v1 tree for each controller (or group of them) and, on hybrid systems, a v2 tree beside them.
+    /// One v1 tree for each controller (or group of them) and, on hybrid systems, an additional v2 tree.
     case legacy(hierarchies: [Hierarchy], unified: String?)
 
     /// A mounted v1 tree.
@@ -22,10 +22,10 @@ public enum CgroupLayout: Hashable, Sendable {
         "perf_event", "pids", "rdma",
     ]
 
-    /// Those that containers are confined by.
+    /// The controllers that confine containers.
     private static let limitingControllers: Set<String> = ["cpu", "cpuset", "devices", "memory", "pids"]
 
-    /// What is mounted in the calling process's namespace; `ENODEV` when there are no cgroups.
+    /// The layout in the calling process's mount namespace; `ENODEV` if there are no cgroups.
     public static func ofThisNode() throws(Errno) -> CgroupLayout {
         guard let layout = CgroupLayout(mountInfo: try File.readText("/proc/self/mountinfo")) else { throw .noDevice }
         return layout
@@ -49,7 +49,8 @@ public enum CgroupLayout: Hashable, Sendable {
             default: break
             }
         }
-        // Beside v2 somebody may have mounted a v1 tree that limits nothing, for an old systemd in a container or a VPN's marks.
+        // A v2 system may also have a v1 tree that limits nothing, for an old systemd in a container or a VPN's packet
+        // marks.
         let limits = hierarchies.contains { !CgroupLayout.limitingControllers.isDisjoint(with: $0.controllers) }
         if let unified, !limits {
             self = .unified(root: unified)

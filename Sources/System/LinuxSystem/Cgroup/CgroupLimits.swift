@@ -1,31 +1,31 @@
-/// What a group of processes may use; nil is unlimited, or as it was where limits are changed. A negative number lifts a limit.
+/// The resource limits of a cgroup. Nil means unlimited, or unchanged in an update. A negative number removes a limit.
 public struct CgroupLimits: Hashable, Sendable {
     /// Billionths of a CPU: 1_500_000_000 is one and a half.
     public var cpuNanos: Int64?
-    /// With ``cpuPeriodMicroseconds`` in place of ``cpuNanos``: CPU time in each period.
+    /// CPU time per period; with ``cpuPeriodMicroseconds`` an alternative to ``cpuNanos``.
     public var cpuQuotaMicroseconds: Int64?
     public var cpuPeriodMicroseconds: Int64?
-    /// CPU time for real-time scheduling in each period; cgroup v1 alone.
+    /// CPU time for real-time scheduling per period; cgroup v1 only.
     public var realtimeRuntimeMicroseconds: Int64?
     public var realtimePeriodMicroseconds: Int64?
-    /// Weight against others where the CPU is short, as Docker counts it: 2…262144, 1024 is the usual.
+    /// Relative weight under CPU contention, on Docker's scale: 2…262144, default 1024.
     public var cpuShares: Int64?
     /// CPUs as `0-3,5`; nil: the parent's.
     public var cpus: String?
-    /// Memory nodes, likewise.
+    /// NUMA memory nodes, in the same format as `cpus`.
     public var memoryNodes: String?
     public var memoryBytes: Int64?
-    /// What reclaim leaves alone where it can.
+    /// Memory that is protected from reclaim if possible.
     public var memoryReservationBytes: Int64?
     /// Memory and swap together; nil with a memory limit is twice that limit, as with Docker; -1 is unlimited.
     public var memoryAndSwapBytes: Int64?
-    /// How readily its memory goes to swap, 0…100; cgroup v1 alone.
+    /// Swappiness, 0…100; cgroup v1 only.
     public var memorySwappiness: Int64?
-    /// Processes wait for memory instead of being killed for it; cgroup v1 alone.
+    /// Disables the OOM killer, so that processes wait for memory instead; cgroup v1 only.
     public var survivesOutOfMemory: Bool?
     /// Processes and threads.
     public var pids: Int64?
-    /// Weight against others where a disk is busy: 10…1000, 500 is the usual.
+    /// Relative weight under disk contention: 10…1000, default 500.
     public var blockWeight: Int64?
     public var blockDeviceWeights: [BlockDeviceValue] = []
     public var blockDeviceRates: [BlockDeviceRate] = []
@@ -43,12 +43,12 @@ public struct CgroupLimits: Hashable, Sendable {
         self.cpus = cpus
     }
 
-    /// The scheduler's window, Docker's too.
+    /// The default period of the scheduler and of Docker, in microseconds.
     private static let cpuPeriodDefault: Int64 = 100_000
     /// The kernel refuses a smaller quota.
     private static let minimumCPUQuotaMicroseconds: Int64 = 1_000
 
-    /// CPU time a period, in microseconds; a negative quota is unlimited.
+    /// The CPU quota and period in microseconds; a negative quota is unlimited.
     var cpuBandwidth: (quota: Int64, period: Int64)? {
         if let cpuNanos {
             let quota = cpuNanos < 0 ? -1 : max(CgroupLimits.minimumCPUQuotaMicroseconds, cpuNanos / 10_000)
@@ -77,7 +77,7 @@ public struct BlockDeviceValue: Hashable, Sendable {
     }
 }
 
-/// How much may be read from or written to a block device in a second.
+/// A per-second read or write limit for a block device.
 public struct BlockDeviceRate: Hashable, Sendable {
     public enum Kind: Hashable, Sendable, CaseIterable {
         case readBytes, writtenBytes, reads, writes

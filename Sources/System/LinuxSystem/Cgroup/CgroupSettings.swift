@@ -4,7 +4,8 @@ import Glibc
 struct CgroupSetting: Hashable {
     /// The option of `docker run` that it is for.
     var option: String
-    /// Which of the files is there depends on how the kernel was built; the first is written. None of them: the kernel lacks it.
+    /// Candidate files, depending on the kernel's configuration. The first that exists is written; if none does, the
+    /// setting is unsupported.
     var files: [Alternative]
 
     struct Alternative: Hashable {
@@ -68,7 +69,7 @@ extension CgroupLimits {
             }
     }
 
-    /// BFQ has the range of v1; the kernel's own weight is laid on 1…10000.
+    /// BFQ uses the v1 range; for `io.weight` the value is scaled to 1…10000.
     private static func unifiedWeight(_ option: String, _ device: String, _ weight: Int64) -> CgroupSetting {
         CgroupSetting(
             option,
@@ -79,11 +80,12 @@ extension CgroupLimits {
             ])
     }
 
-    /// The range 2…262144 laid on 1…10000 so that the usual 1024 is the usual 100, as runc does since 1.3.2 and crun since 1.23.
+    /// Maps shares (2…262144) to a weight (1…10000) so that the default 1024 becomes the default 100, as runc does
+    /// since 1.3.2 and crun since 1.23.
     static func weight(ofShares shares: Int64) -> Int64 {
         let exponent = log2(Double(min(max(shares, 2), 262_144)))
         let weight = pow(10, (exponent * exponent + 125 * exponent) / 612 - 7 / 34)
-        // What is whole in the formula is not in floating point.
+        // Subtract an epsilon, so that floating-point error does not round exact results up.
         return Int64((weight - 1e-6).rounded(.up))
     }
 

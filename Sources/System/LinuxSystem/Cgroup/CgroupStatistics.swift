@@ -1,6 +1,6 @@
-/// What a group has used and uses.
+/// The cumulative and current resource usage of a cgroup.
 public struct CgroupStatistics: Hashable, Sendable {
-    /// What has passed between the group and a block device.
+    /// The group's I/O on one block device.
     public struct BlockDevice: Hashable, Sendable {
         public var major: UInt32
         public var minor: UInt32
@@ -13,14 +13,14 @@ public struct CgroupStatistics: Hashable, Sendable {
     public var cpuNanoseconds: UInt64 = 0
     public var cpuUserNanoseconds: UInt64 = 0
     public var cpuSystemNanoseconds: UInt64 = 0
-    /// Periods in which a quota was counted.
+    /// Periods in which a CPU quota was enforced.
     public var periods: UInt64 = 0
-    /// Those in which it was used up.
+    /// Periods in which the quota was exhausted.
     public var throttledPeriods: UInt64 = 0
     public var throttledNanoseconds: UInt64 = 0
-    /// With the page cache.
+    /// Includes the page cache.
     public var memoryBytes: UInt64 = 0
-    /// What it is used for: all that the kernel's memory.stat has, which differs between v1 and v2.
+    /// All counters of memory.stat, which differ between v1 and v2.
     public var memoryDetails = NamedCounts()
     /// nil: unlimited.
     public var memoryLimitBytes: UInt64?
@@ -33,7 +33,7 @@ public struct CgroupStatistics: Hashable, Sendable {
     public init() {}
 }
 
-/// Tells again and again what a group has used and uses. Its files stay open meanwhile, which does not keep the group from being removed.
+/// Samples a cgroup's statistics repeatedly. Its files stay open, which does not prevent the group's removal.
 public final class CgroupGauge: Sendable {
     private enum Files {
         case unified(UnifiedFiles)
@@ -42,7 +42,7 @@ public final class CgroupGauge: Sendable {
 
     private let files: Files
 
-    /// What the kernel offers; a missing file counts as zero.
+    /// Opens the files that the kernel offers; a missing file counts as zero.
     public init(_ cgroup: Cgroup) {
         files =
             switch cgroup.layout {
@@ -51,7 +51,7 @@ public final class CgroupGauge: Sendable {
             }
     }
 
-    /// - Parameter names: of the details that another look at some group has brought.
+    /// - Parameter names: the memory.stat names from an earlier sample of any group, for reuse.
     public func read(like names: NamedCounts.Names? = nil) -> CgroupStatistics {
         switch files {
         case .unified(let files): files.read(like: names)
@@ -60,14 +60,14 @@ public final class CgroupGauge: Sendable {
     }
 }
 
-/// Room for what the files have.
+/// Buffer sizes for the files.
 private enum Bytes {
     static let number = 64
     static let lines = 1 << 10
     static let details = 8 << 10
 }
 
-/// Of cgroup v2.
+/// The statistics files of cgroup v2.
 private struct UnifiedFiles {
     private let cpu, memory, memoryDetails, memoryLimit, pids, pidsLimit, devices: CgroupFile
     private let extras: CgroupExtraFiles
@@ -114,13 +114,13 @@ private struct UnifiedFiles {
     }
 }
 
-/// Of cgroup v1, where each controller may have a tree of its own.
+/// The statistics files of cgroup v1, where each controller may have its own tree.
 private struct LegacyFiles {
     private let cpu, cpuByProcessor, throttling, memory, memoryDetails, pids, pidsLimit, devices: CgroupFile
     private let operations: CgroupFile
     private let extras: CgroupExtraFiles
 
-    /// v1 says "unlimited" as the largest number of pages that it can count.
+    /// v1 reports "unlimited" as the largest page count that it can represent.
     private static let unlimitedBytes: UInt64 = 0x7fff_ffff_0000_0000
 
     init(_ cgroup: Cgroup) {
@@ -143,7 +143,7 @@ private struct LegacyFiles {
     func read(like names: NamedCounts.Names?) -> CgroupStatistics {
         var statistics = CgroupStatistics()
         statistics.cpuNanoseconds = cpu.number ?? 0
-        // A line for each CPU: its number, the users' time, the kernel's.
+        // One line per CPU: its number, user time and system time.
         for words in cpuByProcessor.text.lines where words.count == 3 {
             statistics.cpuUserNanoseconds += CgroupText.number(words[1]) ?? 0
             statistics.cpuSystemNanoseconds += CgroupText.number(words[2]) ?? 0

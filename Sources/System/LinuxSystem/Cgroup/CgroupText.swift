@@ -1,13 +1,13 @@
 import Glibc
 
-/// A file of a cgroup that is read from its start again and again, and stays open meanwhile.
+/// A cgroup file that stays open and is reread from its start.
 struct CgroupFile: Sendable {
     private let file: SharedDescriptor?
     private let usualBytes: Int
 
     /// - Parameters:
-    ///   - folder: nil where nothing counts such a thing. What is not there says nothing.
-    ///   - usualBytes: more than it mostly has; a longer one takes another look.
+    ///   - folder: nil if the controller is missing. A missing file reads as empty.
+    ///   - usualBytes: the buffer size, above the file's usual size; a longer file takes another read.
     init(_ folder: String?, _ name: String, usualBytes: Int) {
         self.usualBytes = usualBytes
         guard let folder, let opened = try? File.open(folder + "/" + name, O_RDONLY) else {
@@ -17,7 +17,7 @@ struct CgroupFile: Sendable {
         file = SharedDescriptor(opened)
     }
 
-    /// All of it as it is now; empty once the group has gone.
+    /// The current content; empty once the group has been removed.
     var text: CgroupText {
         guard let file else { return CgroupText([]) }
         var bytes: [UInt8] = []
@@ -28,26 +28,25 @@ struct CgroupFile: Sendable {
         }
     }
 
-    /// The number that is all of it; nil for `max`.
+    /// The content as a single number; nil for `max`.
     var number: UInt64? { text.number }
 }
 
-/// What one file of a cgroup says, read at once and looked through where it is: statistics of hundreds of groups a second are
-/// made of these.
+/// The content of a cgroup file, parsed in place, because statistics of hundreds of groups are read every second.
 struct CgroupText {
     let bytes: [UInt8]
 
     init(_ bytes: [UInt8]) { self.bytes = bytes }
 
-    /// One look alone; a file that is not there says nothing.
+    /// Reads a file once; a missing file reads as empty.
     init(_ folder: String, _ file: String) {
         self.init((try? File.read(folder + "/" + file, maximumBytes: 4 << 20)) ?? [])
     }
 
-    /// The number that is all of the file; nil for `max`.
+    /// The content as a single number; nil for `max`.
     var number: UInt64? { CgroupText.number(bytes[...]) }
 
-    /// The number behind a name, in a file with one of each a line.
+    /// The value for a name, in a file of `name value` lines.
     subscript(_ name: StaticString) -> UInt64? {
         let length = name.utf8CodeUnitCount
         return bytes.withUnsafeBufferPointer { buffer in
@@ -69,7 +68,7 @@ struct CgroupText {
         bytes.split(separator: UInt8(ascii: "\n")).map { $0.split(separator: UInt8(ascii: " ")) }
     }
 
-    /// The digits at the beginning; nil where there are none.
+    /// Parses the leading digits; nil if there are none.
     static func number(_ text: ArraySlice<UInt8>) -> UInt64? {
         var value: UInt64?
         for byte in text {

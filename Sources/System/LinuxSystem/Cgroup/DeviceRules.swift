@@ -20,7 +20,7 @@ public struct DeviceRule: Hashable, Sendable, CustomStringConvertible {
     }
 
     public var kind: Kind
-    /// nil: every one.
+    /// Nil matches any number.
     public var major: UInt32?
     public var minor: UInt32?
     public var access: Access
@@ -41,7 +41,7 @@ public struct DeviceRule: Hashable, Sendable, CustomStringConvertible {
             + " " + letters
     }
 
-    /// Docker's list: nodes of any device may be made, only these may be opened.
+    /// Docker's list: any device node may be created, but only these may be opened.
     public static let containerDefault: [DeviceRule] = [
         DeviceRule(.character, nil, nil, .makeNode),
         DeviceRule(.block, nil, nil, .makeNode),
@@ -100,7 +100,7 @@ public enum DeviceProgram {
         return program
     }
 
-    /// Tests of one rule; the first that fails jumps behind the block, where the next rule begins.
+    /// The tests of one rule. A failing test jumps past the block, to the next rule.
     private static func block(for rule: DeviceRule) -> [Instruction] {
         // BPF_DEVCG_DEV_BLOCK is 1, _CHAR is 2.
         var tests: [[Instruction]] = [[test(register: 2, equals: rule.kind == .block ? 1 : 2)]]
@@ -131,7 +131,7 @@ public enum DeviceProgram {
     private static let cgroupDeviceAttach: UInt32 = 6
     private static let allowMulti: UInt32 = 2
 
-    /// Attaches the rules to a v2 cgroup's folder, where they stay as long as it exists.
+    /// Attaches the rules to a v2 cgroup directory, for as long as it exists.
     static func attach(_ rules: [DeviceRule], toFolder path: String) throws(Errno) {
         let program = instructions(for: rules)
         let number = program.withUnsafeBytes {

@@ -1,14 +1,14 @@
 import Glibc
 
-/// Groups that this process would leave behind with nobody in them. One with a process or another group in it stays, as the kernel has
-/// it: containers go on without the daemon.
+/// Removes this process's empty cgroups when it exits. The kernel refuses to remove a group with processes or children,
+/// so containers keep running without the daemon.
 public enum EmptyCgroups {
-    /// Folders as C has texts, nil behind the last one: a signal handler may touch nothing else (signal-safety(7)).
+    /// A null-terminated array of C strings, because a signal handler may touch nothing else (signal-safety(7)).
     nonisolated(unsafe) private static var folders: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?
 
-    /// They go when this process is asked to end, by SIGTERM or SIGINT. To be called once.
+    /// Removes the groups on SIGTERM or SIGINT. Call once.
     ///
-    /// - Parameter groups: those below first.
+    /// - Parameter groups: children before their parents.
     public static func removeAtEnd(_ groups: [Cgroup]) {
         let texts = groups.flatMap(\.folders)
         let list = UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>.allocate(capacity: texts.count + 1)
@@ -18,16 +18,16 @@ public enum EmptyCgroups {
         for number in [SIGTERM, SIGINT] {
             let former = signal(number) { number in
                 EmptyCgroups.remove()
-                // It comes once this handler has ended, and does what it does without one.
+                // Re-raise: the signal is delivered with its default action once this handler returns.
                 signal(number, SIG_DFL)
                 raise(number)
             }
-            // A shell's job in the background does not hear of Ctrl-C.
+            // Keep an ignored signal ignored: a shell's background job must not react to Ctrl-C.
             if unsafeBitCast(former, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self) { signal(number, SIG_IGN) }
         }
     }
 
-    /// Now, as far as they are empty.
+    /// Removes the groups that are empty now.
     public static func remove() {
         guard var next = folders else { return }
         while let folder = next.pointee {

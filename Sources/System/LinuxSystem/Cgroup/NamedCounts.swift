@@ -1,8 +1,8 @@
 import Glibc
 
-/// Numbers by name, as a file of the kernel has them, one a line.
+/// Counters from a kernel file of `name value` lines.
 ///
-/// Such a file hardly ever changes its names: whoever reads it again gives them to the next look, and none is made anew.
+/// The names hardly ever change, so callers pass them to the next read, which then allocates no strings.
 public struct NamedCounts: Sendable {
     public let names: Names
     /// In the order of the names.
@@ -12,9 +12,9 @@ public struct NamedCounts: Sendable {
     public final class Names: Sendable {
         /// In the file's order.
         public let all: [String]
-        /// Their places in alphabetical order.
+        /// Indexes into `all`, in alphabetical order.
         public let sorted: [Int]
-        /// Each with the blank behind it, one after the other.
+        /// The names concatenated, each followed by a space.
         private let words: [UInt8]
 
         init(_ all: [String]) {
@@ -25,7 +25,7 @@ public struct NamedCounts: Sendable {
 
         static let none = Names([])
 
-        /// Nil where the text has other names than these.
+        /// Parses the counts; nil if the text has different names.
         fileprivate func counts(in text: [UInt8]) -> [UInt64]? {
             var counts: [UInt64] = []
             counts.reserveCapacity(all.count)
@@ -62,7 +62,7 @@ public struct NamedCounts: Sendable {
 
     public init() { self.init(.none, []) }
 
-    /// - Parameter former: of an earlier look at such a file.
+    /// - Parameter former: the names from an earlier read of such a file.
     init(_ text: CgroupText, like former: Names?) {
         if let former, let counts = former.counts(in: text.bytes) {
             self.init(former, counts)
@@ -74,7 +74,7 @@ public struct NamedCounts: Sendable {
         self.init(pairs)
     }
 
-    /// Of a name that comes twice the first one counts.
+    /// For a duplicate name, the first value wins.
     private init(_ pairs: [(name: String, count: UInt64)]) {
         var known: Set<String> = []
         let pairs = pairs.filter { known.insert($0.name).inserted }

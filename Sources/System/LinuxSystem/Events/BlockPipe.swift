@@ -1,13 +1,13 @@
 import Glibc
 import Synchronization
 
-/// Takes bytes from the thread that makes them to the one that uses them, a block at a time, in memory that goes round.
+/// A ring buffer of blocks between one producer thread and one consumer thread.
 ///
-/// One thread fills and one takes. Whoever is ahead waits, so there is never more on the way than all blocks hold.
+/// The faster side blocks, so the data in flight never exceeds the ring's size.
 public final class BlockPipe: @unchecked Sendable {
-    // `memory` stays where it is, and of what is in it each block belongs to one side at a time: to the one that fills from its wait for a
-    // free block until it says that one is full, to the other one from there until it says that one is free. Each of the two numbers
-    // belongs to one side alone.
+    // Thread safety: `memory` never moves, and each block belongs to one side at a time. The producer owns it from
+    // waiting on `free` until it signals `full`, and the consumer from then until it signals `free`. Each of the two
+    // counters is used by only one side.
     private let memory: UnsafeMutableRawPointer
     private let blockBytes: Int
     private let blocks: Int
@@ -19,7 +19,7 @@ public final class BlockPipe: @unchecked Sendable {
     private let state = Mutex(State())
 
     private struct State {
-        /// Of the full blocks, the oldest first.
+        /// The sizes of the full blocks, oldest first.
         var sizes: [Int] = []
         var end: Result<Void, any Error>?
         var hasReader = true
@@ -40,11 +40,11 @@ public final class BlockPipe: @unchecked Sendable {
         UnsafeMutableRawBufferPointer(start: memory + number % blocks * blockBytes, count: blockBytes)
     }
 
-    // MARK: The side that fills
+    // MARK: Producer
 
-    /// Fills blocks until there is nothing more, an error, or nobody who takes them.
+    /// Fills blocks until the data ends, an error occurs, or the consumer closes.
     ///
-    /// - Parameter body: writes from the beginning of a block, and returns how many bytes there are; 0 is the end.
+    /// - Parameter body: writes to the start of a block and returns the byte count; 0 means the end.
     public func fill(_ body: (UnsafeMutableRawBufferPointer) throws -> Int) {
         let end: Result<Void, any Error>
         do {
@@ -66,9 +66,10 @@ public final class BlockPipe: @unchecked Sendable {
         return true
     }
 
-    // MARK: The side that takes
+    // MARK: Consumer
 
-    /// The next block, valid until the next call; nil at the end. Blocks until there is one, and throws what has ended the other side.
+    /// Waits for the next block, which is valid until the next call. Returns nil at the end, and rethrows the
+    /// producer's error.
     public func next() throws -> UnsafeRawBufferPointer? {
         if isTaken {
             isTaken = false
@@ -76,7 +77,7 @@ public final class BlockPipe: @unchecked Sendable {
         }
         try full.wait()
         guard let size = state.withLock({ $0.sizes.isEmpty ? nil : $0.sizes.removeFirst() }) else {
-            // Whoever asks again gets the same answer.
+            // Signal again, so that further calls get the same result.
             full.signal()
             try state.withLock { $0.end }?.get()
             return nil
@@ -86,7 +87,7 @@ public final class BlockPipe: @unchecked Sendable {
         return UnsafeRawBufferPointer(rebasing: block(taking - 1)[..<size])
     }
 
-    /// To be called when nothing more is taken, so that the other side ends, too.
+    /// Call when done consuming, so that the producer stops too.
     public func close() {
         state.withLock { $0.hasReader = false }
         free.signal()

@@ -10,7 +10,7 @@ public enum Clock {
         return Instant(nanoseconds: UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec))
     }
 
-    /// CLOCK_REALTIME, and what ``setWallOffset(_:)`` added.
+    /// CLOCK_REALTIME plus the offset from ``setWallOffset(_:)``.
     public static var wallTime: Timestamp {
         let time = read(CLOCK_REALTIME)
         return Timestamp(
@@ -18,7 +18,7 @@ public enum Clock {
                 + wallOffset.load(ordering: .relaxed))
     }
 
-    /// Moves this process's wall clock, for drills: no namespace of Linux has a CLOCK_REALTIME of its own.
+    /// Shifts this process's wall clock, for drills: Linux has no namespace for CLOCK_REALTIME.
     public static func setWallOffset(_ offset: Duration) {
         wallOffset.store(offset.wholeNanoseconds, ordering: .relaxed)
     }

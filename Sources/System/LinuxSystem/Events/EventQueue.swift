@@ -40,7 +40,7 @@ public struct EventQueue: ~Copyable, Sendable {
         try checked(clinux_epoll_ctl(descriptor.number, 2, watched.number, 0, 0))
     }
 
-    /// Waits for events, at most 64 at a time; none when the time is over. nil waits for ever.
+    /// Waits for at most 64 events; returns none on timeout. A nil timeout waits forever.
     public func wait(timeoutMilliseconds: Int32?) throws(Errno) -> [Event] {
         let capacity = 64
         return try withUnsafeTemporaryAllocation(of: clinux_event.self, capacity: capacity) { buffer throws(Errno) in
@@ -57,7 +57,7 @@ public struct EventQueue: ~Copyable, Sendable {
     }
 }
 
-/// Signals as something to read instead of something that interrupts.
+/// Delivers signals through a descriptor (signalfd(2)) instead of a handler.
 public struct SignalQueue: ~Copyable {
     public let descriptor: OwnedDescriptor
 
@@ -66,14 +66,14 @@ public struct SignalQueue: ~Copyable {
         descriptor = OwnedDescriptor(adopting: try checked(clinux_signalfd(signals, signals.count)))
     }
 
-    /// The next signal that waits; nil when none does.
+    /// The next pending signal; nil if there is none.
     public func next() throws(Errno) -> Int32? {
         let signal = try checked(clinux_signalfd_read(descriptor.number))
         return signal == 0 ? nil : signal
     }
 }
 
-/// An eventfd: any thread wakes the one that waits for it.
+/// An eventfd with which any thread can wake the one that polls it.
 public struct WakeUp: ~Copyable, Sendable {
     public let descriptor: OwnedDescriptor
 
@@ -93,7 +93,7 @@ public struct WakeUp: ~Copyable, Sendable {
     }
 }
 
-/// A counter that threads wait on: each signal lets one of them go on.
+/// A counting semaphore: each signal releases one waiting thread.
 public struct Semaphore: ~Copyable, Sendable {
     private let descriptor: OwnedDescriptor
 

@@ -1,7 +1,7 @@
 import Glibc
 public import Primitives
 
-/// Wakes one thread that waits with a time limit. A signal that comes before the wait ends it at once.
+/// Wakes one thread that waits with a timeout. If the signal is already set, the wait returns at once.
 ///
 /// A condition variable costs one system call to wait and one to wake; a pipe costs three.
 public final class ThreadSignal: @unchecked Sendable {
@@ -34,14 +34,14 @@ public final class ThreadSignal: @unchecked Sendable {
         pthread_cond_signal(condition)
     }
 
-    /// Called by the thread that waits, before it looks for what it may have been set for.
+    /// The waiting thread calls this before it checks for work.
     public func clear() {
         pthread_mutex_lock(mutex)
         isSet = false
         pthread_mutex_unlock(mutex)
     }
 
-    /// Returns once the signal is set, which it then is no more, or at that time.
+    /// Waits until the signal is set or the deadline passes, then clears the signal.
     public func wait(until instant: Instant) {
         var time = timespec(instant)
         pthread_mutex_lock(mutex)

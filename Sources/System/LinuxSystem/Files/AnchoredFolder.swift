@@ -1,10 +1,10 @@
 import CLinux
 import Glibc
 
-/// A folder in which paths are resolved as if it were the root: neither `..` nor a symbolic link leads out of it.
+/// A directory in which paths are resolved as if it were the root: neither `..` nor a symlink can escape it.
 ///
-/// An image is written by strangers: `/etc/hosts` in it may be a link to the host's. openat2 with RESOLVE_IN_ROOT
-/// (Linux 5.6) makes the kernel do the resolution, so there is no moment between check and use.
+/// Images are untrusted: their `/etc/hosts` may be a symlink to the host's. With openat2 and RESOLVE_IN_ROOT (Linux
+/// 5.6) the kernel does the resolution, so there is no race between check and use.
 public struct AnchoredFolder: ~Copyable, Sendable {
     public let descriptor: OwnedDescriptor
 
@@ -19,12 +19,12 @@ public struct AnchoredFolder: ~Copyable, Sendable {
     private static let resolveInRoot: UInt64 = 0x10
     private static let resolveNoMagicLinks: UInt64 = 0x02
 
-    /// Opens what a path inside means; `flags` are `O_…`.
+    /// Opens a path relative to this root; `flags` are `O_…`.
     public func open(_ path: String, _ flags: Int32, mode: UInt32 = 0) throws(Errno) -> OwnedDescriptor {
         try open(Array(path.utf8CString), flags, mode: mode)
     }
 
-    /// Opens what a path inside means, given as the bytes that it has (null-terminated): a file's name need not be UTF-8.
+    /// Opens a path given as null-terminated bytes, because file names need not be UTF-8.
     public func open(_ path: [CChar], _ flags: Int32, mode: UInt32 = 0) throws(Errno) -> OwnedDescriptor {
         let resolve = AnchoredFolder.resolveInRoot | AnchoredFolder.resolveNoMagicLinks
         let path = path.first ?? 0 == 0 ? [CChar(UInt8(ascii: "/")), 0] : path
@@ -33,23 +33,23 @@ public struct AnchoredFolder: ~Copyable, Sendable {
                 descriptor.number, path, UInt64(UInt32(bitPattern: flags)), UInt64(mode), resolve)
             if number != -1 { return OwnedDescriptor(adopting: number) }
             let error = Errno.current
-            // EAGAIN: something was renamed elsewhere during the resolution (openat2(2)); the answer is to ask again.
+            // EAGAIN: a concurrent rename disturbed the resolution (openat2(2)), so retry.
             if error != .interrupted && error != .tryAgain { throw error }
         }
     }
 
-    /// Opens a path without following a link at its end, for a mount on it.
+    /// Opens a path with `O_PATH`, for use as a mount point. Symlinks are followed within the root.
     public func openPath(_ path: String) throws(Errno) -> OwnedDescriptor { try open(path, File.pathOnly) }
 
     /// Links followed in one path; the kernel's own limit.
     private static let linksMax = 40
 
-    /// The folder at a path, made with the missing ones above it; what a link to nowhere means is made as well.
+    /// Opens a directory, creating it and missing parents. The target of a dangling symlink is created too.
     public func createFolders(_ path: String, mode: UInt32 = 0o755) throws(Errno) -> OwnedDescriptor {
         do throws(Errno) {
             return try open(path, File.pathOnly | O_DIRECTORY)
         } catch .noSuchFile {
-            // Something is missing: name by name.
+            // A component is missing: walk the path one name at a time.
         }
         var pending = path.split(separator: "/").map(String.init)[...]
         var made: [String] = []
@@ -74,7 +74,7 @@ public struct AnchoredFolder: ~Copyable, Sendable {
         return try open("/" + made.joined(separator: "/"), File.pathOnly | O_DIRECTORY)
     }
 
-    /// A folder directly in this one, made when it is missing; nil where a link, a file or anything else has its name.
+    /// Opens a direct subdirectory, creating it if missing; nil if a symlink or another non-directory has its name.
     public func createPlainFolder(_ name: String, mode: UInt32 = 0o755) throws(Errno) -> OwnedDescriptor? {
         if mkdirat(descriptor.number, name, mode_t(mode)) == -1, Errno.current != .exists { throw Errno.current }
         do throws(Errno) {
@@ -85,7 +85,8 @@ public struct AnchoredFolder: ~Copyable, Sendable {
         }
     }
 
-    /// The file at a path, made empty with its folders when it is missing; an existing file, device or socket stays.
+    /// Opens a file, creating it empty with its parent directories if missing. An existing file, device or socket is
+    /// kept.
     public func createFile(_ path: String, mode: UInt32 = 0o644) throws(Errno) -> OwnedDescriptor {
         try createFile(path, mode: mode, linksLeft: AnchoredFolder.linksMax)
     }
@@ -97,7 +98,7 @@ public struct AnchoredFolder: ~Copyable, Sendable {
             let (parent, name) = AnchoredFolder.split(path)
             let folder = parent ?? "/"
             let place = try createFolders(folder)
-            // A link to nowhere, such as an image's /etc/resolv.conf: what it means is made, inside the root.
+            // A dangling symlink, such as an image's /etc/resolv.conf: create its target, inside the root.
             if let target = AnchoredFolder.link(name, in: place) {
                 guard linksLeft > 0 else { throw .tooManyLinks }
                 let meant = target.hasPrefix("/") ? target : folder + "/" + target
@@ -108,7 +109,7 @@ public struct AnchoredFolder: ~Copyable, Sendable {
         }
     }
 
-    /// What a symbolic link says; nil when there is none of that name.
+    /// The target of a symlink; nil if there is no symlink of that name.
     private static func link(_ name: String, in folder: borrowing OwnedDescriptor) -> String? {
         var buffer = [UInt8](repeating: 0, count: Int(PATH_MAX))
         let count = buffer.withUnsafeMutableBytes { bytes in
@@ -119,14 +120,14 @@ public struct AnchoredFolder: ~Copyable, Sendable {
         return count > 0 ? String(decoding: buffer.prefix(count), as: UTF8.self) : nil
     }
 
-    /// Makes a symbolic link where nothing is yet.
+    /// Creates a symlink, unless the path exists.
     public func createLink(_ path: String, to target: String) throws(Errno) {
         try withParent(of: path) { (parent, name) throws(Errno) in
             if symlinkat(target, parent, name) == -1, Errno.current != .exists { throw Errno.current }
         }
     }
 
-    /// Makes a device node; the umask does not apply.
+    /// Creates a device node; the umask does not apply.
     public func createDevice(_ path: String, _ device: DeviceNode) throws(Errno) {
         try withParent(of: path) { (parent, name) throws(Errno) in
             let kind: UInt32 = device.kind == .block ? S_IFBLK : S_IFCHR
@@ -176,7 +177,7 @@ public struct DeviceNode: Hashable, Sendable {
         self.group = group
     }
 
-    /// What an open device file is; `ENODEV` when it is none.
+    /// Describes an open device file; `ENODEV` if it is not a device.
     public init(_ descriptor: borrowing OwnedDescriptor) throws(Errno) {
         var status = stat()
         try checked(fstat(descriptor.number, &status))

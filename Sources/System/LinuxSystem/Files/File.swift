@@ -1,7 +1,7 @@
 import CLinux
 import Glibc
 
-/// Whole files and folders by path.
+/// Operations on whole files and directories, by path.
 public enum File {
     /// O_PATH, which Glibc's module does not show: a descriptor that only names the file.
     public static let pathOnly: Int32 = 0x20_0000
@@ -20,7 +20,7 @@ public enum File {
         String(decoding: try read(path, maximumBytes: maximumBytes), as: UTF8.self)
     }
 
-    /// Writes a value into an existing file in one call, as the files of /proc, /sys and cgroups want it.
+    /// Writes a value to an existing file in one call, as files in /proc, /sys and cgroups require.
     public static func writeValue(_ path: String, _ value: String) throws(Errno) {
         let file = try open(path, O_WRONLY)
         try file.write(all: Array(value.utf8))
@@ -33,7 +33,7 @@ public enum File {
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
     }
 
-    /// Makes a folder and the missing ones above it; one that exists is left as it is.
+    /// Creates a directory and missing parents; an existing one is left unchanged.
     public static func createFolders(_ path: String, mode: UInt32 = 0o755) throws(Errno) {
         if mkdir(path, mode_t(mode)) == 0 { return }
         switch Errno.current {
@@ -46,10 +46,10 @@ public enum File {
         }
     }
 
-    /// Replaces a file so that a reader sees the old bytes or the new ones, never a mixture.
+    /// Replaces a file atomically: a reader sees the old content or the new, never a mixture.
     ///
-    /// - Parameter isDurable: whether that holds for a power cut, too. Else the file outlives its writer alone: enough
-    ///   for what a restart of the machine makes void, and two fsyncs less.
+    /// - Parameter isDurable: whether this also holds after a power failure. Otherwise the file survives only a process
+    ///   crash, which is enough for data that a reboot invalidates, and saves two fsyncs.
     public static func replace(
         _ path: String, with bytes: [UInt8], mode: UInt32 = 0o600, isDurable: Bool = true
     ) throws(Errno) {
@@ -61,32 +61,32 @@ public enum File {
             try file.close()
             try checked(rename(temporary, path))
         } catch {
-            // Of a full disk it would keep the last room.
+            // On a full disk, the temporary file would occupy the last free space.
             unlink(temporary)
             throw error
         }
         if isDurable { try synchronizeFolder(of: path) }
     }
 
-    /// Makes the names in a path's folder durable.
+    /// Syncs the directory that contains a path.
     public static func synchronizeFolder(of path: String) throws(Errno) {
         let folder = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
         try open(folder.isEmpty ? "/" : folder, O_RDONLY | O_DIRECTORY).synchronize()
     }
 
-    /// Removes a name; one that is not there is fine.
+    /// Unlinks a path; succeeds if it does not exist.
     public static func remove(_ path: String) throws(Errno) {
         if unlink(path) == -1, Errno.current != .noSuchFile { throw Errno.current }
     }
 
-    /// The names in a folder, sorted, without `.` and `..`.
+    /// The names in a directory, sorted, without `.` and `..`.
     public static func names(in path: String) throws(Errno) -> [String] {
         guard let stream = opendir(path) else { throw Errno.current }
         defer { closedir(stream) }
         return try entries(of: stream).map(\.name).sorted()
     }
 
-    /// Removes a folder with all that is in it, following no symbolic link; one that is not there is fine.
+    /// Removes a directory recursively, without following symlinks; succeeds if it does not exist.
     public static func removeTree(_ path: String) throws(Errno) {
         let slash = path.lastIndex(of: "/")
         let parent = slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
@@ -101,7 +101,7 @@ public enum File {
         try TreeRemoval.remove(Array(name.utf8CString), in: folder)
     }
 
-    /// Removes a name of an open folder with all that is in it, as ``removeTree(_:)`` does; the name is null-terminated bytes.
+    /// Like ``removeTree(_:)``, for an entry of an open directory; the name is null-terminated bytes.
     public static func removeTree(_ name: [CChar], in folder: borrowing OwnedDescriptor) throws(Errno) {
         try TreeRemoval.remove(name, in: folder)
     }
@@ -121,7 +121,7 @@ public enum File {
         }
     }
 
-    /// A file that exists only in memory, with these bytes, positioned at its start.
+    /// Creates a memfd with these bytes, positioned at its start.
     public static func inMemory(named name: String, _ bytes: [UInt8]) throws(Errno) -> OwnedDescriptor {
         let file = OwnedDescriptor(adopting: try checked(clinux_memfd_create(name, 0)))
         try file.write(all: bytes)

@@ -1,8 +1,8 @@
 import Glibc
 
-/// Which file an open descriptor is, whatever its names.
+/// Identifies an open file independently of its names.
 public struct FileIdentity: Hashable, Sendable {
-    /// Of the file system.
+    /// The file system's device number.
     public var device: UInt64
     public var inode: UInt64
 

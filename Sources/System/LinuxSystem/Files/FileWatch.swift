@@ -1,6 +1,6 @@
 import Glibc
 
-/// Tells when somebody opens a file (inotify(7)): its descriptor is readable then.
+/// An inotify(7) descriptor that becomes readable when a file is opened.
 public final class FileWatch: Sendable {
     public let descriptor: OwnedDescriptor
 

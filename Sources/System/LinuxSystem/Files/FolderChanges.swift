@@ -1,9 +1,10 @@
 import Glibc
 import Synchronization
 
-/// Waits for changes in folders (inotify(7)): any number of them cost one descriptor, one thread, and nothing while nothing happens.
+/// Waits for changes in directories (inotify(7)). Any number of them share one descriptor and one thread, with no
+/// polling.
 public final class FolderChanges: Sendable {
-    /// One wait, for what happens from its making on.
+    /// A one-shot wait for any change after its creation.
     public final class Expectation: Sendable {
         private enum State {
             case open
@@ -13,7 +14,7 @@ public final class FolderChanges: Sendable {
 
         private let state = Mutex(State.open)
 
-        /// Returns once something has changed, after the limit, or when the task is cancelled.
+        /// Returns on a change, on timeout, or when the task is cancelled.
         public func wait(upTo limit: Duration) async {
             let timer = Task {
                 try? await Task.sleep(for: limit)
@@ -47,13 +48,13 @@ public final class FolderChanges: Sendable {
 
     private static let headerBytes = 16
     private static let eventBytes = 16 << 10
-    /// What is written, made, renamed or removed in a folder, and its own end; told once.
+    /// Writes, creations, renames and removals in a directory, and its own removal or move. Bit 31 is IN_ONESHOT.
     private static let mask =
         UInt32(
             IN_MODIFY | IN_CREATE | IN_MOVED_TO | IN_DELETE | IN_DELETE_SELF | IN_MOVE_SELF | IN_ONLYDIR) | 1 << 31
 
     private let descriptor: OwnedDescriptor
-    /// By the kernel's number of the watch.
+    /// Keyed by inotify watch descriptor.
     private let waiting = Mutex<[Int32: [Expectation]]>([:])
 
     /// The thread lives as long as the program.
@@ -62,12 +63,12 @@ public final class FolderChanges: Sendable {
         try SystemThread.start(name: "folders") { [self] in listen() }
     }
 
-    /// To be called before the last look at what is waited for: what changes after it is not missed.
+    /// Starts watching a directory. Call before the last check of the condition, so that no later change is missed.
     ///
-    /// - Throws: where the folder is not there, or the kernel watches no more of them.
+    /// - Throws: if the directory is missing, or the kernel's watch limit is reached.
     public func expect(in folder: String) throws(Errno) -> Expectation {
         let expectation = Expectation()
-        // Its event may come at once, and has to find it.
+        // Add the watch under the lock: its event may arrive at once, and must find the expectation.
         let number = waiting.withLock { waiting in
             let number = inotify_add_watch(descriptor.number, folder, FolderChanges.mask)
             if number >= 0 { waiting[number] = (waiting[number] ?? []).filter { !$0.isOver } + [expectation] }
@@ -93,7 +94,7 @@ public final class FolderChanges: Sendable {
         }
     }
 
-    /// - Parameter watch: -1 where there were too many events: any of them may have been missed.
+    /// - Parameter watch: -1 after a queue overflow, in which any event may have been lost.
     private func end(_ watch: Int32) {
         let ended = waiting.withLock { waiting in
             if watch >= 0 { return waiting.removeValue(forKey: watch) ?? [] }

@@ -1,8 +1,8 @@
 import CLinux
 import Glibc
 
-/// Extended attributes that go with a file to other places. The host's own do not: security labels, and the marks of overlayfs, which
-/// would have it look elsewhere.
+/// The extended attributes that are copied with a file. Host-specific ones are not: security labels, and overlayfs
+/// attributes, which could redirect its lookups.
 public enum PortableAttributes {
     public static let capabilities = "security.capability"
 
@@ -16,7 +16,7 @@ public enum PortableAttributes {
             || name.hasPrefix("user.") && !name.hasPrefix("user.overlay.")
     }
 
-    /// Those that an open file has; none where its file system has no attributes.
+    /// The portable attribute names of an open file; empty if its file system has no attributes.
     public static func names(of file: Int32) throws(Errno) -> [String] {
         try names { flistxattr(file, $0, $1) }
     }
@@ -32,10 +32,10 @@ public enum PortableAttributes {
             .map { String(decoding: $0.map { UInt8(bitPattern: $0) }, as: UTF8.self) }.filter(contains)
     }
 
-    /// Without access control lists: their users are the machine's.
+    /// Excludes ACLs, whose user ids are specific to the machine.
     private static func isOfContent(_ name: String) -> Bool { contains(name) && !name.hasPrefix("system.") }
 
-    /// A file's attributes that mean the same for any owner, by name. A link is not followed.
+    /// A file's owner-independent attributes, by name. A symlink is not followed.
     public static func content(ofFile path: String) throws(Errno) -> [String: [UInt8]] {
         var found: [String: [UInt8]] = [:]
         for name in try names({ llistxattr(path, $0, $1) }) where isOfContent(name) {
@@ -47,7 +47,7 @@ public enum PortableAttributes {
         return found
     }
 
-    /// Capabilities are left out where only root may give them, and all where the file system has no attributes.
+    /// Sets attributes and ignores failures: capabilities need root, and the file system may not support attributes.
     public static func setContent(_ attributes: [String: [UInt8]], ofFile file: Int32) {
         for (name, value) in attributes where isOfContent(name) {
             _ = value.withUnsafeBytes { fsetxattr(file, name, $0.baseAddress, $0.count, 0) }

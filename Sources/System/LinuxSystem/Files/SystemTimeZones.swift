@@ -1,18 +1,18 @@
 public import Primitives
 import Synchronization
 
-/// The time zones that this machine's distribution brings along (tzdata).
+/// The time zones installed on this machine (tzdata).
 public enum SystemTimeZones {
     private static let folder = "/usr/share/zoneinfo"
-    /// The largest has 4 KB.
+    /// The largest zone file is about 4 KB.
     private static let fileBytes = 64 << 10
-    /// Rules change a few times a year, and an upgrade of tzdata needs no restart here.
+    /// The cache lifetime. Rules change a few times a year, and a tzdata upgrade must not need a restart.
     private static let freshness = Duration.seconds(600)
 
     private static let known = Mutex<[String: (rules: TimeZoneRules, readAt: Instant)]>([:])
 
-    /// - Parameter name: as `Europe/Berlin`; `UTC` is known without a file.
-    /// - Returns: nil where there is no such file.
+    /// - Parameter name: for example `Europe/Berlin`; `UTC` needs no file.
+    /// - Returns: nil if there is no such file.
     public static func rules(of name: String) -> TimeZoneRules? {
         if name == "UTC" { return .utc }
         let now = Clock.now
@@ -24,7 +24,7 @@ public enum SystemTimeZones {
         return rules
     }
 
-    /// Nothing that leads out of the folder.
+    /// Rejects names that could escape the directory.
     private static func isName(_ name: String) -> Bool {
         let parts = name.split(separator: "/", omittingEmptySubsequences: false)
         return parts.allSatisfy { part in

@@ -1,37 +1,37 @@
 import CLinux
 import Glibc
 
-/// Copies a folder's content into another folder: kinds, bytes, owners, modes, times and extended attributes.
+/// Copies a directory's content into another directory, with file types, owners, modes, times and extended attributes.
 ///
-/// No symbolic link is followed on either side: each name is opened below its folder's descriptor, and a link is copied
-/// as a link. What the target has already is kept, so a copy that was cut off goes on where it ended: a file gets its
-/// name when it is complete.
+/// Symlinks are never followed on either side: each name is opened relative to its directory's descriptor, and a
+/// symlink is copied as a symlink. Existing entries are kept, and a file gets its name only when complete, so an
+/// interrupted copy can be resumed.
 public enum TreeCopy {
-    /// What could not be copied, and why.
+    /// The path that could not be copied, and the error.
     public struct Problem: Error, Hashable, Sendable, CustomStringConvertible {
-        /// Below the source.
+        /// Relative to the source.
         public var path: String
         public var error: Errno
 
         public var description: String { "\(path.isEmpty ? "." : path): \(error)" }
     }
 
-    /// Folders below each other; each holds two descriptors open.
+    /// Maximum directory depth; each level holds two descriptors open.
     private static let depthMax = 256
     private static let pieceBytes = 128 << 10
     private static let unfinishedName = Array(".swarm-unfinished".utf8CString)
 
-    /// Durable when it returns.
+    /// The copy is durable when this returns.
     ///
     /// - Parameters:
-    ///   - source: a folder, open for reading.
-    ///   - target: a folder, open for reading; it gets the owner and mode of the source.
+    ///   - source: a directory, open for reading.
+    ///   - target: a directory, open for reading; it gets the owner and mode of the source.
     public static func copyContent(
         of source: borrowing OwnedDescriptor, to target: borrowing OwnedDescriptor
     ) throws(Problem) {
         try copyFolder(source.number, target.number, path: "", depth: 0)
         do throws(Errno) {
-            // Once for all files: one by one takes seconds for some thousands.
+            // One syncfs for all files: syncing thousands individually takes seconds.
             try checked(clinux_syncfs(target.number))
         } catch { throw Problem(path: "", error: error) }
     }
@@ -60,8 +60,8 @@ public enum TreeCopy {
         } catch { throw Problem(path: path, error: error) }
     }
 
-    /// Both sides of a folder, made at the target where it is missing; nil where it is no folder in the source, or
-    /// something else at the target.
+    /// Opens a subdirectory on both sides, creating it in the target if missing. Returns nil if either entry is not a
+    /// directory.
     private static func subfolders(
         _ name: [CChar], _ source: Int32, _ target: Int32, _ path: String
     ) throws(Problem) -> (SharedDescriptor, SharedDescriptor)? {
@@ -97,7 +97,7 @@ public enum TreeCopy {
         case S_IFIFO, S_IFCHR, S_IFBLK:
             try checked(mknodat(target, name, status.st_mode & S_IFMT | 0o600, status.st_rdev))
             try checked(fchownat(target, name, status.st_uid, status.st_gid, AT_SYMLINK_NOFOLLOW))
-            // A container that has the volume may have put a link in its place.
+            // A container that uses the volume may have replaced the node with a symlink.
             try checked(fchmodat(target, name, status.st_mode & 0o7777, AT_SYMLINK_NOFOLLOW))
             try setTimes(status, name, in: target)
         default: return  // A socket without its server is of no use; a folder's name is taken at the target.
@@ -123,7 +123,7 @@ public enum TreeCopy {
             var value = [UInt8](repeating: 0, count: size)
             let count = try checked(value.withUnsafeMutableBytes { fgetxattr(source, name, $0.baseAddress, $0.count) })
             let result = value.withUnsafeBytes { fsetxattr(target, name, $0.baseAddress, count, 0) }
-            // A file system without them is no reason to refuse a volume.
+            // Missing xattr support is no reason to reject a volume.
             if result == -1, Errno.current != .notSupported { throw Errno.current }
         }
         let times = [status.st_atim, status.st_mtim]
@@ -147,7 +147,7 @@ public enum TreeCopy {
         OwnedDescriptor(adopting: try retrying { openat(folder, name, flags | O_CLOEXEC, 0o600) })
     }
 
-    /// Bytes as they are, since a file's name need not be UTF-8.
+    /// The directory's names as raw bytes, because file names need not be UTF-8.
     private static func names(in folder: Int32) throws(Errno) -> [[CChar]] {
         let again = try open([46, 0], in: folder, O_RDONLY | O_DIRECTORY)
         let number = again.release()

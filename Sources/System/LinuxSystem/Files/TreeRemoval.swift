@@ -1,17 +1,17 @@
 import Glibc
 
-/// Removes folders however deep and whatever their names' bytes: containers make both as they please.
+/// Removes directory trees of any depth and with any bytes in their names, because containers control both.
 ///
-/// A walk without recursion that has at most two folders open. Upwards it goes by `..`, and only into the folder that it
-/// came from.
+/// The walk is iterative and holds at most two directories open. It ascends through `..`, and verifies that this leads
+/// back to the directory that it came from.
 enum TreeRemoval {
-    /// A folder that is being emptied: its name, and where that stands.
+    /// A directory that is being emptied: its name and its parent.
     private struct Level {
         var name: [CChar]
         var parent: FileIdentity
     }
 
-    /// Removes the entry with all that is in it, following no symbolic link; one that is not there is fine.
+    /// Removes an entry recursively, without following symlinks; succeeds if it does not exist.
     static func remove(_ name: [CChar], in parent: borrowing OwnedDescriptor) throws(Errno) {
         if try removeEntry(name, in: parent.number) { return }
         var levels = [Level(name: name, parent: try FileIdentity(parent))]
@@ -24,7 +24,7 @@ enum TreeRemoval {
                 continue
             }
             let above = try openFolder([46, 46, 0], in: current)
-            // Somebody has moved the folder away: what it stands in now is not to be removed.
+            // The directory was moved concurrently: its new parent must not be touched.
             guard try FileIdentity(above) == level.parent else { throw .busy }
             if unlinkat(above.number, level.name, AT_REMOVEDIR) == -1, Errno.current != .noSuchFile {
                 throw Errno.current
@@ -42,7 +42,7 @@ enum TreeRemoval {
             adopting: try retrying { openat(number, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) })
     }
 
-    /// Whether the entry is gone; false for a folder that is not empty.
+    /// Returns whether the entry is gone; false for a non-empty directory.
     private static func removeEntry(_ name: [CChar], in parent: Int32) throws(Errno) -> Bool {
         if unlinkat(parent, name, 0) == 0 { return true }
         let refusal = Errno.current
@@ -57,13 +57,13 @@ enum TreeRemoval {
         }
     }
 
-    /// Removes what can be removed at once; returns the first folder that is not empty, nil when nothing is left.
+    /// Removes entries until it finds a non-empty subdirectory, and returns its name; nil when nothing is left.
     private static func removeEntries(of folder: borrowing OwnedDescriptor) throws(Errno) -> [CChar]? {
         let copy = try folder.duplicate()
         guard let stream = fdopendir(copy.number) else { throw Errno.current }
         _ = copy.release()
         defer { closedir(stream) }
-        // Again until nothing is found: a removal may move entries that were not read yet (readdir(3p)).
+        // Repeat until a pass finds nothing: a removal may move entries that were not read yet (readdir(3p)).
         while true {
             rewinddir(stream)
             var count = 0

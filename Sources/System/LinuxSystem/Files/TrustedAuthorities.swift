@@ -1,10 +1,11 @@
 public import Glibc
 import Synchronization
 
-/// Authorities for TLS, as a file for `trustRoots: .file` of swift-nio-ssl.
+/// Writes certificate authorities to a file for `trustRoots: .file` of swift-nio-ssl.
 ///
-/// BoringSSL takes a certificate of an ordinary PEM file for an authority only if it is self-signed. Docker's programs take any, such as
-/// an intermediate one without its root. The form `TRUSTED CERTIFICATE` (x509(1)) says this explicitly.
+/// BoringSSL accepts a certificate in an ordinary PEM file as a trust anchor only if it is self-signed. Docker accepts
+/// any, such as an intermediate without its root. The form `TRUSTED CERTIFICATE` (x509(1)) marks one as trusted
+/// explicitly.
 public enum TrustedAuthorities {
     /// basicConstraints with CA:TRUE: a server's own certificate must not vouch for others.
     private static func isAuthority(_ der: [UInt8]) -> Bool {
@@ -13,7 +14,7 @@ public enum TrustedAuthorities {
             var rest = der[(start + name.count)...]
             let isCritical = rest.starts(with: [0x01, 0x01, 0xff])
             if isCritical { rest = rest.dropFirst(3) }
-            // An octet string with a sequence, and the boolean at its beginning.
+            // An octet string containing a sequence that starts with the boolean.
             return rest.first == 0x04 && rest.dropFirst(2).first == 0x30
                 && rest.dropFirst(4).starts(with: [0x01, 0x01, 0xff])
         }
@@ -21,7 +22,7 @@ public enum TrustedAuthorities {
     }
 
     private static func pem(_ der: [UInt8], _ notValidAfter: time_t) -> String {
-        // Of an authority that is not self-signed BoringSSL does not look at the time.
+        // BoringSSL does not check the expiry of a trust anchor that is not self-signed.
         let isTrusted = isAuthority(der) && notValidAfter >= time(nil)
         let kind = isTrusted ? "TRUSTED CERTIFICATE" : "CERTIFICATE"
         return "-----BEGIN \(kind)-----\n\(base64(der + (isTrusted ? uses : [])))-----END \(kind)-----\n"
@@ -32,10 +33,10 @@ public enum TrustedAuthorities {
         [0x30, 0x16, 0x30, 0x14] + [0x06, 0x08, 0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x01]
         + [0x06, 0x08, 0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x02]
 
-    /// By content. They stay open: connections are made at any time, and each reads the file.
+    /// Keyed by content. The files stay open, because each new connection reads its file again.
     private static let files = Mutex<[String: SharedDescriptor]>([:])
 
-    /// - Parameter content: a certificate's bytes, and its last second.
+    /// - Parameter content: returns a certificate's DER bytes and expiry time.
     /// - Returns: the path of a file that exists only in memory, for this process.
     public static func file<Certificate>(
         _ certificates: [Certificate], content: (Certificate) throws -> (der: [UInt8], notValidAfter: time_t)

@@ -1,9 +1,10 @@
 import CLinux
 import Glibc
 
-/// A mount that is in no tree yet (open_tree and fsmount, Linux 5.2): it is set up first, then put in place in one step.
+/// A mount that is not attached to any tree yet (open_tree and fsmount, Linux 5.2). It is configured first, then
+/// attached in one step.
 ///
-/// Both ends of that step are descriptors, so no path of the container is resolved twice.
+/// Source and target of that step are descriptors, so no container path is resolved twice.
 public struct DetachedMount: ~Copyable {
     public let descriptor: OwnedDescriptor
 
@@ -52,7 +53,7 @@ public struct DetachedMount: ~Copyable {
             adopting: try checked(clinux_fsmount(context.number, UInt32(truncatingIfNeeded: attributes.rawValue))))
     }
 
-    /// A copy of the mount at a descriptor's place, with the mounts below it when `isRecursive`.
+    /// Clones the mount at a descriptor, including submounts if `isRecursive`.
     public init(copyOf place: borrowing OwnedDescriptor, isRecursive: Bool) throws(Errno) {
         let flags = DetachedMount.emptyPath | DetachedMount.cloneTree | UInt32(bitPattern: O_CLOEXEC)
         descriptor = OwnedDescriptor(
@@ -60,7 +61,7 @@ public struct DetachedMount: ~Copyable {
                 clinux_open_tree(place.number, "", flags | (isRecursive ? DetachedMount.recursive : 0))))
     }
 
-    /// Whether it shows a whole procfs.
+    /// Whether the mount is the root of a procfs.
     public var isRootOfProcesses: Bool {
         get throws(Errno) {
             try FileIdentity(descriptor).inode == DetachedMount.processesRoot
@@ -83,12 +84,12 @@ public struct DetachedMount: ~Copyable {
         try checked(clinux_mount_setattr(descriptor.number, flags, 0, 0, propagation.rawValue))
     }
 
-    /// Puts it in place, above what is there.
+    /// Attaches the mount on top of `place`.
     public func attach(to place: borrowing OwnedDescriptor) throws(Errno) {
         try checked(clinux_move_mount(descriptor.number, place.number, 0))
     }
 
-    /// Puts it in place beneath the mount that is uppermost there and hides it; `EINVAL` before Linux 6.5.
+    /// Attaches the mount beneath the topmost mount at `place`, which keeps hiding it; `EINVAL` before Linux 6.5.
     public func attach(beneath place: borrowing OwnedDescriptor) throws(Errno) {
         try checked(clinux_move_mount(descriptor.number, place.number, DetachedMount.beneath))
     }

@@ -1,17 +1,17 @@
 import Glibc
 
-/// A file as a block device (loop(4)); it is free again when neither this value nor a mount uses it.
+/// A file as a block device (loop(4)). The device is released once neither this value nor a mount uses it.
 public struct LoopDevice: ~Copyable {
     private let path: String
     private let device: OwnedDescriptor
 
-    /// Of linux/loop.h.
+    /// The ioctl numbers of linux/loop.h.
     private enum Request {
         static let getFree: UInt = 0x4C82
         static let configure: UInt = 0x4C0A
     }
 
-    /// struct loop_config: the file, the size of a block, struct loop_info64 with the flags in it, and room for later.
+    /// struct loop_config: the descriptor, the block size, struct loop_info64 with the flags, and reserved space.
     private enum Layout {
         static let bytes = 304
         static let flags = 8 + 52
@@ -19,10 +19,10 @@ public struct LoopDevice: ~Copyable {
 
     private static let readOnlyFlag: UInt32 = 1
     private static let freesItself: UInt32 = 4
-    /// Another program may take the free one first.
+    /// Another program may claim the free device first.
     private static let attempts = 16
 
-    /// - Throws: `busy` where other programs took each free device first.
+    /// - Throws: `busy` if other programs claimed the free device on every attempt.
     public init(file: String, isReadOnly: Bool) throws(Errno) {
         let access = isReadOnly ? O_RDONLY : O_RDWR
         let content = try File.open(file, access)
@@ -51,7 +51,7 @@ public struct LoopDevice: ~Copyable {
         throw .busy
     }
 
-    /// The device is the mount's from then on.
+    /// Mounts the device, which then stays allocated until it is unmounted.
     public borrowing func mount(
         at target: String, fileSystem: String, _ flags: MountFlags, data: String
     ) throws(Errno) {

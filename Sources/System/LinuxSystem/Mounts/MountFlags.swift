@@ -31,9 +31,9 @@ public struct MountFlags: OptionSet, Hashable, Sendable {
 }
 
 extension MountTree {
-    /// mount(2): a new mount, or with ``MountFlags/remount`` or a propagation a change of the one that is there.
+    /// mount(2): creates a mount or, with ``MountFlags/remount`` or a propagation flag, changes an existing one.
     ///
-    /// - Parameter data: the file system's own options, with commas between.
+    /// - Parameter data: the file system's own options, comma-separated.
     public static func add(
         _ source: String?, at target: String, fileSystem: String?, _ flags: MountFlags, data: String
     ) throws(Errno) {
@@ -41,7 +41,7 @@ extension MountTree {
             Glibc.mount(source, target, fileSystem, flags.rawValue, data.isEmpty ? nil : Array(data.utf8CString)))
     }
 
-    /// What is mounted at a folder in this process's namespace, whatever links lead there; the uppermost is the last.
+    /// The mounts at a directory in this process's namespace, after resolving symlinks; the topmost is last.
     public static func mounts(at path: String) throws(Errno) -> [MountInfo] {
         guard let resolved = realpath(path, nil) else { throw Errno.current }
         defer { free(resolved) }
@@ -49,12 +49,12 @@ extension MountTree {
         return try MountInfo.ofProcess("self").filter { $0.mountPoint == place }
     }
 
-    /// Whether an open file or folder is the root of a mount.
+    /// Whether an open file or directory is the root of a mount.
     public static func isRoot(_ place: borrowing OwnedDescriptor) throws(Errno) -> Bool {
         try checked(clinux_is_mount_root(place.number)) == 1
     }
 
-    /// Takes the uppermost mount at a place away at once; it ends when nobody uses it any more, and a dead server holds nobody up.
+    /// Lazily unmounts the topmost mount at a path. It is released once unused, so a dead server blocks nothing.
     public static func detach(_ target: String) throws(Errno) {
         try checked(umount2(target, Int32(MNT_DETACH) | Int32(UMOUNT_NOFOLLOW)))
     }

@@ -1,11 +1,11 @@
 /// One line of /proc/PID/mountinfo (proc_pid_mountinfo(5)).
 public struct MountInfo: Hashable, Sendable {
     public var id: Int
-    /// The mount that it is on.
+    /// The id of the parent mount.
     public var parent: Int
-    /// Of the file system: `MAJOR:MINOR`.
+    /// The file system's device: `MAJOR:MINOR`.
     public var device: String
-    /// The file or folder of the file system that is the mount's root.
+    /// The path within the file system that is the mount's root.
     public var root: String
     public var mountPoint: String
     public var isReadOnly: Bool
@@ -13,9 +13,9 @@ public struct MountInfo: Hashable, Sendable {
     /// The options of the file system itself, such as a v1 cgroup hierarchy's controllers.
     public var superOptions: [String]
 
-    /// What the process sees in its namespace.
+    /// The mounts that a process sees in its namespace.
     ///
-    /// - Parameter name: its folder in /proc.
+    /// - Parameter name: the process's directory name in /proc.
     public static func ofProcess(_ name: String) throws(Errno) -> [MountInfo] {
         parse(try File.readText("/proc/\(name)/mountinfo", maximumBytes: 64 << 20))
     }
@@ -35,7 +35,7 @@ public struct MountInfo: Hashable, Sendable {
         }
     }
 
-    /// Undoes `\040` and its like.
+    /// Decodes octal escapes such as `\040`.
     private static func unescaped(_ field: Substring) -> String {
         guard field.utf8.contains(UInt8(ascii: "\\")) else { return String(field) }
         var bytes: [UInt8] = []

@@ -3,22 +3,23 @@ import Glibc
 
 /// The mounts of the calling process's namespace.
 public enum MountTree {
-    /// Cuts the whole tree off from other namespaces: nothing mounted here appears there.
+    /// Makes the whole tree private, so that mounts here do not propagate to other namespaces.
     public static func makePrivate() throws(Errno) {
         try checked(mount(nil, "/", nil, UInt(MS_REC | MS_PRIVATE), nil))
     }
 
     /// Mounts an overlay; `lower` lists the layers, the uppermost first, and an empty list is an error.
     ///
-    /// The folders are named by the numbers of their descriptors: hundreds of layers fit into the option text, which is
-    /// limited to a page, nothing in it needs escaping, and the container reads no path of the node in its /proc/mounts.
+    /// Directories are named by descriptor number. So hundreds of layers fit into the option string, which is limited
+    /// to a page, nothing needs escaping, and the container sees no host path in its /proc/mounts.
     ///
-    /// - Parameter isTransient: what is written need not reach the disk: neither do programs wait for it, nor does the end of the
-    ///   mount write out all that its file system has in memory, which may be others' gigabytes.
+    /// - Parameter isTransient: mount as `volatile`. Programs then do not wait for syncs, and unmounting does not flush
+    ///   the whole underlying file system, which may have gigabytes of unrelated dirty data.
     public static func mountOverlay(
         lower: [String], upper: String, work: String, at target: String, isTransient: Bool = false
     ) throws(Errno) {
-        // The mark of a transient mount: after a power cut nobody mounts such a folder again, and before it all is there.
+        // Remove the marker of an earlier volatile mount. This is safe: the data is intact unless the power failed, and
+        // then the directory is never mounted again.
         try File.removeTree(work + "/work/incompat")
         var held: [Int32] = []
         defer { for number in held { close(number) } }
@@ -35,7 +36,7 @@ public enum MountTree {
         try mountOverlay(at: target, options, flags: 0)
     }
 
-    /// - Parameter options: names folders by the numbers of this process's descriptors.
+    /// - Parameter options: names directories by this process's descriptor numbers.
     private static func mountOverlay(at target: String, _ options: String, flags: UInt) throws(Errno) {
         guard options.utf8.count < optionBytesMax else { throw .nameTooLong }
         let place = try File.open(target, File.pathOnly | O_DIRECTORY)
@@ -44,15 +45,15 @@ public enum MountTree {
         }
     }
 
-    /// A page, with the final zero (mount(2)).
+    /// One page, including the terminating NUL (mount(2)).
     private static let optionBytesMax = 4096
 
-    /// Whatever the kernel was built to do: files and folders that were changed stand in the upper folder as a whole, so that it can
-    /// be read without the layers, and no folder is bound to the layers that it was first mounted with.
+    /// Overrides the kernel's build defaults. Changed files and directories are copied up whole, so the upper directory
+    /// can be read without the layers and is not tied to those that it was first mounted with.
     private static let wholeFiles = ",redirect_dir=off,metacopy=off,index=off"
 
-    /// Files of layers that are images of a file system get the device of all others: `find -xdev` and `tar --one-file-system` would leave
-    /// them out. Where all layers are folders the kernel does that by itself.
+    /// Makes files in EROFS layers report the same device as all others; otherwise `find -xdev` and `tar
+    /// --one-file-system` would skip them. If all layers are directories, the kernel does this by itself.
     private static func oneDevice(_ layers: [Int32]) -> String {
         layers.contains { clinux_file_system_type($0) == erofs } ? ",xino=on" : ""
     }
@@ -60,9 +61,10 @@ public enum MountTree {
     /// EROFS_SUPER_MAGIC_V1
     private static let erofs: Int64 = 0xE0F5_E1E2
 
-    /// Mounts an overlay for reading only; as for the writable one, `lower` lists the layers, the uppermost first.
+    /// Mounts a read-only overlay; `lower` lists the layers, the uppermost first.
     ///
-    /// Without an upper folder the kernel wants two lower ones (overlayfs.rst): the target, an empty folder, is the last.
+    /// Without an upper directory the kernel needs two lower ones (overlayfs.rst), so the target, an empty directory,
+    /// is appended.
     public static func mountOverlay(
         lower: [String], at target: String, allowsExecution: Bool = false
     ) throws(Errno) {
@@ -75,16 +77,18 @@ public enum MountTree {
         try mountOverlay(at: target, options, flags: flags)
     }
 
-    /// Makes a folder, which must be a mount point, the root of this process and its namespace, and drops the old root.
+    /// Makes a directory, which must be a mount point, the root of this process and its namespace, and drops the old
+    /// root.
     public static func pivot(into root: borrowing OwnedDescriptor) throws(Errno) {
         try checked(fchdir(root.number))
-        // Both arguments ".": the old root ends up mounted over the new one and is taken off from there (pivot_root(2)).
+        // With "." as both arguments, the old root ends up mounted over the new one, and is unmounted from there
+        // (pivot_root(2)).
         try checked(clinux_pivot_root(".", "."))
         try checked(umount2(".", Int32(MNT_DETACH)))
         try checked(chdir("/"))
     }
 
-    /// Whether the mount that a descriptor's place belongs to, or its file system, is read-only.
+    /// Whether the mount that contains a descriptor's file, or its file system, is read-only.
     public static func isReadOnly(_ place: borrowing OwnedDescriptor) throws(Errno) -> Bool {
         var status = statvfs()
         try checked(fstatvfs(place.number, &status))
@@ -94,7 +98,7 @@ public enum MountTree {
     /// ST_RDONLY, which Glibc's module does not show.
     private static let readOnlyFlag: UInt = 1
 
-    /// Changes the flags of the mount that a descriptor's place belongs to.
+    /// Sets attributes of the mount at a descriptor.
     public static func set(
         _ attributes: DetachedMount.Attributes, on place: borrowing OwnedDescriptor, isRecursive: Bool = false
     ) throws(Errno) {

@@ -1,6 +1,7 @@
 import Glibc
 
-/// Where a file stands in its file system, as mounts of it say: whatever path leads there in which namespace.
+/// A file's location in its file system, as mountinfo shows it for bind mounts. It is independent of mount points and
+/// namespaces.
 public struct MountedFile: Hashable, Sendable {
     public var device: String
     public var root: String
@@ -15,8 +16,8 @@ public struct MountedFile: Hashable, Sendable {
     }
 
     /// - Parameters:
-    ///   - path: without links.
-    ///   - mounts: of the namespace that the path is of.
+    ///   - path: a path without symlinks.
+    ///   - mounts: the mounts of the path's namespace.
     init?(path: String, in mounts: [MountInfo]) {
         func covers(_ mount: MountInfo) -> Bool {
             mount.mountPoint == "/" || path == mount.mountPoint || path.hasPrefix(mount.mountPoint + "/")
@@ -29,19 +30,19 @@ public struct MountedFile: Hashable, Sendable {
         root = mount.root == "/" ? String(rest) : mount.root + rest
     }
 
-    /// The mounts of a namespace that show a file that was removed from this place, and that nothing else is mounted on.
+    /// The topmost mounts in a namespace whose source is a file that was deleted from this location.
     public func formerOnes(in mounts: [MountInfo]) -> [MountInfo] {
         mounts.filter { mount in
             mount.device == device && mount.root == root + MountedFile.removed && mount.isUppermost(in: mounts)
         }
     }
 
-    /// What the kernel puts behind the name (d_path).
+    /// The suffix that the kernel appends to a deleted file's name (d_path).
     private static let removed = "//deleted"
 }
 
 extension MountInfo {
-    /// Whether nothing else is mounted at its place. The order of the list does not tell.
+    /// Whether no other mount covers this one. The list's order does not show that.
     func isUppermost(in mounts: [MountInfo]) -> Bool {
         !mounts.contains { $0.parent == id && $0.mountPoint == mountPoint && $0.id != id }
     }

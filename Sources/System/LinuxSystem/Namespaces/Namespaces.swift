@@ -22,7 +22,8 @@ public struct Namespaces: OptionSet, Hashable, Sendable {
         try checked(clinux_unshare(Int32(truncatingIfNeeded: rawValue)))
     }
 
-    /// Moves the calling thread into those namespaces of a process (pidfd: Linux 5.8) or into one given by its own descriptor.
+    /// Moves the calling thread into these namespaces of a process (pidfd, Linux 5.8), or into the one that a namespace
+    /// descriptor refers to.
     public func enter(_ descriptor: borrowing OwnedDescriptor) throws(Errno) {
         try checked(clinux_setns(descriptor.number, Int32(truncatingIfNeeded: rawValue)))
     }
@@ -33,7 +34,7 @@ public struct Namespaces: OptionSet, Hashable, Sendable {
     }
 }
 
-/// The name of the host as a uts namespace holds it.
+/// The host and domain name of the current uts namespace.
 public enum HostIdentity {
     public static func setHostname(_ name: String) throws(Errno) {
         try checked(name.withCString { clinux_sethostname($0, strlen($0)) })
@@ -44,7 +45,7 @@ public enum HostIdentity {
     }
 }
 
-/// What a fresh network namespace needs before anything else.
+/// The loopback interface, which is down in a new network namespace.
 public enum Loopback {
     /// Brings `lo` of the calling thread's network namespace up; the kernel gives it 127.0.0.1 and ::1.
     public static func bringUp() throws(Errno) {

@@ -25,9 +25,10 @@ public struct IPv6Route: Hashable, Sendable {
     public var destination: IPv6Network
     public var gateway: IPv6Address?
     public var link: Int32
-    /// What this machine says of itself on that way, where it has several addresses.
+    /// The preferred source address, if this machine has several.
     public var source: IPv6Address?
-    /// Made by somebody, as those that this program makes; others follow from a link's address or a router's word.
+    /// Whether it was added explicitly, like this program's routes. Others come from a link's address or a router
+    /// advertisement.
     public var isStatic: Bool
 
     public init(
@@ -40,7 +41,7 @@ public struct IPv6Route: Hashable, Sendable {
         self.isStatic = isStatic
     }
 
-    /// nil for one that leads nowhere, too.
+    /// Also nil for a route that is not unicast, such as an unreachable one.
     init?(_ reply: NetlinkReply) {
         guard let found = reply.route(RouteMessage.ipv6), found.kind == RouteMessage.unicast else { return nil }
         let address = found.destination.flatMap { IPv6Address(networkOrder: $0) }
@@ -55,9 +56,9 @@ public struct IPv6Route: Hashable, Sendable {
     }
 }
 
-/// A neighbour message's fields where a link answers for an address that it has not (proxy NDP).
+/// The neighbour message fields for proxy NDP, by which a link answers for an address that it does not have.
 private enum ProxyEntry {
-    /// NUD_PERMANENT: it outlasts a link without a carrier.
+    /// NUD_PERMANENT: the entry survives a loss of carrier.
     static let permanent: UInt16 = 0x80
     /// NTF_PROXY.
     static let flag: UInt8 = 8
@@ -66,10 +67,10 @@ private enum ProxyEntry {
 }
 
 extension NetlinkRequest {
-    /// IFA_F_NODAD: it can be used at once, and nobody is asked whether he has it.
+    /// IFA_F_NODAD: skips duplicate address detection, so the address is usable at once.
     private static let withoutDetection: UInt8 = 2
 
-    /// An address that is there already is no error.
+    /// Adding an existing address is not an error.
     public static func addAddress(_ added: IPv6LinkAddress) -> NetlinkRequest {
         NetlinkRequest(
             type: RouteMessage.newAddress, flags: Flags.acknowledge | Flags.create | Flags.replace,
@@ -93,7 +94,7 @@ extension NetlinkRequest {
             source: route.source?.bytes)
     }
 
-    /// Adds a route, or puts it in the place of one to the same destination.
+    /// Adds a route, or replaces the one with the same destination.
     public static func setRoute(_ added: IPv6Route) -> NetlinkRequest {
         NetlinkRequest(
             type: RouteMessage.newRoute, flags: Flags.acknowledge | Flags.create | Flags.replace, payload: route(added))
@@ -114,7 +115,8 @@ extension NetlinkRequest {
         return payload
     }
 
-    /// Has a link answer whoever looks for an address that is reached through this machine. Its `proxy_ndp` has to be on.
+    /// Makes a link answer neighbour solicitations for an address that is routed through this machine. Requires
+    /// `proxy_ndp`.
     public static func addProxy(of address: IPv6Address, on link: Int32) -> NetlinkRequest {
         NetlinkRequest(
             type: RouteMessage.newNeighbour, flags: Flags.acknowledge | Flags.create | Flags.replace,
@@ -140,7 +142,7 @@ extension NetlinkSocket {
         try dump(.dumpRoutes(RouteMessage.ipv6)).compactMap { IPv6Route($0) }
     }
 
-    /// The addresses that links answer for without having them.
+    /// The proxy NDP entries.
     public mutating func ipv6Proxies() throws(Errno) -> [(address: IPv6Address, link: Int32)] {
         try dump(.dumpProxies).compactMap { reply in
             var payload = reply.payload

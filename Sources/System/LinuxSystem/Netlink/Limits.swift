@@ -1,6 +1,6 @@
-/// Bounds of the conversation with netlink.
+/// Limits of netlink requests and replies.
 enum NetlinkLimits {
-    /// The kernel answers within its own call; only a fault makes it take this long.
+    /// The kernel replies within the send call; only a fault makes it take this long.
     static let answerMilliseconds: Int32 = 5_000
     /// Fits the default socket buffer, so that a batch never waits for its own answers to be read.
     static let requestsPerBatch = 64

@@ -1,4 +1,4 @@
-/// Bytes of a netlink message in the machine's order, with attributes (struct nlattr) padded to four bytes.
+/// The bytes of a netlink message in host byte order, with attributes (struct nlattr) padded to four bytes.
 struct NetlinkBytes: Hashable, Sendable {
     private(set) var bytes: [UInt8] = []
 
@@ -23,7 +23,7 @@ struct NetlinkBytes: Hashable, Sendable {
 
     mutating func attribute(_ type: UInt16, _ value: UInt8) { attribute(type, [value]) }
 
-    /// A string with its closing zero.
+    /// Appends a NUL-terminated string attribute.
     mutating func attribute(_ type: UInt16, _ text: String) { attribute(type, Array(text.utf8) + [0]) }
 
     mutating func attribute(_ type: UInt16, nested: (inout NetlinkBytes) -> Void) {
@@ -33,7 +33,7 @@ struct NetlinkBytes: Hashable, Sendable {
     }
 }
 
-/// One request to a family of netlink(7), complete but for its sequence number.
+/// A netlink(7) request, complete except for its sequence number.
 public struct NetlinkRequest: Hashable, Sendable {
     enum Flags {
         static let request: UInt16 = 0x1
@@ -77,7 +77,7 @@ struct NetlinkReply: Hashable, Sendable {
     var sequence: UInt32
     var payload: NetlinkReader
 
-    /// The messages of one datagram; what is cut off is left out.
+    /// The messages of one datagram; a truncated one is omitted.
     static func messages(in datagram: [UInt8]) -> [NetlinkReply] {
         var found: [NetlinkReply] = []
         var reader = NetlinkReader(datagram)
@@ -91,7 +91,7 @@ struct NetlinkReply: Hashable, Sendable {
     }
 }
 
-/// Reads what the kernel wrote; nil at the end.
+/// Reads a message from the kernel; methods return nil at the end.
 struct NetlinkReader: Hashable, Sendable {
     private let content: [UInt8]
     private var position: Int
@@ -119,9 +119,9 @@ struct NetlinkReader: Hashable, Sendable {
     mutating func uint32() -> UInt32? { load(UInt32.self) }
     mutating func int32() -> Int32? { load(Int32.self) }
 
-    /// What is left.
+    /// The remaining bytes.
     var rest: [UInt8] { Array(content[position..<end]) }
-    /// The same up to its closing zero.
+    /// The remaining bytes as a string, up to the first NUL.
     var text: String { String(decoding: content[position..<end].prefix { $0 != 0 }, as: UTF8.self) }
 
     /// The last item of a message may lack its padding.
@@ -129,14 +129,14 @@ struct NetlinkReader: Hashable, Sendable {
         part(count, paddedTo: alignment)?.rest
     }
 
-    /// The same without a copy.
+    /// Like `bytes`, without copying.
     private mutating func part(_ count: Int, paddedTo alignment: Int) -> NetlinkReader? {
         guard count >= 0, position + count <= end else { return nil }
         defer { position = min(end, position + (count + alignment - 1) / alignment * alignment) }
         return NetlinkReader(content, position..<position + count)
     }
 
-    /// The next attribute, for messages that come in such numbers that nothing may be copied.
+    /// The next attribute, without copying, for high-volume messages.
     mutating func attribute() -> (type: UInt16, value: NetlinkReader)? {
         guard let length = uint16(), length >= 4, let type = uint16(),
             let value = part(Int(length) - 4, paddedTo: 4)
@@ -145,7 +145,7 @@ struct NetlinkReader: Hashable, Sendable {
         return (type & 0x3fff, value)
     }
 
-    /// The attributes from here to the end; of two of one type the last counts.
+    /// The remaining attributes; for a duplicate type the last one wins.
     mutating func attributes() -> [UInt16: [UInt8]] {
         var found: [UInt16: [UInt8]] = [:]
         while let (type, value) = attribute() { found[type] = value.rest }

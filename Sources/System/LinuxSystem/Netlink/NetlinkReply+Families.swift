@@ -1,4 +1,4 @@
-/// What the kernel says of addresses and routes, whichever kind of IP they are of.
+/// Parses address and route messages for both IPv4 and IPv6.
 extension NetlinkReply {
     struct Address {
         var link: Int32
@@ -6,7 +6,7 @@ extension NetlinkReply {
         var prefixLength: UInt8
     }
 
-    /// nil where it is about something else.
+    /// Nil if the message is not an address of this family.
     func address(_ family: UInt8) -> Address? {
         var payload = payload
         guard type == RouteMessage.newAddress, payload.uint8() == family, let length = payload.uint8(),
@@ -17,21 +17,21 @@ extension NetlinkReply {
         return Address(link: link, bytes: bytes, prefixLength: length)
     }
 
-    /// Of the main table.
+    /// A route of the main table.
     struct Route {
-        /// nil is everywhere.
+        /// Nil for the default route.
         var destination: [UInt8]?
         var prefixLength: UInt8
         var gateway: [UInt8]?
         var link: Int32
         var source: [UInt8]?
-        /// RTPROT_…: who has made it.
+        /// RTPROT_…: the route's origin.
         var origin: UInt8
-        /// RTN_…: `unicast`, or what does not lead anywhere.
+        /// RTN_…: `unicast`, or a type that does not forward.
         var kind: UInt8
     }
 
-    /// nil where it is about something else, or leads to several links.
+    /// Nil if the message is not a main-table route of this family, or is a multipath route.
     func route(_ family: UInt8) -> Route? {
         var payload = payload
         guard type == RouteMessage.newRoute, payload.uint8() == family, let length = payload.uint8(),

@@ -2,15 +2,15 @@ import CLinux
 import Glibc
 public import Primitives
 
-/// A conversation with netlink about the network namespace that the calling thread was in at `init`.
+/// A netlink socket for the network namespace that the calling thread was in at `init`.
 public struct NetlinkSocket: ~Copyable {
-    /// Whom in the kernel it is with.
+    /// The netlink protocol.
     public enum Family: Int32, Sendable {
         /// Links, addresses and routes, rtnetlink(7).
         case route = 0
         /// The namespace's sockets, sock_diag(7).
         case sockets = 4
-        /// Here the flows that conntrack keeps.
+        /// Netfilter, used here for conntrack flows and the nftables generation.
         case netfilter = 12
     }
 
@@ -24,8 +24,8 @@ public struct NetlinkSocket: ~Copyable {
             adopting: try checked(clinux_netlink_open(family.rawValue, NetlinkLimits.answerMilliseconds)))
     }
 
-    /// Sends the requests as one batch and waits for all answers; throws the first refusal but those that are `allowed`.
-    /// Later ones are still done.
+    /// Sends the requests in batches and waits for all replies. Throws the first error other than `allowed`; later
+    /// requests are still executed.
     public mutating func perform(_ requests: [NetlinkRequest], allowed: Errno? = nil) throws(Errno) {
         var failure: Errno?
         for start in stride(from: 0, to: requests.count, by: NetlinkLimits.requestsPerBatch) {
@@ -66,7 +66,7 @@ public struct NetlinkSocket: ~Copyable {
         return found
     }
 
-    /// Gives each message that answers a dump away as it comes.
+    /// Passes each message of a dump to `take` as it arrives.
     mutating func dump(_ request: NetlinkRequest, _ take: (NetlinkReply) -> Void) throws(Errno) {
         sequence &+= 1
         try transmit(request.encoded(sequence: sequence))
@@ -101,7 +101,7 @@ public struct NetlinkSocket: ~Copyable {
     }
 
     private func receive() throws(Errno) -> [UInt8] {
-        // With MSG_TRUNC the whole length is returned, so that a datagram that did not fit is not taken for whole.
+        // MSG_TRUNC returns the full length, so that a truncated datagram is detected.
         var buffer = [UInt8](repeating: 0, count: NetlinkLimits.datagramBytes)
         let count = try retrying { recv(descriptor.number, &buffer, buffer.count, NetlinkSocket.truncated) }
         if count > buffer.count { throw .messageTooLong }
@@ -113,7 +113,7 @@ public struct NetlinkSocket: ~Copyable {
         try dump(.dumpLinks).compactMap { NetworkLink($0) }.sorted { $0.index < $1.index }
     }
 
-    /// One link of the namespace, however many there are; nil where none has this name.
+    /// Looks up one link without dumping all; nil if none has this name.
     public mutating func link(named name: String) throws(Errno) -> NetworkLink? {
         do throws(Errno) { return NetworkLink(try ask(.link(named: name))) } catch {
             if error == .noDevice { return nil }
@@ -142,7 +142,7 @@ public struct NetworkLink: Hashable, Sendable {
     /// The bridge that it is a port of.
     public var master: Int32?
     public var isUp: Bool
-    /// `bridge`, `veth`, `tun`; nil for a device.
+    /// `bridge`, `veth`, `tun`; nil for a physical device.
     public var kind: String?
     public var alias: String?
 
@@ -166,7 +166,7 @@ public struct NetworkLink: Hashable, Sendable {
             let flags = payload.uint32(), payload.uint32() != nil
         else { return nil }
         self.init(index: index, name: "", mtu: 0, isUp: flags & RouteMessage.up != 0)
-        // There may be thousands of links: nothing but what counts is copied.
+        // There may be thousands of links, so copy only the needed attributes.
         while let (type, value) = payload.attribute() { take(type, value) }
         if name.isEmpty { return nil }
     }
@@ -213,7 +213,7 @@ public struct NetworkRoute: Hashable, Sendable {
     public var destination: IPv4Network
     public var gateway: IPv4Address?
     public var link: Int32
-    /// What this machine says of itself on that way, where it has several addresses.
+    /// The preferred source address, if this machine has several.
     public var source: IPv4Address?
 
     public init(destination: IPv4Network, gateway: IPv4Address?, link: Int32, source: IPv4Address? = nil) {

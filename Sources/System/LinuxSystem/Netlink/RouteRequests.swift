@@ -20,7 +20,7 @@ enum RouteMessage {
     /// AF_INET6.
     static let ipv6: UInt8 = 10
     static let mainTable: UInt8 = 254
-    /// RTPROT_STATIC: somebody has made it, not the kernel or a router.
+    /// RTPROT_STATIC: added explicitly, not by the kernel or a router.
     static let staticRoute: UInt8 = 4
     /// RTN_UNICAST.
     static let unicast: UInt8 = 1
@@ -28,7 +28,7 @@ enum RouteMessage {
     static let up: UInt32 = 1
 }
 
-/// Of linux/pkt_sched.h and linux/rtnetlink.h: how a link's packets queue.
+/// Qdisc constants of linux/pkt_sched.h and linux/rtnetlink.h.
 private enum QueueingDiscipline {
     /// TC_H_ROOT.
     static let root: UInt32 = 0xffff_ffff
@@ -41,14 +41,14 @@ enum LinkAttribute {
     static let address: UInt16 = 1
     static let name: UInt16 = 3
     static let mtu: UInt16 = 4
-    /// Of the interface below.
+    /// The index of the parent interface.
     static let link: UInt16 = 5
     static let master: UInt16 = 10
     static let information: UInt16 = 18
     static let alias: UInt16 = 20
     static let namespace: UInt16 = 28
     static let extensions: UInt16 = 29
-    /// RTEXT_FILTER_SKIP_STATS: they would be two thirds of a message.
+    /// RTEXT_FILTER_SKIP_STATS: statistics would be two thirds of a message.
     static let withoutStatistics: UInt32 = 1 << 3
     static let kind: UInt16 = 1
     static let data: UInt16 = 2
@@ -74,7 +74,7 @@ enum RouteAttribute {
     static let source: UInt16 = 7
 }
 
-/// A neighbour message's fields where it is about a bridge's table.
+/// The neighbour message fields for a bridge's forwarding table.
 private enum BridgeEntry {
     /// AF_BRIDGE.
     static let family: UInt32 = 7
@@ -156,8 +156,8 @@ extension NetlinkRequest {
             type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
     }
 
-    /// An interface on the LAN of another one, its parent, in another network namespace; not yet up. Those of one parent reach each other,
-    /// but not the parent's host.
+    /// Creates a macvlan interface on a parent's LAN, in another network namespace; not yet up. Macvlans of one parent
+    /// reach each other, but not the parent's host.
     public static func createMacvlan(
         name: String, parent: Int32, mac: MACAddress, namespace: Int32
     ) -> NetlinkRequest {
@@ -178,7 +178,7 @@ extension NetlinkRequest {
             type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
     }
 
-    /// An interface for what its parent sends and gets with a tag (802.1Q); not yet up.
+    /// Creates an 802.1Q VLAN interface on a parent; not yet up.
     public static func createVLAN(name: String, parent: Int32, id: UInt16) -> NetlinkRequest {
         var payload = linkHeader()
         payload.attribute(LinkAttribute.name, name)
@@ -193,7 +193,7 @@ extension NetlinkRequest {
             type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
     }
 
-    /// Changes what is given of a link named by name. `master` 0 takes it out of its bridge.
+    /// Changes the given properties of a link. `master` 0 removes it from its bridge.
     public static func changeLink(
         _ name: String, up: Bool? = nil, mac: MACAddress? = nil, mtu: UInt32? = nil, master: Int32? = nil,
         alias: String? = nil, namespace: Int32? = nil
@@ -208,7 +208,7 @@ extension NetlinkRequest {
         return NetlinkRequest(type: Kind.newLink, flags: Flags.acknowledge, payload: payload)
     }
 
-    /// Packets are given to a link's driver at once, without a queue of the kernel's own before it.
+    /// Sets the `noqueue` qdisc, so that packets go directly to the link's driver.
     public static func removeQueueing(from link: Int32) -> NetlinkRequest {
         var payload = NetlinkBytes()
         payload.append(UInt32(0))
@@ -227,7 +227,7 @@ extension NetlinkRequest {
         return NetlinkRequest(type: Kind.deleteLink, flags: Flags.acknowledge, payload: payload)
     }
 
-    /// Of either kind of IP.
+    /// The payload of an IPv4 or IPv6 address message.
     static func address(
         _ family: UInt8, _ address: [UInt8], prefixLength: UInt8, link: Int32, flags: UInt8 = 0
     ) -> NetlinkBytes {
@@ -243,7 +243,7 @@ extension NetlinkRequest {
         address(RouteMessage.ipv4, added.address.bytes, prefixLength: added.prefixLength, link: added.link)
     }
 
-    /// An address that is there already is no error.
+    /// Adding an existing address is not an error.
     public static func addAddress(_ added: LinkAddress) -> NetlinkRequest {
         NetlinkRequest(
             type: Kind.newAddress, flags: Flags.acknowledge | Flags.create | Flags.replace, payload: address(added))
@@ -253,7 +253,7 @@ extension NetlinkRequest {
         NetlinkRequest(type: Kind.deleteAddress, flags: Flags.acknowledge, payload: address(removed))
     }
 
-    /// Of either kind of IP; addresses are its bytes, and no destination is everywhere.
+    /// The payload of an IPv4 or IPv6 route message. Addresses are raw bytes; a nil destination is the default route.
     static func route(
         _ family: UInt8, to destination: [UInt8]?, prefixLength: UInt8, gateway: [UInt8]?, link: Int32,
         source: [UInt8]?
@@ -279,7 +279,7 @@ extension NetlinkRequest {
             source: route.source?.bytes)
     }
 
-    /// Adds a route, or puts it in the place of one to the same destination.
+    /// Adds a route, or replaces the one with the same destination.
     public static func setRoute(_ added: NetworkRoute) -> NetlinkRequest {
         NetlinkRequest(
             type: Kind.newRoute, flags: Flags.acknowledge | Flags.create | Flags.replace, payload: route(added))
@@ -289,7 +289,8 @@ extension NetlinkRequest {
         NetlinkRequest(type: Kind.deleteRoute, flags: Flags.acknowledge, payload: route(removed))
     }
 
-    /// Leads a bridge's frames to a MAC through one of its ports, whatever it has learned, for as long as that port is there.
+    /// Adds a static forwarding entry for a MAC to a bridge port. It overrides learned entries for as long as the port
+    /// exists.
     public static func setBridgeEntry(port link: Int32, mac: MACAddress) -> NetlinkRequest {
         var payload = NetlinkBytes()
         payload.append(BridgeEntry.family)

@@ -7,7 +7,7 @@ private enum RulesMessage {
 
 /// For sockets of the family `netfilter`.
 extension NetlinkSocket {
-    /// The number of the nftables rules of the namespace: whoever changes any makes it one more. A new namespace begins with 1.
+    /// The generation of the namespace's nftables ruleset. It starts at 1 and increases by one with every change.
     public mutating func rulesGeneration() throws(Errno) -> UInt32 {
         // struct nfgenmsg.
         var header = NetlinkBytes()

@@ -1,4 +1,4 @@
-/// Sockets of one protocol that others can call.
+/// The kinds of sockets that accept traffic from any peer.
 public enum WaitingSockets: Sendable {
     case listeningTCP
     case unconnectedUDP
@@ -10,7 +10,7 @@ private enum SocketMessage {
     static let ipv6: UInt8 = 10
     /// struct inet_diag_sockid, in words of four bytes.
     static let identityWords = 12
-    /// Of struct inet_diag_msg, what comes before the inode.
+    /// The offset of the inode in struct inet_diag_msg.
     static let bytesBeforeInode = 68
     static let ipv6Only: UInt16 = 11
 
@@ -19,7 +19,7 @@ private enum SocketMessage {
 }
 
 extension NetlinkRequest {
-    /// Those of IPv6.
+    /// Dumps the IPv6 sockets of a kind.
     static func dumpSockets(_ kind: WaitingSockets) -> NetlinkRequest {
         let isTCP = kind == .listeningTCP
         var payload = NetlinkBytes()
@@ -33,7 +33,7 @@ extension NetlinkRequest {
 }
 
 extension NetlinkReply {
-    /// The inode of a socket that takes no IPv4; nil for others.
+    /// The inode of an IPv6-only socket; nil for others.
     var ipv6OnlySocket: UInt32? {
         var reader = payload
         guard type == SocketMessage.byFamily, reader.bytes(SocketMessage.bytesBeforeInode) != nil,
@@ -45,7 +45,7 @@ extension NetlinkReply {
 
 /// For sockets of the family `sockets`.
 extension NetlinkSocket {
-    /// Inodes of those that take no IPv4 (IPV6_V6ONLY).
+    /// The inodes of the IPv6-only sockets (IPV6_V6ONLY) of a kind.
     public mutating func ipv6OnlySockets(_ kind: WaitingSockets) throws(Errno) -> [UInt32] {
         var found: [UInt32] = []
         try dump(.dumpSockets(kind)) { reply in

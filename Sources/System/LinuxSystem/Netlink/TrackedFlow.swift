@@ -1,8 +1,8 @@
 public import Primitives
 
-/// A flow of packets as the kernel remembers it (conntrack): NAT rules see its first packet only.
+/// A conntrack flow. NAT rules see only its first packet.
 ///
-/// One of IPv6 between hosts of a ``DualSubnet`` is told by their addresses of IPv4, which stand for the same ones.
+/// An IPv6 flow between hosts of a ``DualSubnet`` is described by the same hosts' IPv4 addresses.
 public struct TrackedFlow: Hashable, Sendable {
     public struct End: Hashable, Sendable {
         public var address: IPv4Address
@@ -15,7 +15,7 @@ public struct TrackedFlow: Hashable, Sendable {
         }
     }
 
-    /// Of the IP header.
+    /// IP protocol numbers.
     public static let udp: UInt8 = 17
     public static let tcp: UInt8 = 6
     public static let icmp: UInt8 = 1
@@ -23,10 +23,10 @@ public struct TrackedFlow: Hashable, Sendable {
 
     /// The number of the protocol in the IP header.
     public var transport: UInt8
-    /// As the first packet had them. No source: of IPv6, from outside the subnets that were asked about.
+    /// The addresses of the first packet. The source is nil for an IPv6 flow from outside the requested subnets.
     public var source: End?
     public var destination: End
-    /// Who gets the packets: the destination after translation.
+    /// The destination after translation.
     public var receiver: End
     /// Whether packets came back.
     public var isAnswered: Bool
@@ -88,7 +88,7 @@ private enum FlowMessage {
 }
 
 extension NetlinkRequest {
-    /// The flows of one protocol. A kernel before 5.8 does not know this filter and gives all.
+    /// Dumps the flows of one protocol. Kernels before 5.8 ignore this filter and return all.
     static func dumpFlows(transport: UInt8, family: UInt8 = RouteMessage.ipv4) -> NetlinkRequest {
         var payload = FlowMessage.header(family)
         payload.attribute(FlowMessage.original | FlowMessage.nested) { tuple in
@@ -103,7 +103,7 @@ extension NetlinkRequest {
         return NetlinkRequest(type: FlowMessage.get, flags: Flags.dump, payload: payload)
     }
 
-    /// The flows that nobody has answered. A kernel before 5.15 does not know this filter and gives all.
+    /// Dumps the flows that have seen no reply. Kernels before 5.15 ignore this filter and return all.
     static func dumpUnansweredFlows(family: UInt8 = RouteMessage.ipv4) -> NetlinkRequest {
         var payload = FlowMessage.header(family)
         payload.attribute(FlowMessage.status, UInt32(0))
@@ -111,7 +111,7 @@ extension NetlinkRequest {
         return NetlinkRequest(type: FlowMessage.get, flags: Flags.dump, payload: payload)
     }
 
-    /// Takes the flow of a dump's message out of the kernel's memory, that one alone: not a later one between the same ends.
+    /// Deletes exactly the flow of a dump message, not a later one between the same endpoints.
     static func deleteFlow(_ message: NetlinkReply) -> NetlinkRequest {
         var reader = message.payload
         var payload = FlowMessage.header(reader.uint8() ?? RouteMessage.ipv4)
@@ -170,7 +170,7 @@ extension TrackedFlow {
         private static func port(_ value: inout NetlinkReader) -> UInt16 { UInt16(bigEndian: value.uint16() ?? 0) }
     }
 
-    /// nil for what is no flow, or one of IPv6 that is not to hosts of `subnets`.
+    /// Nil if the message is not a flow, or is an IPv6 flow to a host outside `subnets`.
     init?(_ message: NetlinkReply, in subnets: [DualSubnet] = []) {
         var payload = message.payload
         guard message.type == FlowMessage.new, payload.uint8() != nil, payload.uint8() != nil, payload.uint16() != nil
@@ -197,7 +197,7 @@ extension TrackedFlow {
 }
 
 extension TrackedFlow {
-    /// One in the kernel's table.
+    /// A flow in the kernel's table, with the request that deletes it.
     public struct Entry: Hashable, Sendable {
         public let flow: TrackedFlow
         fileprivate let deletion: NetlinkRequest
@@ -206,9 +206,10 @@ extension TrackedFlow {
 
 /// For sockets of the family `netfilter`.
 extension NetlinkSocket {
-    /// Flows of these protocols, and others that nobody has answered, that `isWanted` chooses: the kernel leaves out the rest.
+    /// The flows that match `isWanted`, among those of these protocols and all unanswered ones. The kernel filters out
+    /// the rest.
     ///
-    /// - Parameter subnets: nil: flows of IPv4; else those of IPv6 to their hosts.
+    /// - Parameter subnets: nil for IPv4 flows; otherwise IPv6 flows to hosts of these subnets.
     public mutating func openFlows(
         of transports: [UInt8] = [TrackedFlow.udp], in subnets: [DualSubnet]? = nil,
         where isWanted: (TrackedFlow) -> Bool
@@ -228,7 +229,7 @@ extension NetlinkSocket {
         return found
     }
 
-    /// Makes the kernel forget flows, so that their next packet meets the rules of now. One that has ended is no error.
+    /// Deletes flows, so that their next packet goes through the current rules. A flow that has ended is not an error.
     public mutating func forget(_ entries: [TrackedFlow.Entry]) throws(Errno) {
         try perform(entries.map(\.deletion), allowed: .noSuchFile)
     }

@@ -1,7 +1,7 @@
 import Primitives
 import Synchronization
 
-/// Something that becomes known once, and that any number of tasks wait for.
+/// A value that is set once, and that any number of tasks can await.
 package final class Announcement<Value: Sendable>: Sendable {
     private struct State {
         var value: Value?
@@ -16,7 +16,7 @@ package final class Announcement<Value: Sendable>: Sendable {
     package var isKnown: Bool { state.withLock { $0.value != nil } }
     package var isAwaited: Bool { state.withLock { !$0.waiters.isEmpty } }
 
-    /// - Returns: whether it counts, as the first one does.
+    /// - Returns: true for the first call; later values are ignored.
     @discardableResult
     package func announce(_ value: Value) -> Bool {
         let waiters: [CheckedContinuation<Value, any Error>]? = state.withLock { state in
@@ -51,7 +51,7 @@ package final class Announcement<Value: Sendable>: Sendable {
         }
     }
 
-    /// - Throws: ``Failure`` `unavailable` with this text where it is not known in time.
+    /// - Throws: ``Failure`` `unavailable` with the message `problem` on timeout.
     package func value(within limit: Duration, orSay problem: String) async throws -> Value {
         try await withThrowingTaskGroup(of: Value.self) { group in
             group.addTask { try await self.value() }

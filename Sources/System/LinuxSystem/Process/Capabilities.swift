@@ -13,14 +13,14 @@ public struct Capabilities: OptionSet, Hashable, Sendable {
 
     public static let all = Capabilities(rawValue: 1 << UInt64(names.count) - 1)
 
-    /// What Docker gives a container that asks for nothing: 00000000a80425fb.
+    /// Docker's default set: 00000000a80425fb.
     public static let containerDefault = Capabilities(
         [
             "CHOWN", "DAC_OVERRIDE", "FSETID", "FOWNER", "MKNOD", "NET_RAW", "SETGID", "SETUID", "SETFCAP", "SETPCAP",
             "NET_BIND_SERVICE", "SYS_CHROOT", "KILL", "AUDIT_WRITE",
         ].compactMap { Capabilities(name: $0) })
 
-    /// Reads `CAP_NET_ADMIN`, `NET_ADMIN`, `net_admin` or `ALL`; nil for a name that there is not.
+    /// Parses `CAP_NET_ADMIN`, `NET_ADMIN`, `net_admin` or `ALL`; nil for an unknown name.
     public init?(name: String) {
         var name = name.uppercased()
         if name.hasPrefix("CAP_") { name.removeFirst(4) }

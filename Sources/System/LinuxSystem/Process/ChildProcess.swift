@@ -5,7 +5,7 @@ import Glibc
 @frozen
 public struct ForkedChild: ~Copyable {
     public let pid: Int32
-    /// Refers to this very child, whatever happens to the number.
+    /// Refers to this child even if its pid is reused.
     public let pidfd: OwnedDescriptor
 
     init(pid: Int32, pidfd: consuming OwnedDescriptor) {
@@ -24,7 +24,7 @@ public enum ProcessEnd: Hashable, Sendable {
         self = signal == 0 ? .exited(code: waitStatus >> 8 & 0xff) : .killed(signal: signal)
     }
 
-    /// The code a shell would report: 128 and the signal's number for a killed process.
+    /// The code a shell would report: 128 plus the signal number for a killed process.
     public var exitCode: Int32 {
         switch self {
         case .exited(let code): code
@@ -33,11 +33,11 @@ public enum ProcessEnd: Hashable, Sendable {
     }
 }
 
-/// Waiting for children.
+/// Creates and reaps child processes.
 public enum ChildProcess {
-    /// clone3 without shared memory; only for single-threaded processes. `body` is the child's life.
+    /// clone3 without shared memory; only for single-threaded processes. The child runs `body`.
     ///
-    /// `cgroup` is a v2 cgroup's folder in which the child is born (Linux 5.7).
+    /// `cgroup` is a v2 cgroup directory in which the child is created (Linux 5.7).
     public static func fork(
         _ namespaces: Namespaces = [], cgroup: Int32 = -1, _ body: () -> Never
     ) throws(Errno) -> ForkedChild {
@@ -47,7 +47,7 @@ public enum ChildProcess {
         return ForkedChild(pid: pid, pidfd: OwnedDescriptor(adopting: pidfd))
     }
 
-    /// Forks and goes on as the child; `body` is the parent's further life. Only for single-threaded processes.
+    /// Forks and returns in the child, while the parent runs `body`. Only for single-threaded processes.
     ///
     /// `cgroup` is as in ``fork(_:cgroup:_:)``.
     public static func becomeChild(cgroup: Int32 = -1, _ body: (_ child: Int32) -> Never) throws(Errno) {
@@ -55,8 +55,8 @@ public enum ChildProcess {
         if pid != 0 { body(pid) }
     }
 
-    /// Forks and goes on as the child, which is one of this process's parent: that one waits for it. `body` is this process's
-    /// further life. Only for single-threaded processes.
+    /// Forks a sibling (CLONE_PARENT), which this process's parent reaps. Returns in the sibling, while this process
+    /// runs `body`. Only for single-threaded processes.
     public static func becomeSibling(_ body: (_ sibling: Int32) -> Never) throws(Errno) {
         let pid = try checked(clinux_fork_sibling())
         if pid != 0 { body(pid) }
@@ -69,7 +69,7 @@ public enum ChildProcess {
         return ProcessEnd(waitStatus: status)
     }
 
-    /// A child that has ended, if any has.
+    /// Reaps an exited child without blocking; nil if there is none.
     public static func reap() -> (pid: Int32, end: ProcessEnd)? {
         var status: Int32 = 0
         let pid = waitpid(-1, &status, WNOHANG)

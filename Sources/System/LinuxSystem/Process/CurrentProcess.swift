@@ -1,18 +1,18 @@
 import CLinux
 import Glibc
 
-/// What a process does to itself before it becomes another program.
+/// Operations on the calling process, mostly to prepare for an exec.
 public enum CurrentProcess {
     public static var pid: Int32 { getpid() }
 
-    /// The path of the program that runs; nil where /proc is not there.
+    /// The path of the running executable; nil if /proc is not mounted.
     public static var program: String? {
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
         guard readlink("/proc/self/exe", &buffer, buffer.count - 1) > 0 else { return nil }
         return String(decoding: buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Where that program is: its siblings are of the same build.
+    /// The executable's directory, which holds the other programs of the same build.
     public static var folder: String {
         program.flatMap { path in path.lastIndex(of: "/").map { String(path[..<$0]) } } ?? "."
     }
@@ -28,7 +28,7 @@ public enum CurrentProcess {
     private static let ambient: Int32 = 47
     private static let ambientClearAll: UInt = 4
 
-    /// The signal that the kernel sends this process when the thread that made it ends; cleared by a change of user.
+    /// Sets the signal that this process gets when its parent thread exits. A change of user clears it.
     public static func setParentDeathSignal(_ signal: Int32) throws(Errno) {
         try checked(clinux_prctl(parentDeathSignal, UInt(signal), 0, 0, 0))
     }
@@ -43,9 +43,10 @@ public enum CurrentProcess {
         _ = name.withCString { clinux_prctl(setName, UInt(bitPattern: $0), 0, 0, 0) }
     }
 
-    /// Shows these words in `ps` in place of the command line that this process was started with, as far as they have room there.
+    /// Replaces the command line that `ps` shows, truncated to the length of the original.
     public static func setCommandLine(_ words: [String]) {
-        // Where the kernel keeps it: the fields 48 and 49 of proc_pid_stat(5); the second, a name in brackets, may have blanks.
+        // Its address range is in fields 48 and 49 of proc_pid_stat(5). Field 2, a name in parentheses, may contain
+        // spaces.
         let fields = (try? File.readText("/proc/self/stat"))?.split(separator: ")").last?.split(separator: " ") ?? []
         guard fields.count > 46, let start = UInt(fields[45]), let end = UInt(fields[46]), start < end,
             let place = UnsafeMutablePointer<UInt8>(bitPattern: start)
@@ -57,7 +58,7 @@ public enum CurrentProcess {
         }
     }
 
-    /// Runs a closure with another current folder, for the calling thread alone: it shares none with others from then on.
+    /// Runs a closure in another working directory. The calling thread's working directory stays unshared afterwards.
     static func withOwnFolder(_ path: String, _ body: () throws(Errno) -> Void) throws(Errno) {
         try checked(clinux_unshare(sharedFolders))
         let former = try File.open(".", File.pathOnly | O_DIRECTORY)
@@ -71,31 +72,33 @@ public enum CurrentProcess {
         try checked(setsid())
     }
 
-    /// Sets how the C library keeps memory for the threads of this process; to be called before there are others.
+    /// Tunes glibc's malloc. Call before starting other threads.
     ///
     /// - Parameters:
-    ///   - heaps: how many the threads share. By itself there are up to eight for each processor, and memory that one of them
-    ///     has freed serves no other; with too few, threads wait for each other.
-    ///   - trimBytes: what may be free at the top of a heap before the kernel gets it back.
-    ///   - mappedBytes: a block from this size on is a mapping of its own: each costs two calls and a fault for each page.
+    ///   - heaps: the number of arenas. The default is up to eight per CPU, and memory freed in one is unavailable to
+    ///     the others; with too few, threads contend.
+    ///   - trimBytes: the free space at the top of a heap above which it is returned to the kernel.
+    ///   - mappedBytes: blocks of at least this size get their own mapping, which costs two system calls and a fault
+    ///     per page.
     public static func tuneHeaps(_ heaps: Int32, trimBytes: Int32, mappedBytes: Int32) {
         clinux_tune_heaps(heaps, trimBytes, mappedBytes)
     }
 
-    /// Executes this program anew, as the same process, with a larger cache of free memory for each thread: the C library takes that
-    /// from the environment alone (glibc.malloc.tcache_count), before the first line of a program. To be called first of all.
+    /// Re-executes this program with a larger per-thread malloc cache, which glibc reads only from the environment at
+    /// startup (glibc.malloc.tcache_count). Call before anything else.
     ///
-    /// Returns where that has been done, or cannot be, or the user has tuned the library otherwise: the program goes on.
+    /// Returns if the re-exec has already happened or is impossible, or if the user has set other tunables.
     public static func restart(keepingBlocks count: Int) {
         let (name, value) = ("GLIBC_TUNABLES", "glibc.malloc.tcache_count=\(count)")
         if let present = getenv(name) {
-            // Not for the programs that this one starts.
+            // Do not pass the setting on to child programs.
             if String(cString: present) == value { unsetenv(name) }
             return
         }
-        // It would not get the setting, and execute itself for ever.
+        // In secure mode the loader drops the setting, so the program would re-execute forever.
         guard clinux_is_secure() == 0 else { return }
-        // Another name is that of a loader, which the arguments are not for, or of a file that has been replaced.
+        // A different name means that the executable is a loader, which takes other arguments, or that the file was
+        // replaced.
         func fileName(_ path: String) -> Substring? { path.split(separator: "/").last }
         guard let path = program, let called = CommandLine.arguments.first, fileName(called) == fileName(path)
         else { return }
@@ -113,14 +116,14 @@ public enum CurrentProcess {
         try checked(filter.withUnsafeBytes { clinux_seccomp_install($0.baseAddress, $0.count, 0) })
     }
 
-    /// What this process may make effective: the most that it can hand on.
+    /// The permitted set, which bounds the capabilities that this process can pass on.
     public static func permittedCapabilities() throws(Errno) -> Capabilities {
         var permitted: UInt64 = 0
         try checked(clinux_capget_permitted(&permitted))
         return Capabilities(rawValue: permitted)
     }
 
-    /// Takes away, for good, every capability outside `bounding`: no program that is started later can regain it.
+    /// Permanently drops every capability outside `bounding`: no program that is started later can regain it.
     public static func limitBoundingSet(to bounding: Capabilities) throws(Errno) {
         for number in 0..<UInt64.bitWidth where !bounding.contains(Capabilities(rawValue: 1 << UInt64(number))) {
             if clinux_prctl(dropBounding, UInt(number), 0, 0, 0) == -1 {
@@ -149,7 +152,7 @@ public enum CurrentProcess {
         try checked(clinux_setrlimit(resource, soft, hard))
     }
 
-    /// How many files it may ever have open: the hard limit.
+    /// The hard limit of open files.
     public static func openFilesMaximum() throws(Errno) -> UInt64 {
         let line = try File.readText("/proc/self/limits").split(separator: "\n").first {
             $0.hasPrefix("Max open files")
@@ -158,8 +161,8 @@ public enum CurrentProcess {
         return UInt64(hard) ?? .max
     }
 
-    /// Lets this process open as many files as it ever may. select(2) is why the soft limit is low: who calls it has a thread from
-    /// `SystemThread.runWithOwnDescriptors`.
+    /// Raises the soft limit of open files to the hard limit. The soft limit is low because of select(2); code that
+    /// calls it must use `SystemThread.runWithOwnDescriptors`.
     public static func raiseOpenFiles() throws(Errno) {
         let limit = try openFilesMaximum()
         try setResourceLimit(Int32(RLIMIT_NOFILE.rawValue), soft: limit, hard: limit)
@@ -175,13 +178,13 @@ public enum CurrentProcess {
         try checked(clinux_close_range(first, .max, 0))
     }
 
-    /// The calling thread keeps the descriptors below `first` as its own, and has none of the others that the process has.
+    /// Gives the calling thread a private descriptor table with only the descriptors below `first`.
     static func leaveDescriptors(from first: UInt32) throws(Errno) {
         let unshare: UInt32 = 2
         try checked(clinux_close_range(first, .max, unshare))
     }
 
-    /// Has every descriptor from `first` on closed by the next exec.
+    /// Marks every descriptor from `first` on as close-on-exec.
     public static func closeDescriptorsOnExec(from first: UInt32) throws(Errno) {
         let closeOnExec: UInt32 = 4
         try checked(clinux_close_range(first, .max, closeOnExec))
@@ -190,7 +193,7 @@ public enum CurrentProcess {
     /// Unblocks all signals and gives each its default effect again.
     public static func resetSignals() { clinux_reset_signals() }
 
-    /// Becomes another program; returns only to say why not.
+    /// Executes another program; returns only on failure.
     public static func execute(_ path: String, arguments: [String], environment: [String]) -> Errno {
         let argv = CStringArray(arguments)
         let envp = CStringArray(environment)
@@ -198,6 +201,6 @@ public enum CurrentProcess {
         return Errno.current
     }
 
-    /// Gives back freed memory and the program pages that were only needed to get here; for processes that wait long.
+    /// Releases freed memory and the program's resident text pages; for processes that idle for long.
     public static func trimMemory() { clinux_trim_memory() }
 }

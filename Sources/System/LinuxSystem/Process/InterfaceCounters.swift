@@ -1,6 +1,6 @@
-/// What has passed a network interface, as /proc/PID/net/dev tells it.
+/// The traffic counters of a network interface, from /proc/PID/net/dev.
 public struct InterfaceCounters: Hashable, Sendable {
-    /// One way.
+    /// The counters of one direction.
     public struct Traffic: Hashable, Sendable {
         public var bytes: UInt64 = 0
         public var packets: UInt64 = 0
@@ -12,17 +12,17 @@ public struct InterfaceCounters: Hashable, Sendable {
     public var received = Traffic()
     public var sent = Traffic()
 
-    /// Of the network namespace that the process is in, the loopback included.
+    /// All interfaces in the process's network namespace, including loopback.
     public static func all(ofProcess pid: Int32) throws(Errno) -> [InterfaceCounters] {
         all(in: try File.read("/proc/\(pid)/net/dev", maximumBytes: 4 << 20))
     }
 
-    /// Two lines of titles, then one for each interface.
+    /// The file has two header lines, then one line per interface.
     static func all(in text: [UInt8]) -> [InterfaceCounters] {
         text.split(separator: UInt8(ascii: "\n")).dropFirst(2).compactMap { InterfaceCounters(line: $0) }
     }
 
-    /// Its name, a colon and sixteen numbers: eight for each way, of which the first four count here.
+    /// Parses the name, a colon and sixteen numbers: eight per direction, of which the first four are used.
     private init?(line: ArraySlice<UInt8>) {
         guard let colon = line.firstIndex(of: UInt8(ascii: ":")) else { return nil }
         name = String(decoding: line[..<colon].drop { $0 == UInt8(ascii: " ") }, as: UTF8.self)
@@ -33,7 +33,7 @@ public struct InterfaceCounters: Hashable, Sendable {
 }
 
 extension InterfaceCounters.Traffic {
-    /// Takes eight numbers.
+    /// Consumes eight numbers.
     fileprivate init?(_ numbers: inout ArraySlice<UInt8>) {
         func next() -> UInt64? {
             guard let start = numbers.firstIndex(where: { $0 != UInt8(ascii: " ") }) else { return nil }

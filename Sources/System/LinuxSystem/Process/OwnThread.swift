@@ -1,7 +1,7 @@
 import Primitives
 
-/// Runs work on a thread that ends with it, and with it whatever the thread did to itself: for what blocks, which Swift's own few threads
-/// never should.
+/// Runs work on a disposable thread, so that changes to thread state end with it. Also for blocking work, which must
+/// stay off Swift's cooperative threads.
 package enum OwnThread {
     package static func run<Result: Sendable>(
         _ name: String, _ work: @escaping @Sendable () throws -> Result

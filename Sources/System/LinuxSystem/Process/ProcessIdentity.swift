@@ -1,6 +1,6 @@
 import Glibc
 
-/// A process that cannot be mistaken for a later one with the same number.
+/// A pid with its start time, which guards against pid reuse.
 public struct ProcessIdentity: Hashable, Sendable {
     public var pid: Int32
     /// Clock ticks since boot (proc_pid_stat(5), field 22).
@@ -11,7 +11,7 @@ public struct ProcessIdentity: Hashable, Sendable {
         self.startTime = startTime
     }
 
-    /// The identity of a process that is there now.
+    /// The identity of an existing process.
     public init(ofProcess pid: Int32) throws(Errno) {
         let text = try File.readText("/proc/\(pid)/stat")
         guard let fields = ProcessIdentity.fields(text), let startTime = UInt64(fields[19]) else {
@@ -28,15 +28,15 @@ public struct ProcessIdentity: Hashable, Sendable {
         return fields[19] == String(startTime) && fields[0] != "Z" && fields[0] != "X"
     }
 
-    /// Sends a signal to this very process; `ESRCH` when it has ended.
+    /// Sends a signal to exactly this process; `ESRCH` if it has exited.
     public func send(_ signal: Int32) throws(Errno) {
-        // The descriptor first: what is alive behind it cannot be another process afterwards.
+        // Open the pidfd before checking the identity, so that it cannot refer to another process.
         let descriptor = try Signal.openProcess(pid)
         guard isAlive else { throw .noSuchProcess }
         try Signal.send(signal, to: descriptor)
     }
 
-    /// The fields from the state on: the name before them may hold spaces and brackets.
+    /// The fields from the state on. The name before them may contain spaces and parentheses.
     private static func fields(_ text: String) -> [Substring]? {
         guard let bracket = text.lastIndex(of: ")") else { return nil }
         let fields = text[text.index(after: bracket)...].split(separator: " ")

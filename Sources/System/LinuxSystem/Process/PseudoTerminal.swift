@@ -4,7 +4,7 @@ import Glibc
 /// Both ends of a new pseudo-terminal (pty(7)).
 @frozen
 public struct PseudoTerminal: ~Copyable {
-    /// What is written here is typed, what is read here is shown.
+    /// Writes to the master are the terminal's input; reads return its output.
     public var master: OwnedDescriptor
     /// The end that programs have as their terminal.
     public var terminal: OwnedDescriptor
@@ -12,9 +12,9 @@ public struct PseudoTerminal: ~Copyable {
     private static let deviceFileSystem: Int64 = 0x1cd1
     private static let resolveBelowWithoutMounts: UInt64 = 0x01 | 0x04 | 0x08
 
-    /// Opens one in a folder that must be a devpts: whose folder it is may have put something else in its place.
+    /// Opens a terminal in a directory, which is verified to be a devpts because the container may have replaced it.
     ///
-    /// Neither a link nor a mount on `ptmx` in it is followed, and the terminal is asked of the kernel, not looked up by its name
+    /// Neither a symlink nor a mount at `ptmx` is followed, and the peer is obtained from the kernel, not by its name
     /// (CVE-2025-52565).
     public init(in folder: borrowing OwnedDescriptor) throws(Errno) {
         guard clinux_file_system_type(folder.number) == PseudoTerminal.deviceFileSystem else { throw .noDevice }
@@ -27,14 +27,14 @@ public struct PseudoTerminal: ~Copyable {
     }
 }
 
-/// What can be done with either end of a terminal.
+/// Operations on either end of a terminal.
 public enum Terminal {
-    /// Its programs are told by SIGWINCH.
+    /// Sets the size, which sends SIGWINCH to the terminal's programs.
     public static func resize(_ terminal: borrowing OwnedDescriptor, columns: UInt16, rows: UInt16) throws(Errno) {
         try checked(clinux_terminal_resize(terminal.number, columns, rows))
     }
 
-    /// Has this process's session, which it leads, be interrupted and ended from the terminal.
+    /// Makes the terminal the controlling terminal of this process's session, which it must lead.
     public static func control(by terminal: borrowing OwnedDescriptor) throws(Errno) {
         try checked(clinux_terminal_control(terminal.number))
     }

@@ -1,18 +1,18 @@
 import CLinux
 import Glibc
 
-/// What a service tells whoever supervises it (sd_notify(3)).
+/// Notifications to the service manager (sd_notify(3)).
 public enum ServiceNotice {
-    /// Others may use it now. Where nobody waits for that, nothing is done.
+    /// Reports readiness. Does nothing without `NOTIFY_SOCKET`.
     public static func ready() { send("READY=1") }
 
     private static func send(_ text: String) {
         guard let path = getenv("NOTIFY_SOCKET").map({ String(cString: $0) }) else { return }
-        // Whoever misses it waits for longer; the service itself is well.
+        // Ignore failures: the service manager only waits longer, and the service itself is fine.
         try? send(text, to: path)
     }
 
-    /// - Parameter path: of a datagram socket; `@` begins one of the abstract namespace (unix(7)).
+    /// - Parameter path: a datagram socket; a leading `@` selects the abstract namespace (unix(7)).
     static func send(_ text: String, to path: String) throws(Errno) {
         let type = Int32(SOCK_DGRAM.rawValue)
         let number =

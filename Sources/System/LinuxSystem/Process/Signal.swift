@@ -12,7 +12,7 @@ public enum Signal {
 
     public static let terminate: Int32 = 15
     public static let kill: Int32 = 9
-    /// SIGCONT: a stopped process goes on.
+    /// SIGCONT, which resumes a stopped process.
     public static let proceed: Int32 = 18
 
     private static let firstRealTime: Int32 = 34
@@ -33,12 +33,12 @@ public enum Signal {
         return nil
     }
 
-    /// Sends a signal to the very process that a pidfd refers to.
+    /// Sends a signal to the process that a pidfd refers to.
     public static func send(_ signal: Int32, to pidfd: borrowing OwnedDescriptor) throws(Errno) {
         try checked(clinux_pidfd_send_signal(pidfd.number, signal))
     }
 
-    /// A descriptor of a process, readable once the process has ended (Linux 5.3).
+    /// Opens a pidfd, which becomes readable when the process exits (Linux 5.3).
     public static func openProcess(_ pid: Int32) throws(Errno) -> OwnedDescriptor {
         OwnedDescriptor(adopting: try checked(clinux_pidfd_open(pid)))
     }

@@ -2,7 +2,7 @@ import Glibc
 import Primitives
 import Synchronization
 
-/// A thread of the system, for work that blocks or that changes what belongs to a thread (its network namespace).
+/// An OS thread, for work that blocks or that changes per-thread state such as the network namespace.
 public enum SystemThread {
     private final class Body {
         let run: @Sendable () -> Void
@@ -18,11 +18,11 @@ public enum SystemThread {
         let value = Mutex<Result<Value, Errno>?>(nil)
     }
 
-    /// Runs `body` on a thread in the caller's namespaces that has none of this process's descriptors but the first three, and waits
-    /// for its end.
+    /// Runs `body` on a thread in the caller's namespaces that shares only the first three descriptors, and waits for
+    /// it.
     ///
-    /// For libraries that call select(2): glibc ends a process that does so with a descriptor above 1,023, and on a node with
-    /// hundreds of containers all new ones are.
+    /// For libraries that call select(2): glibc aborts a process that does so with a descriptor above 1,023, and on a
+    /// node with hundreds of containers all new descriptors are that high.
     public static func runWithOwnDescriptors<Value: Sendable>(
         name: String, _ body: @escaping @Sendable () -> Value
     ) throws(Errno) -> Value {
@@ -46,7 +46,7 @@ public enum SystemThread {
         let box = Unmanaged.passRetained(
             Body {
                 CurrentProcess.setName(name)
-                // It must not have that of the thread that starts it.
+                // Do not inherit the scheduling policy of the creating thread.
                 SchedulingPolicy.normal.apply()
                 body()
             })
@@ -63,7 +63,7 @@ public enum SystemThread {
         return thread
     }
 
-    /// A free function: a closure here would inherit the isolation of whoever wrote it.
+    /// Defined separately: an inline closure would inherit the isolation of its context.
     private static let runBody: @convention(c) (UnsafeMutableRawPointer?) -> UnsafeMutableRawPointer? = { pointer in
         if let pointer { Unmanaged<Body>.fromOpaque(pointer).takeRetainedValue().run() }
         return nil

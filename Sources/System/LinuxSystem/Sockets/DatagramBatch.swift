@@ -1,7 +1,8 @@
 import CLinux
 public import Primitives
 
-/// Datagrams of IPv4 sockets: those that wait are taken with one system call, and answered with another. Its memory is used again.
+/// Receives the pending datagrams of an IPv4 socket with one system call, and answers them with another. Its buffers
+/// are reused.
 public final class DatagramBatch {
     private let batch: OpaquePointer
 
@@ -12,12 +13,12 @@ public final class DatagramBatch {
 
     deinit { clinux_datagrams_free(batch) }
 
-    /// Takes up to 64 datagrams in place of the former ones, and returns how many came: 0 when none waits.
+    /// Replaces the batch with up to 64 new datagrams and returns their count; 0 if none is pending.
     public func receive(from socket: borrowing OwnedDescriptor) -> Int {
         max(0, Int(clinux_datagrams_receive(batch, socket.number)))
     }
 
-    /// Valid until the next ones are taken. What is longer than 4,096 bytes is cut.
+    /// A received datagram, truncated to 4,096 bytes and valid until the next receive.
     public subscript(index: Int) -> UnsafeRawBufferPointer {
         var count = 0
         let bytes = clinux_datagrams_question(batch, Int32(index), &count)
@@ -31,15 +32,15 @@ public final class DatagramBatch {
         return (IPv4Address(value: address), port)
     }
 
-    /// Where the next answer is to be written: 1,280 bytes, or none where each datagram has one.
+    /// The buffer for the next answer: 1,280 bytes, or empty if the batch is full.
     public var room: UnsafeMutableRawBufferPointer {
         let start = clinux_datagrams_room(batch)
         return UnsafeMutableRawBufferPointer(start: start, count: start == nil ? 0 : Int(CLINUX_ANSWER_BYTES))
     }
 
-    /// What was written to ``room`` goes to the sender of a datagram, with ``send(on:)``.
+    /// Queues the bytes in ``room`` for the sender of a datagram, to be sent by ``send(on:)``.
     public func answer(_ index: Int, byteCount: Int) { clinux_datagrams_answer(batch, Int32(index), byteCount) }
 
-    /// What cannot be sent now is lost, as a datagram may be.
+    /// Sends the queued answers, and drops those that cannot be sent now.
     public func send(on socket: borrowing OwnedDescriptor) { clinux_datagrams_send(batch, socket.number) }
 }

@@ -2,7 +2,8 @@ import CLinux
 import Glibc
 public import Primitives
 
-/// UDP and TCP sockets of IPv6 alone, non-blocking, made in the calling thread's network namespace. Those at `::` leave IPv4's addresses to others.
+/// Non-blocking IPv6-only UDP and TCP sockets in the calling thread's network namespace. Binding `::` leaves IPv4
+/// addresses free.
 public enum IPv6Socket {
     public static func listenTCP(_ address: IPv6Address, port: UInt16) throws(Errno) -> OwnedDescriptor {
         OwnedDescriptor(
@@ -14,12 +15,12 @@ public enum IPv6Socket {
             adopting: try checked(clinux_inet6_bind(address.description, port, Int32(SOCK_DGRAM.rawValue))))
     }
 
-    /// Who has sent a datagram, and at which address of this machine, from which an answer has to come.
+    /// A datagram's sender and its local destination address, from which the reply must come.
     public struct Caller: Hashable, Sendable {
-        /// For another process that has the same socket.
+        /// The raw form, which can be passed to another process with the same socket.
         public let bytes: [UInt8]
 
-        /// Nil where they are none of these.
+        /// Nil if the bytes have the wrong length.
         public init?(bytes: [UInt8]) {
             guard bytes.count == Int(CLINUX_CALLER_BYTES) else { return nil }
             self.bytes = bytes
@@ -28,7 +29,7 @@ public enum IPv6Socket {
         fileprivate init(received bytes: [UInt8]) { self.bytes = bytes }
     }
 
-    /// The next datagram of such a socket; nil when none waits.
+    /// The next datagram of a socket from `bindUDP`; nil if none is pending.
     public static func receive(
         _ socket: borrowing OwnedDescriptor, maximumBytes: Int
     ) -> (bytes: [UInt8], caller: Caller)? {
@@ -41,7 +42,7 @@ public enum IPv6Socket {
         return count < 0 ? nil : (bytes, Caller(received: caller))
     }
 
-    /// Sends one datagram; one that cannot be sent now is lost, as a datagram may be.
+    /// Sends one datagram, or drops it if it cannot be sent now.
     public static func answer(_ bytes: [UInt8], to caller: Caller, on socket: borrowing OwnedDescriptor) {
         _ = clinux_inet6_answer(socket.number, bytes, bytes.count, caller.bytes)
     }

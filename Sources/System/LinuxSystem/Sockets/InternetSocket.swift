@@ -2,7 +2,7 @@ import CLinux
 import Glibc
 public import Primitives
 
-/// UDP and TCP sockets by numeric address, all non-blocking, made in the calling thread's network namespace.
+/// Non-blocking UDP and TCP sockets by numeric address, created in the calling thread's network namespace.
 public enum InternetSocket {
     private static let stream: Int32 = 1
     private static let datagram: Int32 = 2
@@ -34,7 +34,7 @@ public enum InternetSocket {
                 clinux_inet_connect_beside(neighbour.number, address, port, isStream ? stream : datagram)))
     }
 
-    /// The next connection of a listener; nil when none waits.
+    /// The next connection of a listener; nil if none is pending.
     public static func accept(_ listener: borrowing OwnedDescriptor) -> OwnedDescriptor? {
         let number = clinux_accept4(listener.number, 0o4000)
         return number >= 0 ? OwnedDescriptor(adopting: number) : nil
@@ -45,7 +45,7 @@ public enum InternetSocket {
         UInt16(truncatingIfNeeded: try checked(clinux_inet_port(socket.number)))
     }
 
-    /// Sends one datagram; one that cannot be sent now is lost, as a datagram may be.
+    /// Sends one datagram, or drops it if it cannot be sent now.
     public static func send(
         _ bytes: [UInt8], to address: IPv4Address, port: UInt16, on socket: borrowing OwnedDescriptor
     ) {

@@ -26,7 +26,8 @@ public struct MessageSocket: ~Copyable, Sendable {
 
     private static let sequencedPackets: Int32 = 5
 
-    /// A non-blocking listener at `folder/name`. The folder is named by descriptor, so the path may be of any length.
+    /// A non-blocking listener at `folder/name`. The directory is named by descriptor, so its path may be of any
+    /// length.
     public static func listen(folder: borrowing OwnedDescriptor, name: String) throws(Errno) -> OwnedDescriptor {
         OwnedDescriptor(
             adopting: try checked(clinux_unix_listen("\(folder.path)/\(name)", sequencedPackets, 16)))
@@ -38,7 +39,7 @@ public struct MessageSocket: ~Copyable, Sendable {
         self.init(OwnedDescriptor(adopting: try retrying { clinux_unix_connect(path, MessageSocket.sequencedPackets) }))
     }
 
-    /// The next connection of a listener; nil when none waits.
+    /// The next connection of a listener; nil if none is pending.
     public static func accept(_ listener: borrowing OwnedDescriptor) throws(Errno) -> MessageSocket? {
         let number = clinux_accept4(listener.number, 0)
         if number == -1 {

@@ -1,13 +1,14 @@
 import Glibc
 
-/// Names of machines, as the system looks them up.
+/// Host name lookups through the system's resolver.
 public enum NameLookup {
     public struct Problem: Error, Hashable, Sendable, CustomStringConvertible {
-        /// The system's own words.
+        /// The resolver's error message.
         public var description: String
     }
 
-    /// The first address of a name, IPv4 before IPv6; an address is its own. Blocks as long as the system's resolver takes.
+    /// The first address of a name, preferring IPv4; a numeric address resolves to itself. Blocks until the resolver
+    /// returns.
     public static func address(of name: String) throws(Problem) -> String {
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)

@@ -1,8 +1,8 @@
 import Glibc
 
-/// What a socket has sent and the other side has not taken: on a local socket until it is read, on others until it has arrived.
+/// The bytes in a socket's send queue: not yet read on a Unix socket, not yet delivered on others.
 ///
-/// - Parameter socket: stays the caller's.
+/// - Parameter socket: the caller keeps ownership.
 public func sentBytesUnderWay(on socket: Int32) throws(Errno) -> Int {
     var count: Int32 = 0
     try checked(ioctl(socket, UInt(TIOCOUTQ), &count))

@@ -1,7 +1,7 @@
 import CLinux
 import Glibc
 
-/// Two unix sockets for bytes, connected to each other.
+/// A connected pair of Unix stream sockets.
 @frozen
 public struct StreamSocketPair: ~Copyable {
     public var first: OwnedDescriptor
@@ -16,7 +16,7 @@ public struct StreamSocketPair: ~Copyable {
 }
 
 extension OwnedDescriptor {
-    /// Has a socket take so many bytes, those that are not read yet included, beyond what the node's settings allow; root alone may.
+    /// Sets the send buffer size, which includes unread bytes, even beyond the system limit. Requires root.
     public func makeRoom(forBytes count: Int) throws(Errno) {
         var value = Int32(clamping: count)
         try checked(
