@@ -1,12 +1,12 @@
-/// Which stored properties of a value differ from another value's: for tests of conversions, which tell nothing of a field that is
-/// left as it usually is.
+/// Finds the stored properties in which two values differ. Conversion tests need this, because they prove nothing about
+/// a field left at its default.
 public enum FieldCoverage {
     /// The names of the properties in which two values differ.
     public static func differences<Value>(_ value: Value, _ other: Value) -> Set<String> {
         let others = Mirror(reflecting: other).children
         return Set(
             zip(Mirror(reflecting: value).children, others).compactMap { child, other in
-                // What is hashable is compared as it is, whatever it prints.
+                // Compare hashable values directly, regardless of how they print.
                 let isSame =
                     if let value = child.value as? AnyHashable, let other = other.value as? AnyHashable {
                         value == other

@@ -1,14 +1,15 @@
 import Glibc
 public import Primitives
 
-/// Seeded rounds of random input for what reads bytes from elsewhere.
+/// Seeded rounds of random input for parsers of external data.
 ///
-/// A test plays the same rounds each time. `FUZZ_SECONDS` lets it go on for so long, `FUZZ_FIRST` from another seed on.
+/// By default a test runs the same rounds each time. `FUZZ_SECONDS` runs it for that long, and `FUZZ_FIRST` sets the
+/// first seed.
 public enum Fuzzing {
-    /// More of the processor than any message may take, in a build that is not optimized.
+    /// CPU time limit per round: more than any message may need in an unoptimized build.
     private static let roundMilliseconds: Int64 = 250
 
-    /// - Throws: what the round throws, or a ``Failure`` that names the seed of one that took too long.
+    /// - Throws: the round's error, or a ``Failure`` with the seed of a round that took too long.
     public static func play(rounds: UInt64, _ round: (inout SeededRandom, _ seed: UInt64) throws -> Void) throws {
         let first = number("FUZZ_FIRST") ?? 0
         let end = number("FUZZ_SECONDS").map { seconds(CLOCK_MONOTONIC) + Double($0) }
@@ -43,7 +44,7 @@ extension RandomNumberGenerator {
         (0..<count).map { _ in UInt8(truncatingIfNeeded: next()) }
     }
 
-    /// A message after one to three things that may happen to it; it may be as it was.
+    /// Returns the message after one to three random mutations, which may leave it unchanged.
     public mutating func damaged(_ message: [UInt8]) -> [UInt8] {
         var bytes = message
         for _ in 0..<Int.random(in: 1...3, using: &self) { damage(&bytes) }
@@ -59,7 +60,7 @@ extension RandomNumberGenerator {
         case 2: bytes.insert(contentsOf: self.bytes(end - start + 1), at: start)
         case 3: bytes.insert(contentsOf: bytes[start..<end], at: start)
         case 4 where start < end: bytes[start] ^= 1 << UInt8.random(in: 0..<8, using: &self)
-        // Numbers at their bounds: lengths and counts above all.
+        // Boundary values, aimed mainly at lengths and counts.
         case 5:
             let value: UInt8 = Bool.random(using: &self) ? 0 : 0xff
             for index in start..<end { bytes[index] = value }

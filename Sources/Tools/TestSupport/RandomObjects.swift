@@ -1,10 +1,10 @@
 public import ClusterModel
 public import Primitives
 
-/// Makes random valid objects of every kind: the same seed makes the same objects.
+/// Generates random valid objects of every kind. The same seed gives the same objects.
 ///
-/// Optional parts are there half of the time, lists and dictionaries have 0 to 3 elements, texts are sometimes empty
-/// and sometimes beyond ASCII, numbers favour their type's bounds.
+/// Optionals are set half of the time, lists and dictionaries have 0 to 3 elements, strings are sometimes empty or
+/// non-ASCII, and numbers favor their type's bounds.
 public struct RandomObjects: Sendable {
     public var random: SeededRandom
 

@@ -180,7 +180,7 @@ extension RandomObjects {
         return network
     }
 
-    /// A bound of the type, a small number, or any.
+    /// A bound of the type, zero, a small number, or an arbitrary one.
     public mutating func number<Number: FixedWidthInteger>() -> Number {
         switch Int.random(in: 0..<4, using: &random) {
         case 0: Bool.random(using: &random) ? .min : .max

@@ -4,7 +4,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Nodes without containers, for managers that are to have many.
+/// Simulates many nodes without containers, to put load on the managers.
 @main
 struct ControlBench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -32,7 +32,7 @@ struct ControlBench: AsyncParsableCommand {
 
     func run() async throws {
         CurrentProcess.tuneHeaps(4, trimBytes: 8 << 20, mappedBytes: 4 << 20)
-        // A connection each.
+        // Each node needs a connection.
         try CurrentProcess.raiseOpenFiles()
         let token = try JoinToken(parsing: token)
         let score = Score()
@@ -54,7 +54,7 @@ struct ControlBench: AsyncParsableCommand {
         }
     }
 
-    /// Some at a time: each is a connection, a certificate and a write.
+    /// Limits the number of concurrent joins, because each costs a connection, a certificate and a write.
     private func join(_ token: JoinToken, _ score: Score) async throws -> [SimulatedNode] {
         try await withThrowingTaskGroup(of: SimulatedNode.self) { group in
             var joined: [SimulatedNode] = []
@@ -68,7 +68,7 @@ struct ControlBench: AsyncParsableCommand {
     }
 }
 
-/// What is asked on standard input, on a thread of its own: nodes need the others.
+/// Handles commands from standard input on a dedicated thread, because the nodes need the others.
 private struct Commands: Sendable {
     let nodes: [SimulatedNode]
     let score: Score
@@ -100,12 +100,12 @@ private struct Commands: Sendable {
 
 enum BenchLimits {
     static let joinsAtOnce = 32
-    /// For a manager to admit a node, in seconds.
+    /// Timeout for the admission of a node.
     static let joinSeconds: Int64 = 60
-    /// Before a node looks for another manager.
+    /// Delay before a node tries another manager.
     static let sessionRest = Duration.milliseconds(250)
-    /// Between two looks at what an agent does by itself, as the end of a drain: it is a look at all of its tasks.
+    /// Interval between checks of an agent's timers, such as the end of a drain. Each check scans all its tasks.
     static let look = Duration.seconds(1)
-    /// Messages of one node that wait to be sent; above it its session ends.
+    /// Maximum queued messages per node; further ones are dropped.
     static let outgoingMessages = 10_000
 }

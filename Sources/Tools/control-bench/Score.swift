@@ -3,13 +3,13 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// When the nodes heard of tasks, and what became of these.
+/// Records when the nodes received, started and stopped their tasks.
 final class Score: Sendable {
     private struct State {
         var begin = Clock.now
-        /// Of each task that a node was given, in seconds.
+        /// The time of each assignment, in seconds since the mark.
         var assigned: [Double] = []
-        /// Of the last of each kind, in seconds.
+        /// The times of the last start and the last exit, in seconds since the mark.
         var lastStart = 0.0
         var lastEnd = 0.0
         var started = 0
@@ -47,7 +47,7 @@ final class Score: Sendable {
         }
     }
 
-    /// Everything since the mark. `curve_s` is when each tenth of the tasks was there.
+    /// The results since the mark. `curve_s` lists when each tenth of the tasks had been assigned.
     func json(sessions: Int, running: Int, runningOfFirst: Int) -> String {
         let state = state.withLock { $0 }
         let times = state.assigned.sorted()
@@ -75,7 +75,7 @@ extension Duration {
     var seconds: Double { Double(components.seconds) + Double(components.attoseconds) / 1e18 }
 }
 
-/// What this process has used of the processors, in seconds.
+/// CPU time of this process, in seconds.
 enum ProcessTime {
     static var now: Double {
         var time = timespec()

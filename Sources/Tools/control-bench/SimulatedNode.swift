@@ -8,9 +8,9 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// One node: a certificate and a connection of its own and the agent of a real one, whose containers are made up.
+/// A node with its own certificate and connection, a real agent, and simulated containers.
 final class SimulatedNode: Sendable {
-    /// What has become of a container, told with the next step.
+    /// A container event, delivered at the next step.
     fileprivate enum Event: Sendable {
         case prepared(TaskID)
         case started(TaskID)
@@ -25,15 +25,15 @@ final class SimulatedNode: Sendable {
         var agent = Agent()
         var events: [Event] = []
         var containers: Set<TaskID> = []
-        /// The newest of each task, until they are sent.
+        /// The latest unsent status of each task.
         var statuses: [TaskID: TaskStatus] = [:]
         var outgoing: AsyncStream<AgentMessage>.Continuation?
         var managers: [String]
         var heartbeatPeriod = Duration.seconds(5)
         var nextHeartbeat = Clock.now
-        /// When the agent is asked whether it has something to do by itself.
+        /// When to check the agent's timers next.
         var nextLook = Clock.now
-        /// A manager has told it what to run.
+        /// Whether the node has received assignments in this session.
         var isConnected = false
     }
 
@@ -44,7 +44,7 @@ final class SimulatedNode: Sendable {
     private let state: Mutex<State>
 
     var isConnected: Bool { state.withLock { $0.isConnected } }
-    /// Containers that run.
+    /// The number of running containers.
     var running: Int { state.withLock { $0.containers.count } }
 
     // MARK: Joining
@@ -64,7 +64,7 @@ final class SimulatedNode: Sendable {
         state = Mutex(State(managers: admission.managers.map(\.address)))
     }
 
-    /// Of the manager that leads: any other one names it.
+    /// Requests admission from the leader, following the redirects of other managers.
     private static func admission(
         _ token: JoinToken, _ description: NodeDescription, _ joiner: JoinerCredentials
     ) async throws -> Admission {
@@ -91,7 +91,7 @@ final class SimulatedNode: Sendable {
 
     // MARK: Sessions
 
-    /// One session after the other, until cancelled.
+    /// Opens sessions one after another, until cancelled.
     func run() async {
         var attempt = number
         var leader = ""
@@ -110,7 +110,7 @@ final class SimulatedNode: Sendable {
         }
     }
 
-    /// - Returns: the leader's address, where the manager names it.
+    /// - Returns: the leader's address if the manager names it; otherwise empty.
     private func session(with address: String) async throws -> String {
         let client = try connections.client(to: address)
         let (messages, outgoing) = AsyncStream.makeStream(
@@ -151,7 +151,7 @@ final class SimulatedNode: Sendable {
             state.heartbeatPeriod = message.heartbeatPeriod
             if !state.isConnected {
                 state.isConnected = true
-                // A thousand nodes that come at once are not to beat at once.
+                // Spread out the heartbeats of nodes that connect at the same time.
                 state.nextHeartbeat = Clock.now + state.heartbeatPeriod * Double.random(in: 0...1)
             }
             let directives = state.agent.onAssignments(message, now: Clock.now, wallClock: Clock.wallTime)
@@ -164,7 +164,7 @@ final class SimulatedNode: Sendable {
 
     // MARK: Containers
 
-    /// What was begun at the last step has come to its end.
+    /// Completes the container operations that were started in the previous step.
     func step() {
         let now = Clock.now
         act { state in
@@ -237,7 +237,7 @@ final class SimulatedNode: Sendable {
 }
 
 extension SimulatedNode.State {
-    /// What is left when nobody listens, the next session begins with.
+    /// Without a session the reports are dropped; the agent reports again when the next session starts.
     fileprivate mutating func sendStatuses() {
         if statuses.isEmpty { return }
         let reports = statuses.sorted { $0.key < $1.key }

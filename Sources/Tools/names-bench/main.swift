@@ -1,23 +1,23 @@
-// Queries a second that a resolver answers: so many are always under way, from one socket. Each system call carries a batch, so that a
-// resolver that does the same is not held up by its client.
+// Measures the queries per second that a resolver answers, with a fixed number in flight from one socket. Each system
+// call carries a batch, so that the client does not hold back a resolver that batches too.
 import Glibc
 import LinuxSystem
 import Primitives
 
-/// A hundred queries for names in turns, each sent when another one is answered.
+/// Keeps a hundred queries in flight, cycling through the names. Each response triggers the next query.
 struct NameLoad {
     private static let underWay = 100
     private let questions: [[UInt8]]
     private var asked = 0
     private var answered = 0
-    /// Without a record.
+    /// Responses without a record.
     private var empty = 0
     private var lost = 0
 
     init(names: [String]) {
         questions = names.map { name in
             let labels = name.split(separator: ".").flatMap { [UInt8($0.utf8.count)] + Array($0.utf8) }
-            // Recursion desired, one question of type A and class IN; the number comes in front.
+            // Recursion desired, one question of type A and class IN. The query id is prepended later.
             return [1, 0, 0, 1, 0, 0, 0, 0, 0, 0] + labels + [0, 0, 1, 0, 1]
         }
     }

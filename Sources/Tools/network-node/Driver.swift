@@ -4,7 +4,7 @@ import NodeNetwork
 import OverlayProtocol
 import Primitives
 
-/// Reads commands, one a line, and answers each with one line that begins with `ok` or `error`.
+/// Reads one command per line, and answers each with one line that starts with `ok` or `error`.
 final class Driver {
     private let machine: NodeNetwork
     private let network: ClusterNetwork
@@ -13,7 +13,7 @@ final class Driver {
     private var tasks: [TaskID: ClusterTask] = [:]
     private var restored: [NodeNetwork.RunningTask] = []
     private var locals: [LocalNetwork] = []
-    /// Of the next container.
+    /// Kernel parameters for the next container.
     private var kernelParameters: [String: String] = [:]
     private var restoredPlain: [(container: LocalContainer, running: NodeNetwork.RunningTask)] = []
 
@@ -40,7 +40,7 @@ final class Driver {
             } catch {
                 print("error \(error)")
             }
-            // Into a pipe the library keeps lines back.
+            // libc buffers output to a pipe.
             fflush(nil)
         }
     }
@@ -48,7 +48,8 @@ final class Driver {
     private func perform(_ command: String, _ words: [String]) async throws -> String {
         switch command {
         case "start": try await network.start()
-        // Without a cluster: the machine's part, and that no other follows.
+        // Without a cluster: `open` starts the machine's own part, and `alone` declares that no cluster network
+        // follows.
         case "open": try await machine.start()
         case "alone": try await machine.leave()
         case "local":
@@ -114,7 +115,7 @@ final class Driver {
             dualSubnet: words.count > 5 ? IPv6Network(words[5]).flatMap { DualSubnet(subnet, $0) } : nil)
     }
 
-    /// As a task's words; the network of the lowest id has the default route.
+    /// Takes the same arguments as a task. The network with the lowest id gets the default route.
     private func plain(_ words: [String]) throws -> LocalContainer {
         let task = try task(words)
         let exit = task.networks.map(\.network).min()
@@ -144,7 +145,7 @@ final class Driver {
         try text.split(separator: ",").map { try address(String($0)) }
     }
 
-    /// `ID NAME VNI SUBNET GATEWAY MTU KIND NODE=ADDRESS,…`; the kind may be a subnet of IPv6.
+    /// `ID NAME VNI SUBNET GATEWAY MTU KIND NODE=ADDRESS,…`; the kind may be an IPv6 subnet.
     private func described(_ words: [String]) throws -> Network {
         guard let subnet = IPv4Network(words[3]) else { throw Failure(.invalidArgument, words[3]) }
         var allocation = NetworkAllocation(

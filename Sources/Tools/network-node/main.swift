@@ -1,4 +1,4 @@
-// A node's network without the rest of a node, driven line by line: what the two-node test runs in each namespace.
+// A node's network without the rest of the node, driven line by line. The two-node test runs it in each namespace.
 import Glibc
 import NodeNetwork
 

@@ -1,12 +1,12 @@
 import Glibc
 
-/// A stream of UDP datagrams whose source is told how far it has come: what is under way stays below what the queues
-/// between them hold, so that a loss is a fault. Each begins with a number of eight bytes and ends with its lowest.
+/// A stream of acknowledged UDP datagrams. The data in flight stays below the capacity of the queues on the path, so
+/// any loss is a bug. Each datagram starts with an eight-byte sequence number, and ends with its lowest byte.
 private enum Stream {
     static let bytes = 1_370
-    /// How many may be under way.
+    /// Maximum datagrams in flight.
     static let window: UInt64 = 256
-    /// Every so many are answered with their number.
+    /// Every nth datagram is acknowledged with its number.
     static let answered: UInt64 = 64
     static let end = UInt64.max
 }
@@ -22,7 +22,7 @@ private func datagramSocket(waiting seconds: Int) -> Int32 {
     return result
 }
 
-/// Takes such a stream to its end and says how many came, and how many of them were not as they were sent.
+/// Receives a stream to its end, and reports the amount received and the number of corrupt or reordered datagrams.
 func runDatagramSink(port: UInt16) {
     let descriptor = datagramSocket(waiting: 20)
     guard withSocketAddress(socketAddress("0.0.0.0", port), { bind(descriptor, $0, $1) }) == 0 else { fail("bind") }
@@ -55,7 +55,7 @@ func runDatagramSink(port: UInt16) {
     say("received \(Int(count) * Stream.bytes) bytes \(Int(bits / max(last - first, 1e-3) / 1e6)) Mb/s wrong \(wrong)")
 }
 
-/// Sends such a stream of `count` datagrams; nil: for a time.
+/// Sends a stream of `count` datagrams, or for `duration` if `count` is nil.
 func runDatagramSource(address: String, port: UInt16, seconds duration: Int, count: UInt64?) {
     let descriptor = datagramSocket(waiting: 1)
     guard withSocketAddress(socketAddress(address, port), { connect(descriptor, $0, $1) }) == 0 else {
@@ -75,13 +75,13 @@ func runDatagramSource(address: String, port: UInt16, seconds duration: Int, cou
             if recv(descriptor, &answer, 8, 0) == 8 {
                 answered = max(answered, answer + 1)
             } else {
-                // An answer, or what it was for, was lost.
+                // An acknowledgment or its datagram was lost.
                 lost += 1
                 answered = number
             }
         }
     }
-    // The last answer says that all before it has arrived.
+    // The last acknowledgment confirms everything before it.
     var answer = UInt64(0)
     while answered < number - number % Stream.answered, recv(descriptor, &answer, 8, 0) == 8 { answered = answer + 1 }
     var mark = Stream.end
@@ -89,7 +89,7 @@ func runDatagramSource(address: String, port: UInt16, seconds duration: Int, cou
     say("sent \(number) datagrams, waited in vain \(lost) times")
 }
 
-/// A datagram of each of so many flows, which nobody takes.
+/// Sends one datagram on each of `count` flows, without a receiver.
 func runFlows(address: String, port: UInt16, count: Int) {
     for _ in 0..<count {
         let descriptor = datagramSocket(waiting: 1)

@@ -2,7 +2,7 @@ import ClusterModel
 import OverlayProtocol
 import Primitives
 
-/// Two nodes with a container each. The keys are fixed: nothing here is for real use.
+/// Two nodes with one container each. The keys are fixed, so this is not for real use.
 enum Example {
     static let vni: UInt32 = 4_097
     static let port: UInt16 = 4_789
@@ -21,7 +21,7 @@ enum Example {
             cluster: ClusterID(value: 1), node: nodes[node], keys: try keys(of: node), allowsHardwareAES: allowsAES)
     }
 
-    /// - Parameter peer: where the other node is.
+    /// - Parameter peer: the other node's address.
     static func tables(for node: Int, peer: IPv4Address) throws(Failure) -> OverlayTables {
         OverlayTables(
             peers: [

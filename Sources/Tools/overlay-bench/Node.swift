@@ -4,7 +4,7 @@ import OverlayDataplane
 import OverlayProtocol
 import Primitives
 
-/// A data path with one TAP until a file appears; then its counters.
+/// Runs a data path with one TAP until the file `stop` appears, then prints its counters.
 func runNode(
     isFirst: Bool, bind: String, peer: String, tap: String, mtu: Int, allowsAES: Bool, threads: Int, until stop: String
 ) {

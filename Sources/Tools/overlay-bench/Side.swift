@@ -6,11 +6,11 @@ import OverlayProtocol
 import Primitives
 import Synchronization
 
-/// One side of the data path alone, with what it carries in memory: so all processors are its own.
+/// One direction of the data path in isolation. Its input is in memory, so it has all CPUs to itself.
 enum Side {
-    /// Frames as a TAP gives them, for an address that drops.
+    /// Encrypts frames as a TAP delivers them, and sends them to an address that drops them.
     case seal
-    /// Recorded datagrams, for a TAP behind which nobody is.
+    /// Decrypts recorded datagrams into a TAP without a receiver.
     case open
 }
 
@@ -21,7 +21,7 @@ struct SideResult: Sendable {
     var processorSeconds = 0.0
 }
 
-/// Carries one TCP stream a thread for a time, and says what all did together.
+/// Runs one TCP stream per thread for the duration, and reports the totals.
 func runSide(_ side: Side, threads: Int, seconds duration: Int, bind: String, peer: String, tap: String) {
     do {
         guard let address = IPv4Address(bind), let other = IPv4Address(peer) else {
@@ -64,7 +64,7 @@ private func report(_ side: Side, _ results: [SideResult]) {
             + " \(Int(used * 1e6 / Double(max(bytes, 1)) * 1e9)) us/GB")
 }
 
-/// Both nodes' instances, with keys on every track.
+/// Both nodes' instances, with session keys on every track.
 private func connected(_ threads: Int, _ tables: OverlayTables) throws(Failure) -> [[OverlayInstance]] {
     var random = SystemRandomNumberGenerator()
     var nodes: [[OverlayInstance]] = []
@@ -78,7 +78,7 @@ private func connected(_ threads: Int, _ tables: OverlayTables) throws(Failure) 
                 return instance
             })
     }
-    // Its turn to call comes within 200 ms.
+    // The first node starts its handshake within 200 ms.
     let now = Clock.now + .seconds(1)
     var directives = nodes[0][0].onTick(now: now, wall: Clock.wallTime, using: &random)
     var receiver = 1
@@ -102,12 +102,12 @@ private func connected(_ threads: Int, _ tables: OverlayTables) throws(Failure) 
 
 private enum Stream {
     static let headerBytes = 14 + 20 + 20
-    /// What fits an underlay of 1,500 bytes.
+    /// Fits an underlay MTU of 1,500 bytes.
     static let mtu = 1_418
     static let payloadBytes = mtu - 40
-    /// Of the largest frame that a TAP gives.
+    /// Segments in the largest frame that a TAP delivers.
     static let segments = 47
-    /// Enough that they do not stay in the nearest caches.
+    /// Enough frames that they do not fit into the nearest CPU caches.
     static let recordedFrames = 40
 
     static func network(tap: Int32) -> NetworkAttachment {
@@ -133,7 +133,7 @@ private enum Stream {
     }
 }
 
-/// Repeats `turn`, which says how many packets and bytes it has carried.
+/// Repeats `turn`, which returns the packets and bytes that it processed.
 private func measure(for seconds: Int, _ turn: () -> (packets: Int, bytes: Int)) -> SideResult {
     func processorTime() -> Double {
         var time = timespec()
@@ -155,7 +155,7 @@ private func measure(for seconds: Int, _ turn: () -> (packets: Int, bytes: Int))
 
 private func seal(_ path: inout PacketPath, for seconds: Int) -> SideResult {
     let payload = Stream.segments * Stream.payloadBytes
-    // struct virtio_net_hdr: a checksum to make, TCP over IPv4 to cut.
+    // struct virtio_net_hdr: needs a checksum, and TCP over IPv4 segmentation.
     var frame: [UInt8] = [1, 1]
     for value in [Stream.headerBytes, Stream.payloadBytes, 34, 16] {
         withUnsafeBytes(of: UInt16(value)) { frame += $0 }
@@ -172,7 +172,7 @@ private func seal(_ path: inout PacketPath, for seconds: Int) -> SideResult {
     }
 }
 
-/// What the other node would send of such a stream, joined as a socket gives it.
+/// The datagrams that the other node would send for such a stream, coalesced as a socket delivers them.
 private func recorded(by node: OverlayInstance) throws(Failure) -> [[UInt8]] {
     var node = node
     var sequence = 0
@@ -211,7 +211,7 @@ private func open(
     let count = record.count * Stream.segments
     var isWhole = true
     let result = measure(for: seconds) {
-        // The same datagrams would be replays.
+        // Reset the instance, which would otherwise reject the same datagrams as replays.
         path.instance = fresh
         for joined in record {
             let now = Clock.now

@@ -3,7 +3,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// Network order.
+/// An IPv4 socket address in network byte order.
 func socketAddress(_ address: String, _ port: UInt16) -> sockaddr_in {
     var result = sockaddr_in()
     result.sin_family = sa_family_t(AF_INET)
@@ -20,7 +20,7 @@ func withSocketAddress<R>(_ address: sockaddr_in, _ body: (UnsafePointer<sockadd
 
 func seconds() -> Double { Double(Clock.now.nanoseconds) / 1e9 }
 
-/// A line on standard output, at once: the reader waits for it.
+/// Writes a line to standard output without buffering, because the reader waits for it.
 func say(_ line: String) {
     let bytes = Array((line + "\n").utf8)
     _ = write(1, bytes, bytes.count)
@@ -45,7 +45,7 @@ private let stream = Int32(SOCK_STREAM.rawValue)
 private let datagram = Int32(SOCK_DGRAM.rawValue)
 private let raw = Int32(SOCK_RAW.rawValue)
 
-/// Takes one TCP connection to its end and prints its rate.
+/// Receives one TCP connection to its end and prints its throughput.
 func runSink(port: UInt16) {
     let listener = socket(AF_INET, stream, 0)
     var one: Int32 = 1
@@ -85,7 +85,7 @@ func runSource(address: String, port: UInt16, seconds duration: Int) {
     say("sent \(total) bytes")
 }
 
-/// ICMP echo requests, one after the other, each waited for at most a second.
+/// Sends ICMP echo requests one at a time, with a receive timeout of 5 s.
 func runPing(address: String, count: Int) {
     let descriptor = socket(AF_INET, raw, Int32(IPPROTO_ICMP))
     guard descriptor >= 0 else { fail("raw socket") }
@@ -120,7 +120,8 @@ func runPing(address: String, count: Int) {
     exit(times.isEmpty ? 1 : 0)
 }
 
-/// Reads every packet of this network namespace until a file appears and counts those that hold the marker.
+/// Captures all packets of this network namespace until the file `stop` appears, and counts those that contain the
+/// marker.
 func runCapture(marker: String, until stop: String) {
     // AF_PACKET with every protocol (ETH_P_ALL), both directions.
     let descriptor = socket(17, raw, Int32(UInt16(3).bigEndian))
@@ -133,7 +134,7 @@ func runCapture(marker: String, until stop: String) {
     var frames = 0
     var matches = 0
     while true {
-        // Looked for first: whatever was captured before the file appeared is still read.
+        // Check for the file first, so that packets captured before it appeared are still read.
         let isEnding = access(stop, F_OK) == 0
         var item = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard poll(&item, 1, 20) > 0 else {

@@ -1,11 +1,11 @@
 import NIOCore
 
-/// Makes one config after the other (POST /configs/create), or asks for nothing at all (GET /_ping): HTTP/1.1.
+/// Creates configs (POST /configs/create), or only pings (GET /_ping), over HTTP/1.1.
 struct ConfigConversation: Conversation {
-    /// What follows a name; nil for nothing at all.
+    /// The request body after the name; nil for pings.
     private let rest: String?
 
-    /// - Parameter value: of each config; nil for none.
+    /// - Parameter value: the data of each config; nil sends pings.
     init(value: [UInt8]?) { rest = value.map { "\",\"Data\":\"\(Base64.encode($0))\"}" } }
 
     func begin(_ output: inout ByteBuffer) {}
@@ -36,16 +36,16 @@ struct ConfigConversation: Conversation {
     }
 }
 
-/// What an answer begins with (RFC 9112 §4 to §6), as far as it matters here.
+/// The relevant parts of a response head (RFC 9112 §4 to §6).
 private struct AnswerHead {
     private static let lengthField = Array("content-length:".utf8)
 
     var status = 0
-    /// Of the head itself.
+    /// Size of the head itself.
     var bytes = 0
     var bodyBytes = 0
 
-    /// nil as long as it is not whole.
+    /// Nil while the head is incomplete.
     init?(_ text: UnsafeRawBufferPointer) throws {
         var line = 0
         var length: Int?
@@ -68,7 +68,7 @@ private struct AnswerHead {
         return nil
     }
 
-    /// Whatever stands around the digits.
+    /// Parses the digits, ignoring all other characters.
     private static func number(_ text: Slice<UnsafeRawBufferPointer>) -> Int {
         text.reduce(0) { (48...57).contains($1) ? $0 * 10 + Int($1) - 48 : $0 }
     }

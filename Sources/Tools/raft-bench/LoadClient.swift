@@ -1,17 +1,17 @@
 import NIOCore
 
-/// A client's side of a protocol, in bytes.
+/// The client side of a protocol, at the byte level.
 ///
-/// It is by hand, and does as little as the protocol allows: the load runs on the processors of those that it measures, and what a
-/// client library costs is nothing of theirs.
+/// Implemented minimally and without a client library, because the load generator shares CPUs with the servers that it
+/// measures, and a library's cost would be attributed to them.
 protocol Conversation: SendableMetatype {
-    /// What is said before the first request.
+    /// Writes the preamble before the first request.
     func begin(_ output: inout ByteBuffer)
-    /// Writes something under this name, or asks for nothing.
+    /// Encodes a request that writes under this name, or a ping.
     mutating func ask(_ name: String, _ output: inout ByteBuffer)
-    /// Takes what has come, and says what belongs to that.
+    /// Consumes received bytes, and writes any protocol replies to `output`.
     ///
-    /// - Returns: nil as long as the answer is not whole.
+    /// - Returns: nil while the response is incomplete.
     mutating func hear(_ input: inout ByteBuffer, _ output: inout ByteBuffer) throws -> Answer?
 }
 
@@ -20,12 +20,12 @@ enum Answer {
     case refused(String)
 }
 
-/// What a client cannot go on behind.
+/// An error that ends a client.
 struct ConversationError: Error, CustomStringConvertible {
     var description: String
 }
 
-/// Asks again as soon as it is answered. Lives on its connection's event loop.
+/// Sends the next request as soon as it gets a response. Confined to its connection's event loop.
 final class LoadClient<Spoken: Conversation>: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -43,7 +43,7 @@ final class LoadClient<Spoken: Conversation>: ChannelInboundHandler {
         journal = ClientJournal(settings)
     }
 
-    /// Returns once it is connected; the report comes when its time is over.
+    /// Returns once connected. The future completes when the client's run ends.
     static func connect(
         _ settings: ClientSettings, _ connector: Connector, _ conversation: @escaping @Sendable () -> Spoken
     ) async throws -> EventLoopFuture<ClientReport> {
@@ -56,7 +56,7 @@ final class LoadClient<Spoken: Conversation>: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         let channel = context.channel
-        // A connection that is gone by then has said so before.
+        // If the connection has closed by then, that has already been reported.
         let patience = context.eventLoop.scheduleTask(deadline: journal.givesUp) {
             channel.pipeline.fireErrorCaught(ConversationError(description: "no answer 30 s after the end of the run"))
         }
@@ -81,7 +81,7 @@ final class LoadClient<Spoken: Conversation>: ChannelInboundHandler {
                 conversation.ask(settings.name(journal.sends()), &output)
             }
         } catch { return errorCaught(context: context, error: error) }
-        // Whoever keeps a buffer of TLS's makes it copy that to write the next answer.
+        // Release the TLS handler's buffer; holding it would force a copy for the next response.
         if input.readableBytes == 0 { input = ByteBuffer() }
         if output.readableBytes > 0 { context.writeAndFlush(wrapOutboundOut(output), promise: nil) }
     }
@@ -93,7 +93,7 @@ final class LoadClient<Spoken: Conversation>: ChannelInboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) { end(because: "the connection has ended") }
 
-    /// The other clients go on. Behind the last answer it changes nothing.
+    /// Ends only this client. Has no effect after the last response.
     private func end(because reason: String) {
         journal.ends(because: reason)
         done.succeed(journal.report)

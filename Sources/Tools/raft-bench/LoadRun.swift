@@ -1,7 +1,7 @@
 import Glibc
 import NIOCore
 
-/// So many clients, each of which writes again as soon as its last write is acknowledged.
+/// A run with a number of clients, each of which writes again as soon as its last write is acknowledged.
 struct LoadRun: Sendable {
     var clients: Int
     var warmup: TimeAmount
@@ -11,7 +11,7 @@ struct LoadRun: Sendable {
 
     func perform(_ peer: RaftBench.Peer, _ connector: Connector) async throws -> LoadReport {
         let before = ProcessTime.now
-        // Each writes as soon as it is connected; the warm-up is longer than it takes all to be.
+        // Each client starts writing once it is connected. The warm-up is longer than it takes all to connect.
         let finished = try await withThrowingTaskGroup(of: EventLoopFuture<ClientReport>.self) { group in
             for number in 0..<clients {
                 group.addTask {
@@ -40,7 +40,7 @@ struct ClientSettings: Sendable {
     var run: LoadRun
     var number: Int
 
-    /// Bytes that no compression shortens, the same for every run.
+    /// Incompressible bytes, the same in every run.
     var value: [UInt8] {
         var state = UInt64(truncatingIfNeeded: number) &* 0x9e37_79b9_7f4a_7c15 | 1
         return (0..<run.valueBytes).map { _ in
@@ -54,22 +54,22 @@ struct ClientSettings: Sendable {
     func name(_ sequence: Int) -> String { "\(run.prefix)-\(number)-\(sequence)" }
 }
 
-/// What a client saw.
+/// The results of one client.
 struct ClientReport: Sendable {
     var client: Int
-    /// Microseconds of each acknowledged write in the measured time.
+    /// Latency in microseconds of each write acknowledged during the measurement.
     var latencies: [UInt32] = []
     var acknowledged = 0
-    /// The highest sequence number that was acknowledged; all below are, but those in ``failed``.
+    /// The highest acknowledged sequence number. All lower ones were acknowledged too, except for those in ``failed``.
     var lastAcknowledged = 0
-    /// Sequence numbers that were refused or never answered: whether they were written is not known.
+    /// Sequence numbers that were rejected or never answered, so their outcome is unknown.
     var failed: [Int] = []
     var firstFailure: String?
 }
 
-/// The clock and the books of one client.
+/// The timing and results of one client.
 struct ClientJournal {
-    /// A manager answers within 20 s when it finds no leader; who waits longer would wait for good.
+    /// A manager without a leader responds within 20 s, so a longer wait would never end.
     private static let patience = TimeAmount.seconds(30)
 
     private(set) var report: ClientReport
@@ -86,7 +86,7 @@ struct ClientJournal {
         end = measureFrom + settings.run.measured
     }
 
-    /// What has no answer by then gets none.
+    /// The deadline for outstanding responses.
     var givesUp: NIODeadline { end + Self.patience }
 
     mutating func sends() -> Int {
@@ -112,9 +112,9 @@ struct ClientJournal {
         return now < end && !hasEnded
     }
 
-    /// No more answers come, and nothing more is sent.
+    /// Ends the client: no more responses arrive, and nothing more is sent.
     mutating func ends(because reason: String) {
-        // A client that never came to write is a failure, too.
+        // A client that never sent a write counts as a failure too.
         if waits || sequence == 0 { fail(reason) }
         waits = false
         hasEnded = true
@@ -126,19 +126,19 @@ struct ClientJournal {
     }
 }
 
-/// What all clients of a run saw.
+/// The combined results of all clients of a run.
 struct LoadReport {
     private var latencies: [UInt32]
     private var acknowledged: Int
     private var failures: Int
     private var firstFailure: String?
     private var prefix: String
-    /// For each client what it may hold to: names are `prefix-client-sequence`.
+    /// Per client, the last acknowledged and the failed sequence numbers. Names are `prefix-client-sequence`.
     private var byClient: String
     private var seconds: Double
     private var cpuSeconds: Double
 
-    /// - Parameter reports: of all clients, in their order.
+    /// - Parameter reports: the reports of all clients, in order.
     init(_ reports: [ClientReport], prefix: String, seconds: Double, cpuSeconds: Double) {
         latencies = reports.flatMap(\.latencies).sorted()
         acknowledged = reports.reduce(0) { $0 + $1.acknowledged }

@@ -15,12 +15,12 @@ struct PutConversation: Conversation {
     }
 
     private static let frameHeadBytes = 9
-    /// A frame's largest payload as long as nobody allows more (RFC 9113 §4.2).
+    /// The default maximum frame payload (RFC 9113 §4.2).
     static let frameBytes = 16_384
     private static let firstWindow = 65_535
 
-    /// The fields of a request. The first one enters those that are not in HPACK's static table (RFC 7541 appendix A) into the
-    /// dynamic one, where the later ones find them.
+    /// The header fields of a request. The first request adds those missing from HPACK's static table (RFC 7541
+    /// appendix A) to the dynamic table, which later requests refer to.
     private static let firstFields: [UInt8] =
         [0x83, 0x87, 0x44] + text("/etcdserverpb.KV/Put") + [0x41] + text("etcd") + [0x5f] + text("application/grpc")
         + [0x40]
@@ -32,9 +32,9 @@ struct PutConversation: Conversation {
     private let value: [UInt8]
     private var stream: UInt32 = 1
     private var decoder = HPACKDecoder(allocator: ByteBufferAllocator())
-    /// What may still be sent.
+    /// The remaining send window.
     private var window = firstWindow
-    /// What has come and has not been allowed again.
+    /// Bytes received since the last window update.
     private var taken = 0
 
     init(value: [UInt8]) { self.value = value }
@@ -56,7 +56,7 @@ struct PutConversation: Conversation {
         let fields = stream == 1 ? Self.firstFields : Self.laterFields
         Self.write(.headers, flags: Flags.endsHeaders, stream: stream, count: fields.count, &output)
         output.writeBytes(fields)
-        // PutRequest: bytes key = 1, bytes value = 2; gRPC puts a flag and the length before it.
+        // PutRequest: bytes key = 1, bytes value = 2. gRPC prefixes it with a flag and the length.
         let (key, content) = (varint(name.utf8.count), varint(value.count))
         let message = 2 + key.count + name.utf8.count + content.count + value.count
         Self.write(.data, flags: Flags.endsStream, stream: stream, count: 5 + message, &output)
@@ -109,12 +109,13 @@ struct PutConversation: Conversation {
             let fields = try decoder.decodeHeaders(from: &payload)
             guard flags & Flags.endsStream != 0 else { return nil }
             let status = fields.first(name: "grpc-status")
-            // It has read every request that it has answered, and allows as much again long before a quarter is left.
+            // The server has read every request that it answered, and refills the window long before only a quarter is
+            // left.
             guard window >= Self.frameBytes else { throw ConversationError(description: "the server takes no more") }
             if status == "0" { return .done }
             return .refused("grpc-status \(status ?? "-"): \(fields.first(name: "grpc-message") ?? "")")
         case .data:
-            // gRPC ends a stream with fields.
+            // gRPC ends a stream with trailers, not with data.
             if flags & Flags.endsStream != 0 { throw ConversationError(description: "an answer that is not gRPC's") }
             taken += payload.readableBytes
             if taken > Self.firstWindow / 2 {

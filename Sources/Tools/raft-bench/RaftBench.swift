@@ -3,7 +3,7 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 
-/// Loads three managers, and three members of etcd, with the same writes from the same client.
+/// Benchmarks three managers or three etcd members with the same writes from the same client.
 @main
 struct RaftBench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -37,7 +37,7 @@ struct RaftBench: AsyncParsableCommand {
 
     func validate() throws {
         guard seconds > 0, warmup >= 0, bytes > 0 else { throw ValidationError("seconds and bytes must be above 0") }
-        // With a name and a few bytes around both.
+        // Leave room in the frame for the name and the framing.
         guard peer != .etcd || bytes <= PutConversation.frameBytes - 256 else {
             throw ValidationError("for etcd a value has at most \(PutConversation.frameBytes - 256) bytes")
         }

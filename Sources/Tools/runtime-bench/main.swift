@@ -1,5 +1,5 @@
-// Containers by the runtime alone, without a daemon: for each line that comes it runs /bin/true in one, from nothing to nothing
-// left, and answers with the milliseconds that it took.
+// Benchmarks the container runtime without a daemon. For each input line it creates a container, runs /bin/true,
+// removes the container, and prints the milliseconds taken.
 import ContainerRuntime
 import Glibc
 import LaunchProtocol

@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// A state of services with running tasks: the same for the same number of tasks.
+/// A synthetic state of services with running tasks, determined by the number of tasks.
 struct MadeUp {
     let tasks: Int
 
@@ -10,7 +10,7 @@ struct MadeUp {
     private static let network = NetworkID(value: 1)
     private static let nodes: UInt128 = 100
     private static let time = Timestamp(nanoseconds: 1_790_000_000_000_000_000)
-    /// Ids of managers' own making are spread over all bits.
+    /// Spreads the ids over all bits, like the random ids of real managers.
     private static let spread: UInt128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835
 
     private static func id<Tag>(_ number: Int, _ kind: UInt128) -> Identifier<Tag> {
@@ -77,7 +77,7 @@ struct MadeUp {
                 isServing: true))
     }
 
-    /// - Throws: ``Failure`` where a task or a service is not as it was made.
+    /// - Throws: ``Failure`` if a task or service differs from the generated one.
     func check(_ tables: ClusterTables) throws {
         guard tables.tasks.count == tasks, tables.services.count == services else {
             throw Failure(

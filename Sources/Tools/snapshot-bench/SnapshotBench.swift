@@ -28,13 +28,13 @@ struct SnapshotBench: ParsableCommand {
             guard tasks > 0 else { throw ValidationError("--tasks must be above 0") }
         }
 
-        /// As swarmd's: blocks of a piece's size stay in a heap.
+        /// Tunes the allocator like swarmd, so that chunk-sized blocks stay on the heap.
         func prepare() { CurrentProcess.tuneHeaps(4, trimBytes: 8 << 20, mappedBytes: 4 << 20) }
 
         /// - Throws: ``Failure`` naming the folder.
         func files() throws -> PosixLogFiles { try PosixLogFiles(folder: folder) }
 
-        /// The key is of no worth: what is sealed is made up. Each opening has a salt of its own.
+        /// A fixed key is fine, because the data is synthetic. Each opening gets its own salt.
         func sealing() throws -> LogSealing {
             guard let key = LogKey([UInt8](repeating: 7, count: LogKey.byteCount)) else {
                 throw Failure(.internal, "no key for the log")
@@ -79,7 +79,7 @@ struct SnapshotBench: ParsableCommand {
     }
 }
 
-/// What the process has in memory, in bytes (proc_pid_status(5)).
+/// The memory use of this process, in bytes (proc_pid_status(5)).
 struct ProcessMemory {
     var resident: Int
     var peak: Int
@@ -96,7 +96,7 @@ struct ProcessMemory {
         return ProcessMemory(resident: bytes("VmRSS"), peak: bytes("VmHWM"))
     }
 
-    /// The peak is what is there now, from now on (proc_pid_clear_refs(5)).
+    /// Resets the peak to the current use (proc_pid_clear_refs(5)).
     static func forgetPeak() throws {
         let descriptor = open("/proc/self/clear_refs", O_WRONLY | O_CLOEXEC)
         defer { close(descriptor) }

@@ -8,13 +8,14 @@ import ManagerNode
 import Primitives
 import Synchronization
 
-/// A manager's Raft thread with all tasks in its state takes writes of 1 KiB, and begins a snapshot as it always does.
+/// Sends 1 KiB writes to a manager's Raft thread that holds all the tasks, until it has taken a snapshot by its normal
+/// policy.
 struct WriteRun {
     private let options: SnapshotBench.Options
 
     private static let member: RaftID = 1
     private static let valueBytes = 1 << 10
-    /// Of the snapshot, and of a write.
+    /// Deadline for the writes and the snapshot.
     private static let patience = Duration.seconds(300)
     private static let seed: UInt64 = 1
 
@@ -50,7 +51,8 @@ struct WriteRun {
         ]).print()
     }
 
-    /// The folder's first snapshot, as `recover` and `restore` write it: nobody waits, and nothing rests.
+    /// Writes the directory's first snapshot as `recover` and `restore` do: without concurrent writes and without
+    /// pauses.
     private func writeAlone(_ tables: ClusterTables) throws -> Double {
         let started = Clock.now
         var stored = try StoredState(try options.files(), sealing: try options.sealing())
@@ -60,7 +62,7 @@ struct WriteRun {
     }
 }
 
-/// One write after the other, of the same config: the state does not grow by them, so what memory grows by is the snapshot's.
+/// Updates the same config repeatedly. The state does not grow, so any memory growth is due to the snapshot.
 private struct Writer {
     private let member: LoneMember
     private let end: Instant
@@ -70,7 +72,7 @@ private struct Writer {
         var microseconds: [UInt32] = []
         var seconds = 0.0
         var bytes = 0
-        /// When the longest one began, in seconds from the first one on.
+        /// When the slowest write started, in seconds after the first.
         var longestAt = 0.0
 
         mutating func add(_ duration: Duration, at second: Double) {
@@ -127,12 +129,12 @@ private struct Writer {
     }
 }
 
-/// How far the manager's snapshot is.
+/// The progress of the manager's snapshot.
 final class SnapshotProgress: Sendable {
     enum State: Equatable {
         case none
         case writing
-        /// It has taken the place of the one before.
+        /// The snapshot has replaced the previous one.
         case written(bytes: Int, seconds: Double)
     }
 
@@ -157,7 +159,7 @@ final class SnapshotProgress: Sendable {
     func isAdopted() { watch.withLock { $0.state = .written(bytes: $0.result.bytes, seconds: $0.result.seconds) } }
 }
 
-/// A manager's own storage; tells when it writes a snapshot.
+/// Wraps a manager's real storage, and reports the progress of snapshots.
 private struct WatchedStorage: RaftStorage, Sendable {
     private var storage: SegmentedStorage<PosixLogFiles>
     private let progress: SnapshotProgress
