@@ -189,7 +189,8 @@ final class RegistryClient: Sendable {
     }
 
     /// Uses HTTPS, unless the registry is listed as insecure and serves only HTTP. Probes until one scheme responds,
-    /// then caches it. A registry that redirects from HTTP to HTTPS must not get credentials in clear text.
+    /// then caches it. HTTPS goes first, so that a registry that redirects from HTTP never gets credentials in clear
+    /// text.
     private func baseURL(of host: String) async throws -> String {
         guard await transport.isInsecure(host) else { return "https://" + host }
         if let known = state.withLock({ $0.baseURLs[host] }) { return known }

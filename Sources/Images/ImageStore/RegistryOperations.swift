@@ -160,8 +160,8 @@ extension RegistryClient {
         return hosts[0] == hosts[1] ? String(rest.dropFirst(authority.count)) : nil
     }
 
-    /// Asks for the API's root with the target's credentials; a token for no repository is asked for where tokens are
-    /// used (OCI distribution spec, `GET /v2/`).
+    /// Requests the API root with the target's credentials. If the registry uses tokens, gets one without a repository
+    /// scope (OCI distribution spec, `GET /v2/`).
     func authenticate(_ target: Target) async throws {
         try await retrying {
             let request = RegistryRequest(method: .GET, location: "/v2/", actions: "")

@@ -98,7 +98,7 @@ public struct NodeDescription: Hashable, Sendable {
     public var resources: Resources
     public var engineVersion: String
     public var engineLabels: [String: String]
-    /// The overlay's static X25519 public key, 32 bytes; empty where the node has no overlay.
+    /// The overlay's static X25519 public key, 32 bytes; empty if the node has no overlay.
     public var overlayKey: [UInt8]
     /// `ADDRESS:PORT` for overlay datagrams; empty if the node has no overlay.
     public var overlayEndpoint: String

@@ -254,7 +254,7 @@ extension ErofsWriter {
                     switch entry {
                     case .inode(let number, let type): return (name, number, type)
                     case .folder(let position):
-                        // The link count equals the number of directory entries: `.` and `..` stand for its own two
+                        // Each entry that is a directory adds a link: `.` and `..` account for this directory's own two
                         // names, and each subdirectory links back once.
                         links += 1
                         return (name, UInt64(plans[position].place / Erofs.slotBytes), .folder)

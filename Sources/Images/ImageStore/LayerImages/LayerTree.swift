@@ -23,7 +23,7 @@ struct LayerTree {
         var isOpaque = false
     }
 
-    /// The root is the first one.
+    /// The root has index 0.
     private(set) var folders = [Folder(parent: 0)]
     /// Estimated memory use of the tree.
     private var bytes = 0
