@@ -35,8 +35,8 @@ public enum Firewall {
         try run("list ruleset", flags: UInt32(NFT_CTX_OUTPUT_HANDLE | NFT_CTX_OUTPUT_STATELESS))
     }
 
-    /// Runs on a thread with its own descriptor table, because the library calls select(2) on its netlink socket, which
-    /// needs a low descriptor number.
+    /// Runs on a thread with its own descriptor table, because the library calls select(2), which cannot handle
+    /// descriptors above 1,023.
     private static func run(_ commands: String, flags: UInt32) throws(Refusal) -> String {
         let result: Result<String, Refusal>
         do throws(Errno) {

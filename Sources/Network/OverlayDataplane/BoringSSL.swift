@@ -2,7 +2,7 @@ import CLinux
 import OverlayProtocol
 
 extension AESEngine {
-    /// BoringSSL's, which TLS brings along; nil where the processor has no instructions for it.
+    /// BoringSSL's implementation, which is linked for TLS anyway. Nil if the CPU has no AES instructions.
     static let boringSSL: AESEngine? = boringssl_has_aes_hardware() == 1 ? boringssl : nil
 
     private static let boringssl = AESEngine(
@@ -18,7 +18,7 @@ extension AESEngine {
         open: { key, nonce, text, length, tag, header, headerLength in
             let result = boringssl_open(
                 OpaquePointer(key), text, nonce, 12, text, length, tag, 16, header, headerLength)
-            // Who next asks for this thread's first error must not get this one.
+            // Clear this thread's error queue, so that the next caller does not read this error.
             if result != 1 { boringssl_forget_errors() }
             return result == 1
         })

@@ -3,16 +3,16 @@ import OverlayProtocol
 
 /// Joins received TCP segments or UDP packets of one flow into one TAP write, without copying their payloads.
 ///
-/// What the kernel's own GRO would do, with its conditions: same addresses, ports, acknowledgement, window and options,
-/// sequence numbers that follow, all but the last of one size. The kernel cuts them again for who wants them singly. The
-/// memory of added frames must stay until `flush`.
+/// This does the work of the kernel's GRO, under the same conditions: equal addresses, ports, acknowledgement, window
+/// and options, consecutive sequence numbers, and equal sizes except for the last packet. The kernel splits them again
+/// for receivers that want single packets. The memory of added frames must stay valid until `flush`.
 struct Coalescer: ~Copyable {
-    /// A flow that waits for more: the first packet's headers are in `scratch`, behind the virtio header.
+    /// The flow being coalesced. Its first packet's headers are in `scratch`, after the virtio header.
     private struct Open {
         var tap: Int32
         var layout: IPv4Layout
         var segmentPayload: Int
-        /// Of TCP.
+        /// Used only for TCP.
         var nextSequence: UInt32
         var payloadBytes: Int
         var segments: Int
@@ -40,8 +40,8 @@ struct Coalescer: ~Copyable {
         UnsafeMutableRawBufferPointer(rebasing: scratch[VirtioHeader.byteCount...])
     }
 
-    /// Takes a frame for `tap`, whose kernel cuts joined UDP packets again or does not; false when the frame's headers
-    /// contradict its pending checksum.
+    /// Adds a frame for `tap`. `joinsUDP` says whether the kernel can split joined UDP packets. Returns false if the
+    /// frame's headers contradict its pending checksum.
     mutating func add(
         _ frame: UnsafeMutableRawBufferPointer, checksum: InnerChecksum, tap: Int32, joinsUDP: Bool
     ) -> Bool {
@@ -82,7 +82,7 @@ struct Coalescer: ~Copyable {
             && frame[47] & ~TCPFlags.push == TCPFlags.acknowledge
     }
 
-    /// The packet's own length must be what IP says of it: that of the joined one is made anew.
+    /// The UDP length must agree with the IP length, because it is recomputed for the joined packet.
     @inline(__always)
     private func isJoinableUDP(_ frame: UnsafeRawBufferPointer, _ layout: IPv4Layout) -> Bool {
         layout.ipHeaderBytes == 20 && layout.payloadBytes > 0
@@ -117,7 +117,7 @@ struct Coalescer: ~Copyable {
         return true
     }
 
-    /// Ethernet's and IP's fields but the length, identification and checksum, and the ports.
+    /// Compares the Ethernet header, the ports, and the IP header except for length, identification and checksum.
     @inline(__always)
     private func hasSameAddresses(_ frame: UnsafeRawBufferPointer) -> Bool {
         let first = UnsafeRawBufferPointer(headers)
@@ -128,7 +128,7 @@ struct Coalescer: ~Copyable {
             && frame.bigEndianUInt32(at: 34) == first.bigEndianUInt32(at: 34)
     }
 
-    /// All fields but the sequence, PSH and the checksum.
+    /// Compares all fields except for the sequence number, PSH and the checksum.
     @inline(__always)
     private func hasSameTCPHeader(_ frame: UnsafeRawBufferPointer, _ layout: IPv4Layout) -> Bool {
         let first = UnsafeRawBufferPointer(headers)
@@ -140,8 +140,8 @@ struct Coalescer: ~Copyable {
         return true
     }
 
-    /// Cut again, packets count on from the first one's identification. That must be theirs unless they may not be
-    /// fragmented, where it has no meaning (RFC 6864).
+    /// When the kernel splits the packets again, it numbers them from the first one's identification. So their ids must
+    /// be consecutive, unless DF is set, which makes them meaningless (RFC 6864).
     @inline(__always)
     private func hasFollowingID(_ frame: UnsafeRawBufferPointer, _ index: Int) -> Bool {
         let first = UnsafeRawBufferPointer(headers).bigEndianUInt16(at: 18)
@@ -155,7 +155,7 @@ struct Coalescer: ~Copyable {
         slices[index] = overlay_slice(base: payload.baseAddress, length: payload.count)
     }
 
-    /// Writes what waits.
+    /// Writes the pending packet.
     mutating func flush() {
         guard let flow = open, let base = scratch.baseAddress else { return }
         open = nil
@@ -181,7 +181,7 @@ struct Coalescer: ~Copyable {
         write(flow.segments + 1, tap: flow.tap)
     }
 
-    /// Writes one frame now, before anything that comes later.
+    /// Writes one frame immediately, ahead of any later ones.
     mutating func writeAlone(_ frame: UnsafeMutableRawBufferPointer, _ header: VirtioHeader, tap: Int32) {
         guard let base = scratch.baseAddress else { return }
         header.write(to: base)

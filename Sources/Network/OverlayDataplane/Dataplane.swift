@@ -6,35 +6,35 @@ public import OverlayProtocol
 public import Primitives
 import Synchronization
 
-/// The encrypted overlay's data path of one node: threads between TAPs and a UDP port.
+/// A node's encrypted overlay data path: threads that move packets between TAPs and a UDP port.
 ///
-/// It starts with empty tables: nothing passes before `update`. Every method may be called from any thread and returns
-/// at once; changes take effect in the order of the calls. Descriptors are duplicated, so the caller keeps its own and
-/// may close them. The TAPs may live in any network namespace; the socket stays in the one it was made in.
+/// It starts with empty tables, so nothing is forwarded before `update`. Every method may be called from any thread and
+/// returns at once; changes take effect in call order. Descriptors are duplicated, so the caller keeps its own and may
+/// close them. The TAPs may be in any network namespace; the socket stays in the one where it was created.
 ///
-/// Each thread has a track of its own to every other node, which has as many: a socket at the same address, a queue of each TAP, and keys.
-/// The kernel leads a flow's packets to one of them.
+/// Each thread has its own track to every node with enough threads: a socket at the same address, a queue of each TAP,
+/// and keys. The kernel steers all packets of a flow to one thread.
 public final class Dataplane: Sendable {
     private enum Phase {
-        /// With the sessions of a former process.
+        /// Not started yet. Holds the sessions inherited from an earlier process.
         case idle([PeerHandover])
         case running([pthread_t])
         case stopped
     }
 
     private let identity: OverlayInstance.Identity
-    /// By track, as all that belongs to a thread. The first is the caller's.
+    /// Indexed by track, like all per-thread state. The first one is a duplicate of the caller's socket.
     private let sockets: [Int32]
     private let threads: [DataplaneShared]
     private let onSilence: @Sendable () -> Void
     private let phase: Mutex<Phase>
 
     /// - Parameters:
-    ///   - socket: a bound UDP socket, IPv4 or IPv6 (then it reaches IPv4 peers too if it is not IPv6-only). It is made non-blocking. Where
-    ///     there are several threads, the caller is in its network namespace.
-    ///   - threads: fewer, where the kernel gives no more sockets.
-    ///   - sessions: what ``handOver()`` gave in a former process, of the same identity.
-    ///   - onSilence: called when ``silentPeers()`` has changed, on a thread that carries packets: it is to return at once.
+    ///   - socket: a bound UDP socket, IPv4 or IPv6; unless it is IPv6-only, the latter also reaches IPv4 peers. It is
+    ///     made non-blocking. With several threads, the caller must be in its network namespace.
+    ///   - threads: the number of threads. Fewer are used if the kernel provides fewer sockets.
+    ///   - sessions: the result of ``handOver()`` in an earlier process with the same identity.
+    ///   - onSilence: called when ``silentPeers()`` changes. It runs on a packet thread, and must return at once.
     public init(
         identity: OverlayInstance.Identity, socket: Int32, threads: Int = OverlayThreads.count,
         inheriting sessions: [PeerHandover] = [], onSilence: @escaping @Sendable () -> Void = {}
@@ -60,7 +60,7 @@ public final class Dataplane: Sendable {
 
     deinit { stop() }
 
-    /// A socket for each thread, which gets what is on its track.
+    /// Opens one socket per thread, which receives the datagrams of its track.
     private static func join(_ first: Int32, _ threads: Int) -> [Int32] {
         var others: [Int32] = []
         while others.count < threads - 1 {
@@ -75,13 +75,13 @@ public final class Dataplane: Sendable {
         return [first] + others
     }
 
-    /// Has the kernel lead each datagram to the socket of its track, where there are so many, else to the first.
+    /// Has the kernel steer each datagram to the socket of its track, or to the first if there is no such socket.
     private static func steer(_ first: Int32, _ sockets: Int) -> Bool {
         overlay_udp_steer(first, Int32(OverlayLimits.trackOffset), Int32(sockets)) >= 0
     }
 
-    /// Starts the threads; a second call does nothing, after `stop` it is an error. What was told before is known when they begin: give it
-    /// tables and networks first where something may wait in the socket.
+    /// Starts the threads. A second call does nothing, and a call after `stop` is an error. Earlier changes apply from
+    /// the start, so set tables and networks first if datagrams may be queued in the socket.
     public func start() throws(Failure) {
         try phase.withLock { (phase) throws(Failure) in
             switch phase {
@@ -89,7 +89,7 @@ public final class Dataplane: Sendable {
             case .stopped: throw Failure(.failedPrecondition, "the overlay's data path was stopped; make a new one")
             case .idle(let sessions):
                 var running: [pthread_t] = []
-                // Those that run are ended by `stop`.
+                // If a launch fails, `stop` ends the threads that are already running.
                 defer { if !running.isEmpty { phase = .running(running) } }
                 for track in threads.indices { running.append(try launch(track, sessions)) }
             }
@@ -122,16 +122,17 @@ public final class Dataplane: Sendable {
         return thread
     }
 
-    /// Replaces the tables: peers, networks and endpoints, as the managers say them.
+    /// Replaces the tables with the managers' peers, networks and endpoints.
     public func update(_ tables: OverlayTables) {
-        // The first thread makes keys with new peers, which the others have to know by then.
+        // Update the first thread last: it negotiates keys with new peers, which the others must know by then.
         for thread in threads.reversed() { thread.post(.tables(tables)) }
     }
 
     /// Serves the TAP of a network, replacing a former TAP of the same VNI.
     ///
-    /// `tapDescriptor`: opened with IFF_TAP, IFF_NO_PI and IFF_VNET_HDR; its offloads are set here. `mtu`: the network's,
-    /// in bytes; larger packets are dropped and counted. Of one without IFF_MULTI_QUEUE the first thread reads all, and all write to it.
+    /// `tapDescriptor` must be opened with IFF_TAP, IFF_NO_PI and IFF_VNET_HDR; its offloads are set here. `mtu` is the
+    /// network's MTU in bytes; larger packets are dropped and counted. Without IFF_MULTI_QUEUE, only the first thread
+    /// reads the TAP, and all threads write to it.
     public func addNetwork(vni: UInt32, tapDescriptor: Int32, mtu: Int) throws(Failure) {
         guard VXLANHeader(vni: vni) != nil, (68...DataplaneLimits.largestPacketBytes).contains(mtu) else {
             throw Failure(.invalidArgument, "VNI \(vni) or MTU \(mtu) is out of range")
@@ -149,7 +150,8 @@ public final class Dataplane: Sendable {
         }
     }
 
-    /// Linux 6.2 to 6.4 take joined UDP packets, and cut them into pieces without UDP headers.
+    /// Whether the kernel splits joined UDP packets correctly. Linux 6.2 to 6.4 accept them, but omit the UDP headers
+    /// of the pieces.
     static func cutsJoinedUDP(kernel release: String) -> Bool {
         let parts = release.split(separator: ".").prefix(2).compactMap { Int($0.prefix(while: \.isNumber)) }
         return parts.count == 2 && (parts[0], parts[1]) >= (6, 5)
@@ -160,29 +162,30 @@ public final class Dataplane: Sendable {
     /// Stops serving a network; its TAP descriptor is closed.
     public func removeNetwork(vni: UInt32) { for thread in threads { thread.post(.remove(vni: vni)) } }
 
-    /// What does AES-256-GCM in this process; nil where the processor has no instructions for it.
+    /// The name of the AES-256-GCM implementation in use; nil if the CPU has no AES instructions.
     public static var aesEngine: String? { EngineTrial.fastest.map { "\($0.name)" } }
 
     package static var engine: AESEngine? { EngineTrial.fastest }
 
-    /// As of each thread's last turn.
+    /// The counters as of each thread's last loop iteration.
     public func counters() -> DataplaneCounters {
         countersOfThreads().reduce(into: DataplaneCounters()) { $0.add($1) }
     }
 
     package func countersOfThreads() -> [DataplaneCounters] { threads.map { $0.counters() } }
 
-    /// The links to all peers, as of the last tick (250 ms).
+    /// The status of all peers as of the last tick (250 ms).
     public func peers() -> [OverlayPeerStatus] { threads[0].peers() }
 
-    /// Peers that do not answer: see ``PeerWatch``.
+    /// Peers that do not respond; see ``PeerWatch``.
     public func silentPeers() -> Set<NodeID> { threads[0].silent() }
 
-    /// Ends the threads and waits for them; sessions are forgotten and their keys wiped, and the socket's address is free
-    /// for another one, whoever still holds this object. Final.
+    /// Stops the threads for good and waits for them. Sessions are dropped and their keys wiped, and the socket's
+    /// address is released even if this object is still referenced.
     public func stop() { end(handsOver: false) }
 
-    /// As ``stop()``, but the sessions go on in whoever takes what is returned: nothing is sealed or opened here any more.
+    /// Like ``stop()``, but returns the sessions for another process to continue. Nothing is encrypted or decrypted
+    /// here afterwards.
     public func handOver() -> [PeerHandover] {
         end(handsOver: true)
         return PeerHandover.inOrder(threads.flatMap { $0.takeSessions() })
@@ -197,7 +200,8 @@ public final class Dataplane: Sendable {
         case .stopped: return
         case .idle: break
         case .running(let running):
-            // What arrives from now on waits in the caller's socket and queues, where the next process finds it: the others close.
+            // The other sockets and queues are about to close, so steer new datagrams to the caller's socket, where the
+            // next process finds them.
             if handsOver, threads.count > 1 { _ = Dataplane.steer(sockets[0], 1) }
             for (thread, shared) in zip(running, threads) {
                 shared.post(.stop(handsOver: handsOver))
@@ -212,7 +216,7 @@ public final class Dataplane: Sendable {
     }
 }
 
-/// Carries a worker to its thread.
+/// Passes a worker to its thread.
 private final class WorkerReference {
     private var worker: Worker
 
@@ -223,7 +227,7 @@ private final class WorkerReference {
 
 private func runWorker(_ context: UnsafeMutableRawPointer?) -> UnsafeMutableRawPointer? {
     guard let context else { return nil }
-    // It must not have that of the thread that starts it: frames wait for nobody.
+    // Do not inherit the starting thread's scheduling policy, which could delay frames.
     SchedulingPolicy.normal.apply()
     Unmanaged<WorkerReference>.fromOpaque(context).takeRetainedValue().run()
     return nil

@@ -7,7 +7,7 @@ enum DataplaneCommand: Sendable {
     case tables(OverlayTables)
     case add(NetworkAttachment)
     case remove(vni: UInt32)
-    /// From another thread of the node.
+    /// A message from another data path thread.
     case message(TrackMessage)
     case parcel(Parcel)
     case stop(handsOver: Bool)
@@ -16,29 +16,30 @@ enum DataplaneCommand: Sendable {
     fileprivate var isMessage: Bool { if case .message = self { true } else { false } }
 }
 
-/// What a thread shares with its callers and with the other threads: a mailbox one way, figures the other.
+/// The state that a thread shares with callers and other threads: a mailbox for input, and counters and statuses for
+/// output.
 final class DataplaneShared: Sendable {
     private struct Mailbox {
         var commands: [DataplaneCommand] = []
         var parcels = 0
         var isClosed = false
 
-        /// Only the newest tables count, so a slow thread never finds a heap of old ones. Those that a message came after stay: it may be
-        /// about a peer that they were the first to name.
+        /// Drops superseded tables, so that they do not pile up for a slow thread. Tables followed by a message are
+        /// kept, because the message may concern a peer that they introduced.
         mutating func dropTables() {
             let start = commands.lastIndex(where: \.isMessage).map { $0 + 1 } ?? 0
             commands.replaceSubrange(start..., with: commands[start...].filter { !$0.isTables })
         }
     }
 
-    /// Readable while the mailbox may hold something.
+    /// An eventfd that is readable while the mailbox may have commands.
     let wakeup: Int32
     private let mailbox = Mutex(Mailbox())
     private let isMailWaiting = Atomic(false)
     private let figures = Mutex(DataplaneCounters())
     private let statuses = Mutex<[OverlayPeerStatus]>([])
     private let silentPeers = Mutex<Set<NodeID>>([])
-    /// Of a thread that has ended to hand them over.
+    /// The sessions that the thread left for a handover when it stopped.
     private let sessions = Mutex<[PeerHandover]>([])
 
     init(wakeup: Int32) { self.wakeup = wakeup }
@@ -48,10 +49,10 @@ final class DataplaneShared: Sendable {
         overlay_close(wakeup)
     }
 
-    /// Whether there is a command; looks without a lock.
+    /// Whether there is a command. Takes no lock.
     var hasMail: Bool { isMailWaiting.load(ordering: .acquiring) }
 
-    /// False after `stop`, and where too many parcels wait: the command will not be carried out.
+    /// Queues a command. Returns false and drops it after `stop`, or if too many parcels are queued.
     @discardableResult
     func post(_ command: DataplaneCommand) -> Bool {
         let isAccepted = mailbox.withLock { mailbox in
@@ -88,7 +89,7 @@ final class DataplaneShared: Sendable {
     func publish(_ peers: [OverlayPeerStatus]) { statuses.withLock { $0 = peers } }
     func peers() -> [OverlayPeerStatus] { statuses.withLock { $0 } }
 
-    /// Whether these are others than before.
+    /// Returns whether the set has changed.
     func publish(silent peers: Set<NodeID>) -> Bool {
         silentPeers.withLock { silent in
             defer { silent = peers }

@@ -2,21 +2,21 @@ import LinuxSystem
 import OverlayProtocol
 import Primitives
 
-/// Which implementation of AES-256-GCM this processor runs fastest, found by trying them all.
+/// Benchmarks the AES-256-GCM implementations to find the fastest one on this CPU.
 enum EngineTrial {
     struct Figure {
         var engine: AESEngine
         var time: Duration
     }
 
-    /// Found once, in a millisecond or two; nil where the processor has no instructions for it.
+    /// Measured once, which takes a millisecond or two. Nil if the CPU has no AES instructions.
     static let fastest: AESEngine? = fastest(of: figures(of: [.boringSSL, .sodium].compactMap { $0 }))
 
-    /// The first of equal ones.
+    /// On a tie, the first one wins.
     static func fastest(of figures: [Figure]) -> AESEngine? { figures.min { $0.time < $1.time }?.engine }
 
-    /// The least time of each, in turns, so that what else the machine does meets all alike. Those that err are left
-    /// out: which code runs depends on the processor, and nobody may have tried this one.
+    /// The best time of each engine, measured in alternation so that background load affects all alike. Engines with
+    /// wrong results are left out, because the code path depends on the CPU, and this one may be untested.
     static func figures(of engines: [AESEngine]) -> [Figure] {
         let rounds = (0..<DataplaneLimits.trialRounds).map { _ in engines.map(time(of:)) }
         return engines.indices.compactMap { index in
@@ -26,12 +26,12 @@ enum EngineTrial {
         }
     }
 
-    /// Made with another program: what must come out for the texts below.
+    /// The expected tag for the input below, computed with an independent implementation.
     private static let rightTag: [UInt8] = [
         0x48, 0xd4, 0xb4, 0x8a, 0x7d, 0xc6, 0x61, 0x73, 0xf2, 0xf2, 0x46, 0xb2, 0xd8, 0xba, 0x0c, 0xbc,
     ]
 
-    /// Seals and opens full packets; nil when the result is wrong.
+    /// Times sealing and opening full-size packets. Returns nil if the result is wrong.
     private static func time(of engine: AESEngine) -> Duration? {
         let key = Array(UInt8(0)..<32)
         let plain = (0..<DataplaneLimits.trialPacketBytes).map { UInt8(truncatingIfNeeded: $0) }

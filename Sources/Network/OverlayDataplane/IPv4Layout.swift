@@ -1,6 +1,6 @@
 import OverlayProtocol
 
-/// Where the headers of an IPv4 TCP or UDP frame lie; only for whole packets whose lengths agree with the frame.
+/// The header offsets of an IPv4 TCP or UDP frame. Only for unfragmented packets whose lengths agree with the frame.
 struct IPv4Layout {
     static let ethernetBytes = 14
     static let tcp: UInt8 = 6
@@ -9,15 +9,15 @@ struct IPv4Layout {
     let transport: UInt8
     let ipHeaderBytes: Int
     let transportHeaderBytes: Int
-    /// Ends where the IP packet ends; what follows in the frame is padding.
+    /// The payload ends with the IP packet. The rest of the frame is padding.
     let payloadBytes: Int
 
     var transportOffset: Int { IPv4Layout.ethernetBytes + ipHeaderBytes }
     var headerBytes: Int { transportOffset + transportHeaderBytes }
-    /// Of the checksum field, from the transport header's start.
+    /// The offset of the checksum field within the transport header.
     var checksumOffset: Int { transport == IPv4Layout.tcp ? 16 : 6 }
 
-    /// `isSuperFrame`: the IP length of a segmentation-offload frame may be absent, so the frame's own counts.
+    /// With `isSuperFrame` the frame's length is used, because a segmentation-offload frame may lack the IP length.
     @inline(__always)
     init?(_ frame: UnsafeRawBufferPointer, isSuperFrame: Bool = false) {
         guard frame.count >= IPv4Layout.ethernetBytes + 20, frame.bigEndianUInt16(at: 12) == 0x0800,
@@ -26,7 +26,7 @@ struct IPv4Layout {
         ipHeaderBytes = Int(frame[14] & 0xf) * 4
         let packetBytes =
             isSuperFrame ? frame.count - IPv4Layout.ethernetBytes : Int(frame.bigEndianUInt16(at: 16))
-        // More-fragments and the offset: of a fragment the checksum cannot be made.
+        // Reject fragments (more-fragments flag or offset), whose checksum cannot be computed.
         guard ipHeaderBytes >= 20, packetBytes <= frame.count - IPv4Layout.ethernetBytes,
             frame.bigEndianUInt16(at: 20) & 0x3fff == 0
         else { return nil }
@@ -74,7 +74,7 @@ enum Checksum {
         return UInt16(truncatingIfNeeded: value)
     }
 
-    /// Makes the IPv4 header's checksum anew.
+    /// Recomputes the IPv4 header checksum.
     @inline(__always)
     static func setIPv4(_ frame: UnsafeMutableRawBufferPointer, headerBytes: Int) {
         frame.storeBigEndian(UInt16(0), at: 24)
@@ -91,10 +91,10 @@ enum Checksum {
         frame.storeBigEndian(folded(sum), at: layout.transportOffset + layout.checksumOffset)
     }
 
-    /// Does what the hardware would: false when the positions lie outside the frame.
+    /// Completes a partial checksum as the hardware would. Returns false if the offsets are outside the frame.
     static func complete(_ frame: UnsafeMutableRawBufferPointer, start: Int, offset: Int) -> Bool {
         guard start >= 0, offset >= 0, start + offset + 2 <= frame.count else { return false }
-        // The field holds the pseudo-header's sum and takes part.
+        // The field holds the pseudo-header's sum, and is included in the total.
         let result = ~folded(sum(UnsafeRawBufferPointer(rebasing: frame[start...])))
         frame.storeBigEndian(result == 0 ? 0xffff : result, at: start + offset)
         return true

@@ -1,6 +1,6 @@
-/// Every bound of the data path.
+/// Limits of the data path.
 enum DataplaneLimits {
-    /// Room for one TAP read: the virtio header, Ethernet and the largest IPv4 packet.
+    /// Buffer size for one TAP read: the virtio header, the Ethernet header and the largest IPv4 packet.
     static let tapReadBytes = 10 + 14 + 65_535
     /// Super-frames taken from one TAP before the other descriptors have their turn.
     static let tapReadsPerTurn = 16
@@ -9,7 +9,7 @@ enum DataplaneLimits {
     static let receiveSlotBytes = 65_536
     /// Receive calls in a row before the TAPs have their turn.
     static let receivesPerTurn = 4
-    /// Sealed datagrams that wait for one sendmmsg.
+    /// Buffer size for the sealed datagrams of one sendmmsg.
     static let sendArenaBytes = 1 << 20
     static let sendItems = 64
     /// UDP_MAX_SEGMENTS of Linux before 6.9.
@@ -17,25 +17,26 @@ enum DataplaneLimits {
     /// A UDP_SEGMENT send must fit one UDP datagram's length field, over IPv6 too.
     static let bytesPerItem = 65_000
     static let socketBufferBytes = 8 << 20
-    /// The kernel's send buffer is full: the longest wait before a datagram is dropped.
+    /// How long to wait on a full kernel send buffer before dropping a datagram.
     static let sendWaitMilliseconds: Int32 = 20
     static let coalescedSegments = 64
     static let coalescedSlices = 1 + coalescedSegments
-    /// IPv4's total length.
+    /// The maximum of IPv4's total length field.
     static let largestPacketBytes = 65_535
     static let largestHeaderBytes = 14 + 60 + 60
     static let pollEvents = 64
-    /// Room for packets that another thread carries: for several of the largest.
+    /// Buffer size for packets passed to another thread, enough for several of the largest.
     static let parcelBytes = 256 << 10
-    /// Parcels that wait for one thread; what comes beyond is dropped.
+    /// Parcels queued for one thread. Further ones are dropped.
     static let waitingParcels = 32
-    /// Reads of each descriptor of a thread that ends, until what waited there is carried: new packets may keep coming.
+    /// Maximum rounds in which a stopping thread drains its descriptors. It is bounded because new packets may keep
+    /// arriving.
     static let lastTurns = 64
-    /// Threads that carry packets: one for so many processors, as containers and the kernel need some for each byte, too.
+    /// CPUs per data path thread. Containers and the kernel also need CPU time for each byte.
     static let processorsPerThread = 2
     static let threads = 8
     static let addressSlotBytes = 32
-    /// What the ciphers are tried with at the start.
+    /// Parameters of the cipher benchmark at startup.
     static let trialPacketBytes = 1_400
     static let trialPackets = 32
     static let trialRounds = 5

@@ -1,15 +1,15 @@
 import Glibc
 public import Primitives
 
-/// How many threads carry a node's packets between it and others. With one, nothing is shared and nothing passed on.
+/// The number of data path threads. With a single one, no state is shared and no packets are passed between threads.
 public enum OverlayThreads {
-    /// Names another number in the environment of `swarmd`, which its network process gets from it.
+    /// The environment variable of `swarmd` that overrides the number. The network process inherits it.
     public static let variable = "SWARM_OVERLAY_THREADS"
 
-    /// What this process was told, or what follows from the machine.
+    /// The configured number, or the default for this machine.
     public static let count = (try? asked()) ?? fitting(processors: sysconf(Int32(_SC_NPROCESSORS_ONLN)))
 
-    /// nil where the environment says nothing of it.
+    /// The number from the environment, or nil if it is not set.
     public static func asked() throws(Failure) -> Int? {
         guard let text = getenv(variable).map({ String(cString: $0) }) else { return nil }
         return try number(text)

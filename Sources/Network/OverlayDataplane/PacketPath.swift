@@ -8,9 +8,10 @@ package struct NetworkAttachment: Sendable {
     /// The thread's own descriptor.
     let tap: Int32
     let mtu: Int
-    /// Whether its kernel cuts joined UDP packets again.
+    /// Whether the kernel can split joined UDP packets.
     let joinsUDP: Bool
-    /// Whether the descriptor is a queue that this thread reads. Else another one does, and this one writes only.
+    /// Whether the descriptor is a queue that this thread reads. Otherwise another thread reads it, and this one only
+    /// writes.
     let isRead: Bool
 
     package init(vni: UInt32, tap: Int32, mtu: Int, joinsUDP: Bool, isRead: Bool = true) {
@@ -24,23 +25,24 @@ package struct NetworkAttachment: Sendable {
     var largestFrameBytes: Int { mtu + IPv4Layout.ethernetBytes }
 }
 
-/// What one thread does with packets in memory: a TAP's leave as datagrams, and datagrams become frames for the TAPs.
+/// One thread's in-memory packet processing: TAP frames become datagrams, and datagrams become TAP frames.
 ///
-/// A structure, so that the compiler knows at each packet that nobody else changes it; a class asks at run time.
+/// It is a struct so that exclusive access is checked at compile time. A class would check it at run time for each
+/// packet.
 package struct PacketPath: ~Copyable {
     package var instance: OverlayInstance
     private(set) var networks: [UInt32: NetworkAttachment] = [:]
-    /// What whoever reads the descriptors counts, too.
+    /// Also updated by the worker that reads the descriptors.
     var figures = DataplaneCounters()
     private var random = SystemRandomNumberGenerator()
     private var batch: SendBatch
     private var coalescer = Coalescer()
-    /// Those of the node by track, this one included.
+    /// All threads of the node by track, including this one.
     private let threads: [DataplaneShared]
-    /// For each of them.
+    /// The parcel being filled for each thread.
     private var parcels: [Parcel?]
 
-    /// - Parameter features: of the socket, as `overlay_udp_prepare` says them.
+    /// - Parameter features: the socket's features, as `overlay_udp_prepare` returns them.
     init(instance: OverlayInstance, socket: Int32, features: Int32, threads: [DataplaneShared]) {
         self.instance = instance
         self.threads = threads
@@ -50,7 +52,7 @@ package struct PacketPath: ~Copyable {
             canSegment: Int(features) & Int(OVERLAY_UDP_SEGMENT) != 0)
     }
 
-    /// For a thread that gets what is on its track alone.
+    /// For a thread that only receives packets of its own track.
     package init(instance: OverlayInstance, socket: Int32) {
         let features = overlay_udp_prepare(socket, Int32(DataplaneLimits.socketBufferBytes))
         self.init(instance: instance, socket: socket, features: features, threads: [])
@@ -95,7 +97,7 @@ package struct PacketPath: ~Copyable {
     }
 
     private mutating func perform(_ directives: [OverlayDirective]) {
-        // Before anything leaves: a peer may send with new keys as soon as it has heard of them.
+        // Distribute new keys before sending anything, because a peer may use them as soon as it has our message.
         for message in instance.takeMessages() {
             let isFirst = instance.track == 0
             for (track, thread) in threads.enumerated() where (track == 0) != isFirst { thread.post(.message(message)) }
@@ -114,7 +116,7 @@ package struct PacketPath: ~Copyable {
         }
     }
 
-    /// Sends what has gathered.
+    /// Sends all pending parcels and datagrams.
     package mutating func flush() {
         for track in parcels.indices { hand(over: track) }
         batch.flush()
@@ -153,7 +155,7 @@ package struct PacketPath: ~Copyable {
 
     // MARK: TAP to peers
 
-    /// One read of a TAP, with its header.
+    /// Forwards the result of one TAP read, including its virtio header.
     package mutating func forward(
         _ read: UnsafeMutableRawBufferPointer, _ network: NetworkAttachment, now: Instant
     ) {
@@ -239,10 +241,10 @@ package struct PacketPath: ~Copyable {
 
     // MARK: Peers to TAP
 
-    /// Opens a datagram where it lies. Its memory has to stay until ``endReception()``.
+    /// Decrypts a datagram in place. Its memory must stay valid until ``endReception()``.
     package mutating func open(_ datagram: UnsafeMutableRawBufferPointer, now: Instant) {
-        // The kernel leads datagrams to their threads, but for those that waited before it was told how, and those that it has joined to
-        // another track's.
+        // The kernel steers datagrams to their threads, except for those queued before steering was set up, and those
+        // that it coalesced with another track's.
         if threads.count > 1, let track = OverlayInstance.track(of: UnsafeRawBufferPointer(datagram)),
             track != instance.track, track < threads.count
         {
@@ -261,7 +263,7 @@ package struct PacketPath: ~Copyable {
         }
     }
 
-    /// Writes what waits for more of its flow, and does what has followed from the datagrams.
+    /// Flushes the coalescer, and carries out the directives that the datagrams caused.
     package mutating func endReception() {
         coalescer.flush()
         perform(instance.takeDirectives())

@@ -1,9 +1,9 @@
-/// Packets that another thread has to carry, one after the other in memory.
+/// Packets for another thread, stored contiguously.
 ///
-// @unchecked: the thread that fills it gives it away once, and whoever takes it is the only one to touch it from then on.
+// @unchecked: the filling thread hands it over once, and only the receiving thread accesses it afterwards.
 final class Parcel: @unchecked Sendable {
     enum Kind: Sendable {
-        /// As a TAP gave it, with its header.
+        /// As read from a TAP, with its virtio header.
         case frame(vni: UInt32)
         case datagram
     }
@@ -17,7 +17,7 @@ final class Parcel: @unchecked Sendable {
 
     var count: Int { packets.count }
 
-    /// False where there is no room left; an empty one has room for any packet.
+    /// Returns false if the parcel is full. An empty one has room for any packet.
     func add(_ packet: UnsafeRawBufferPointer, _ kind: Kind) -> Bool {
         guard used + packet.count <= memory.count else { return false }
         UnsafeMutableRawBufferPointer(rebasing: memory[used...]).copyMemory(from: packet)
@@ -26,7 +26,7 @@ final class Parcel: @unchecked Sendable {
         return true
     }
 
-    /// The memory is there for as long as this object is.
+    /// The buffers are valid for the lifetime of this object.
     func forEach(_ body: (UnsafeMutableRawBufferPointer, Kind) -> Void) {
         var offset = 0
         for packet in packets {

@@ -3,7 +3,8 @@ import Glibc
 import OverlayProtocol
 import Primitives
 
-/// Datagrams on their way out: sealed side by side, so that equal ones to one peer leave in a single UDP_SEGMENT send.
+/// Outgoing datagrams. They are sealed contiguously, so that equal-sized ones to one peer leave in a single UDP_SEGMENT
+/// send.
 struct SendBatch: ~Copyable {
     private struct Item {
         var offset: Int
@@ -44,8 +45,8 @@ struct SendBatch: ~Copyable {
         addresses.deallocate()
     }
 
-    /// The peers' addresses, by peer index. An address that the socket cannot reach keeps a slot of no bytes: what goes
-    /// there is dropped. The batch is empty at this time.
+    /// Flushes the batch and sets the peers' addresses, by peer index. An address that the socket cannot reach gets an
+    /// empty slot, and datagrams to it are dropped.
     mutating func setEndpoints(_ endpoints: [UnderlayEndpoint]) {
         flush()
         addresses.deallocate()
@@ -64,13 +65,13 @@ struct SendBatch: ~Copyable {
         }
     }
 
-    /// Room for a datagram of `length` bytes; sends what waits when there is none.
+    /// Returns a buffer for a datagram of `length` bytes, flushing first if the batch is full.
     mutating func room(_ length: Int) -> UnsafeMutableRawBufferPointer {
         if used + length > arena.count || items.count == DataplaneLimits.sendItems { flush() }
         return UnsafeMutableRawBufferPointer(rebasing: arena[used..<min(arena.count, used + length)])
     }
 
-    /// The room's first `length` bytes are a datagram for the peer of this index.
+    /// Queues the first `length` bytes of that buffer as a datagram for the peer with this index.
     @inline(__always)
     mutating func commit(_ length: Int, peer slot: Int) {
         let offset = used
@@ -91,7 +92,7 @@ struct SendBatch: ~Copyable {
             Item(offset: offset, length: length, segmentBytes: length, count: 1, lastBytes: length, slot: slot))
     }
 
-    /// A datagram that exists already, to an endpoint of the table.
+    /// Queues a copy of a finished datagram for a known endpoint.
     mutating func append(_ datagram: [UInt8], to endpoint: UnderlayEndpoint) {
         guard let slot = slots[endpoint], datagram.count <= DataplaneLimits.bytesPerItem else {
             failedDatagrams += 1
@@ -119,7 +120,7 @@ struct SendBatch: ~Copyable {
         used = 0
     }
 
-    /// True when the item is done with, sent in another way or dropped.
+    /// Handles a send error. Returns true if the item was sent another way or dropped, and false to retry it.
     private mutating func recover(from error: Int32, _ item: Item) -> Bool {
         switch error {
         case EAGAIN, ENOBUFS:
@@ -127,8 +128,8 @@ struct SendBatch: ~Copyable {
             failedDatagrams += UInt64(item.count)
             return true
         case EIO, EINVAL, EMSGSIZE, EOPNOTSUPP:
-            // EIO: the route's device computes no checksums, so it never segments (udp_send_skb). EINVAL, EMSGSIZE:
-            // a segment is above this link's MTU; one by one they leave as fragments.
+            // EIO: the route's device has no checksum offload, so it never segments (udp_send_skb). EINVAL, EMSGSIZE: a
+            // segment exceeds this link's MTU; sent singly, the datagrams are fragmented.
             if error == EIO || error == EOPNOTSUPP { canSegment = false }
             sendOneByOne(item)
             return true

@@ -1,28 +1,28 @@
 import OverlayProtocol
 
-/// A frame of up to 64 KiB that the kernel left to be cut (TSO, USO), and how to cut it.
+/// A frame of up to 64 KiB that the kernel left unsegmented (TSO, USO), and how to segment it.
 protocol SegmentedFrame {
     var count: Int { get }
     /// Bytes of the longest segment's frame.
     var largestSegmentBytes: Int { get }
-    /// Of the segments.
+    /// The checksum state of the segments.
     var checksum: InnerChecksum { get }
 
     /// Writes segment `index` and returns its length; `output` has room for `largestSegmentBytes`.
     func write(_ index: Int, of frame: UnsafeRawBufferPointer, to output: UnsafeMutableRawBufferPointer) -> Int
 }
 
-/// One of IPv4.
+/// An IPv4 super-frame.
 ///
-/// The segments' checksums stay pending: the tunnel authenticates them, and the receiving kernel makes them only if
-/// the packet goes out on a wire.
+/// The segments' checksums stay pending: the tunnel authenticates the data, and the receiving kernel computes them only
+/// if the packet goes out on a wire.
 struct SuperFrame: SegmentedFrame {
     let checksum = InnerChecksum.pending
     let layout: IPv4Layout
     let segmentPayload: Int
     let count: Int
 
-    /// Nil when the frame is not what its header says.
+    /// Returns nil if the frame does not match its virtio header.
     init?(_ header: VirtioHeader, _ frame: UnsafeRawBufferPointer) {
         guard let layout = IPv4Layout(frame, isSuperFrame: true), header.segmentPayload > 0, layout.payloadBytes > 0
         else { return nil }
@@ -66,7 +66,8 @@ struct SuperFrame: SegmentedFrame {
     }
 }
 
-/// One of UDP over IPv6: the kernel leaves these together with IPv4's. Checksums can be pending with IPv4 alone.
+/// A UDP super-frame over IPv6, whose offload the kernel enables together with IPv4's. Its checksums are computed here,
+/// because only IPv4 frames may have pending ones.
 struct IPv6SuperFrame: SegmentedFrame {
     private static let ethernetBytes = 14
     private static let transportOffset = ethernetBytes + 40
@@ -78,7 +79,7 @@ struct IPv6SuperFrame: SegmentedFrame {
     private let segmentPayload: Int
     private let payloadBytes: Int
 
-    /// Nil when the frame is not what its header says.
+    /// Returns nil if the frame does not match its virtio header.
     init?(_ header: VirtioHeader, _ frame: UnsafeRawBufferPointer) {
         guard header.segmentation == .udp, header.segmentPayload > 0, frame.count > IPv6SuperFrame.headerBytes,
             frame.bigEndianUInt16(at: 12) == 0x86dd, frame[20] == IPv6SuperFrame.udp

@@ -9,7 +9,8 @@ public enum TAPDevice {
     ///
     /// - Parameters:
     ///   - persistent: the interface outlives its descriptors.
-    ///   - hasQueues: a new one has a queue for each of the data path's threads. One that exists stays as it was made.
+    ///   - hasQueues: whether a new interface is multi-queue, with a queue per data path thread. An existing one keeps
+    ///     its mode.
     public static func open(
         name: String, persistent: Bool = false, hasQueues: Bool = false
     ) throws(Failure) -> Int32 {

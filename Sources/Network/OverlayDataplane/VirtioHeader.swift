@@ -9,13 +9,13 @@ struct VirtioHeader: Hashable {
     struct PendingChecksum: Hashable {
         /// Where the sum starts.
         var start: Int
-        /// Where it is stored, counted from there.
+        /// Where the checksum is stored, relative to `start`.
         var offset: Int
     }
 
     static let byteCount = 10
     private static let needsChecksum: UInt8 = 1
-    /// Set beside the type when a segment carries CWR.
+    /// Set in addition to the type when a segment carries CWR.
     private static let ecnBit: UInt8 = 0x80
 
     var segmentation = Segmentation.none
@@ -26,7 +26,7 @@ struct VirtioHeader: Hashable {
 
     init() {}
 
-    /// Nil for a kind of segmentation that this side never asks for.
+    /// Returns nil for a segmentation type that the data path never enables.
     init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count >= VirtioHeader.byteCount,
             let segmentation = Segmentation(rawValue: bytes[1] & ~VirtioHeader.ecnBit)

@@ -4,7 +4,7 @@ import LinuxSystem
 import OverlayProtocol
 import Primitives
 
-/// What a thread of the data path runs: it reads its queues of the TAPs and its socket. Everything in here is touched by that thread alone.
+/// The loop of one data path thread, which reads its TAP queues and its socket. Only that thread accesses this state.
 struct Worker: ~Copyable {
     private enum Token {
         static let wakeup: UInt64 = 0
@@ -31,7 +31,7 @@ struct Worker: ~Copyable {
     /// Takes over the duplicated socket and the poll descriptor.
     ///
     /// - Parameters:
-    ///   - threads: of the node by track, with the one of this worker.
+    ///   - threads: all threads of the node by track, including this worker's.
     ///   - onSilence: see `Dataplane`.
     init(
         threads: [DataplaneShared], instance: OverlayInstance, socket: Int32, features: Int32, poll: Int32,
@@ -64,7 +64,7 @@ struct Worker: ~Copyable {
         slots.deallocate()
     }
 
-    /// The one that makes handshakes, and whose socket and queues the next process has, too.
+    /// Whether this is the thread that performs handshakes, and whose socket and queues the next process shares.
     private var isFirst: Bool { path.instance.track == 0 }
 
     // MARK: Loop
@@ -72,14 +72,14 @@ struct Worker: ~Copyable {
     mutating func run() {
         _ = overlay_poll_add(poll, shared.wakeup, Token.wakeup)
         _ = overlay_poll_add(poll, socket, Token.socket)
-        // Before the first datagram, which may have waited in the socket: it needs the tables.
+        // Load the tables first, because datagrams may already be queued in the socket.
         readMailbox(now: Clock.now)
         withUnsafeTemporaryAllocation(of: UInt64.self, capacity: DataplaneLimits.pollEvents) { tokens in
             while !isStopping { turn(tokens) }
         }
         guard handsOver else { return }
         if !isFirst { empty() }
-        // All that was sealed is sent by now.
+        // Everything that was sealed has been sent by now.
         shared.leave(path.instance.handOver())
     }
 
@@ -106,7 +106,7 @@ struct Worker: ~Copyable {
         shared.publish(path.counters)
     }
 
-    /// Each thread knows what it has heard. The first one calls those that all of them miss.
+    /// Each thread publishes what it has received. The first one probes the peers that no thread has heard from.
     private mutating func watchPeers(now: Instant) {
         nextWatch = now + OverlayLimits.watchTime
         shared.publish(path.instance.peerStatuses())
@@ -115,7 +115,7 @@ struct Worker: ~Copyable {
         if shared.publish(silent: watch.silentPeers) { onSilence() }
     }
 
-    /// Carries what waits where the next process does not look.
+    /// Drains this thread's socket and queues, which the next process does not read.
     private mutating func empty() {
         for _ in 0..<DataplaneLimits.lastTurns {
             let before = path.figures
@@ -156,7 +156,7 @@ struct Worker: ~Copyable {
     }
 
     private mutating func lose(_ network: NetworkAttachment) {
-        // Of one that is gone each thread loses a queue.
+        // Count it once, although every thread loses its queue.
         if isFirst { path.figures.tapsLost += 1 }
         remove(network.vni)
     }
@@ -169,7 +169,7 @@ struct Worker: ~Copyable {
             switch Int32(truncatingIfNeeded: -count) {
             case EAGAIN: return
             case EBADFD, EBADF, ENODEV, EIO:
-                // The interface is gone: its descriptor would stay readable for ever.
+                // The interface was removed, and its descriptor would stay readable forever.
                 lose(network)
                 return
             default: break
@@ -188,10 +188,10 @@ struct Worker: ~Copyable {
             let count = overlay_udp_receive(socket, slots, Int32(DataplaneLimits.receiveSlots))
             guard count > 0 else { break }
             path.figures.receiveCalls += 1
-            // The first thread has told of new keys before the peer could use them.
+            // The first thread posts new keys before the peer can use them, so they are in the mailbox by now.
             if !isFirst, shared.hasMail { readMailbox(now: now) }
             for index in 0..<Int(count) { openSlot(slots[index], now: now) }
-            // The slots' memory is used again by the next call.
+            // Flush now, because the next receive call reuses the slots' memory.
             path.endReception()
             if count < Int32(DataplaneLimits.receiveSlots) { break }
         }

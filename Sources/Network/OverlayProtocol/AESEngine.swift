@@ -1,20 +1,21 @@
 import CSodium
 
-/// An implementation of AES-256-GCM that works where the text lies, with nonces of 12 and tags of 16 bytes.
+/// An in-place implementation of AES-256-GCM, with 12-byte nonces and 16-byte tags.
 ///
-/// C functions rather than a protocol: a packet costs one indirect call, and this module needs none of their libraries.
+/// It uses C function pointers instead of a protocol, so that a packet costs one indirect call and this module need not
+/// depend on each implementation's library.
 public struct AESEngine: Sendable {
-    /// Makes 32 bytes ready for use; nil when that fails.
+    /// Expands a 32-byte key. Returns nil on failure.
     public typealias Prepare = @Sendable @convention(c) (_ key: UnsafePointer<UInt8>) -> UnsafeMutableRawPointer?
-    /// Wipes what `Prepare` made.
+    /// Wipes and frees the result of `Prepare`.
     public typealias Erase = @Sendable @convention(c) (_ key: UnsafeMutableRawPointer) -> Void
-    /// False: nothing usable was written.
+    /// Returns false on failure, which leaves no usable output.
     public typealias Seal =
         @Sendable @convention(c) (
             _ key: UnsafeRawPointer, _ nonce: UnsafePointer<UInt8>, _ text: UnsafeMutablePointer<UInt8>, _ length: Int,
             _ tag: UnsafeMutablePointer<UInt8>, _ header: UnsafePointer<UInt8>?, _ headerLength: Int
         ) -> Bool
-    /// False: the text was not sealed so, and nothing of it is left.
+    /// Returns false if authentication fails, which destroys the text.
     public typealias Open =
         @Sendable @convention(c) (
             _ key: UnsafeRawPointer, _ nonce: UnsafePointer<UInt8>, _ text: UnsafeMutablePointer<UInt8>, _ length: Int,
@@ -38,7 +39,7 @@ public struct AESEngine: Sendable {
         self.open = open
     }
 
-    /// libsodium's; nil where it has none for this processor.
+    /// libsodium's implementation; nil if it has none for this CPU.
     public static let sodium: AESEngine? = Sodium.hasHardwareAES ? libsodium : nil
 
     private static let libsodium = AESEngine(

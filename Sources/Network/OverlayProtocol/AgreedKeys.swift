@@ -2,10 +2,10 @@ import CSodium
 import Primitives
 import Sealing
 
-/// What a handshake has agreed on with a peer: each track makes its own session of it, once.
+/// The result of a handshake with a peer. Each track derives its own session from it, exactly once.
 struct AgreedKeys: Sendable {
     let transport: NoiseIK.TransportKeys
-    /// That both nodes have.
+    /// The number of tracks that both nodes have.
     let tracks: Int
     let role: TransportSession.Role
     let suite: CipherSuite
@@ -13,7 +13,8 @@ struct AgreedKeys: Sendable {
     let remoteKeyID: UInt32
     let createdAt: Instant
 
-    /// From the initiator to the responder, and back. Those of track 0 are Noise's own, as a peer without others knows them.
+    /// The keys from initiator to responder, and back. Track 0 uses the Noise keys directly, for compatibility with
+    /// peers without tracks.
     func keys(ofTrack track: Int) -> (SecretBytes, SecretBytes) {
         if track == 0 { return (transport.initiatorToResponder, transport.responderToInitiator) }
         return (key(track, direction: 1), key(track, direction: 2))

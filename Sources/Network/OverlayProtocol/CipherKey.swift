@@ -1,7 +1,7 @@
 import CSodium
 import Sealing
 
-/// The ciphers a session can use; the numbers stand in handshakes.
+/// The ciphers that a session can use. The raw values appear in handshakes.
 public enum CipherSuite: UInt8, Hashable, Sendable, CaseIterable {
     case chaCha20Poly1305 = 1
     case aes256GCM = 2
@@ -9,8 +9,8 @@ public enum CipherSuite: UInt8, Hashable, Sendable, CaseIterable {
     var offerBit: UInt8 { 1 << (rawValue - 1) }
 }
 
-/// A key made ready for one cipher: in-place AEAD with a counter for a nonce (Noise, section 12).
-// @unchecked: both memories are written in `init` only and read afterwards; the libraries take them as const.
+/// A key prepared for one cipher: in-place AEAD with a counter as the nonce (Noise, section 12).
+// @unchecked: both buffers are written only in `init` and read-only afterwards; the libraries take them as const.
 final class CipherKey: @unchecked Sendable {
     private enum Cipher {
         case chaCha
@@ -18,11 +18,11 @@ final class CipherKey: @unchecked Sendable {
         case aes(AESEngine, UnsafeMutableRawPointer)
     }
 
-    /// As it was given: what another process goes on with.
+    /// The raw key, kept for a handover to another process.
     let key: SecretBytes
     private let cipher: Cipher
 
-    /// Nil when this node cannot do `suite`; `aes` does AES-256-GCM.
+    /// Returns nil if this node does not support `suite`. `aes` is the AES-256-GCM implementation.
     init?(_ suite: CipherSuite, key: SecretBytes, aes: AESEngine?) {
         guard Sodium.isReady else { return nil }
         self.key = key
@@ -39,9 +39,10 @@ final class CipherKey: @unchecked Sendable {
         if case .aes(let engine, let state) = cipher { engine.erase(state) }
     }
 
-    /// Encrypts `message`, which may be empty but not nil, where it lies and writes 16 bytes at `tag`.
+    /// Encrypts `message` in place and writes 16 bytes at `tag`. The message may be empty, but its base address must
+    /// not be nil.
     ///
-    /// The caller never uses a counter twice with one key. False: nothing usable was written.
+    /// The caller must never use a counter twice with one key. Returns false on failure, which leaves no usable output.
     func seal(
         _ message: UnsafeMutableRawBufferPointer, tag: UnsafeMutableRawPointer, counter: UInt64,
         authenticating header: UnsafeRawBufferPointer
@@ -62,7 +63,7 @@ final class CipherKey: @unchecked Sendable {
         }
     }
 
-    /// Decrypts `message` where it lies; false when it was not sealed so, and then its content is undefined.
+    /// Decrypts `message` in place. Returns false if authentication fails, which leaves its content undefined.
     func open(
         _ message: UnsafeMutableRawBufferPointer, tag: UnsafeRawPointer, counter: UInt64,
         authenticating header: UnsafeRawBufferPointer

@@ -1,4 +1,4 @@
-/// Why a frame or datagram went no further; the raw values name metrics.
+/// Why a frame or datagram was dropped. The raw values are used in metrics.
 public enum DropReason: String, CaseIterable, Hashable, Sendable {
     // From the TAP.
     case malformed
@@ -14,7 +14,7 @@ public enum DropReason: String, CaseIterable, Hashable, Sendable {
     case noSession = "no_session"
     case queueFull = "queue_full"
     // From the UDP socket.
-    /// Too short for its header and tag. What was cut and is longer is not authentic.
+    /// Too short for its header and tag. A longer truncated datagram counts as `notAuthentic`.
     case truncated
     case clearVXLAN = "clear_vxlan"
     case unknownVersion = "unknown_version"
@@ -25,7 +25,7 @@ public enum DropReason: String, CaseIterable, Hashable, Sendable {
     case notOwnedByPeer = "not_owned_by_peer"
     case notForThisNode = "not_for_this_node"
     // Handshakes.
-    /// No member's, or damaged on the way.
+    /// Not sent by a member, or corrupted in transit.
     case handshakeCodeInvalid = "handshake_code_invalid"
     case unknownPeer = "unknown_peer"
     case handshakeRefused = "handshake_refused"
@@ -33,7 +33,7 @@ public enum DropReason: String, CaseIterable, Hashable, Sendable {
     case handshakeRateLimited = "handshake_rate_limited"
 }
 
-/// What the overlay has done since it started.
+/// The overlay's counters since it started.
 public struct OverlayCounters: Hashable, Sendable {
     public internal(set) var framesSealed: UInt64 = 0
     public internal(set) var framesOpened: UInt64 = 0
@@ -44,7 +44,7 @@ public struct OverlayCounters: Hashable, Sendable {
     public internal(set) var initiationsSent: UInt64 = 0
     public internal(set) var sessionsInitiated: UInt64 = 0
     public internal(set) var sessionsAnswered: UInt64 = 0
-    /// Endpoints that named the MAC or address of another, or an unknown node, and were left out.
+    /// Endpoints that were ignored because they duplicate a MAC or address, or name an unknown node.
     public internal(set) var endpointsRefused: UInt64 = 0
     private var drops: [DropReason: UInt64] = [:]
 
@@ -57,7 +57,7 @@ public struct OverlayCounters: Hashable, Sendable {
         DropReason.allCases.map { ($0, self[$0]) }
     }
 
-    /// Adds those of another of the node's instances, which has the same tables.
+    /// Adds the counters of another instance of this node, which has the same tables.
     public mutating func add(_ other: OverlayCounters) {
         framesSealed += other.framesSealed
         framesOpened += other.framesOpened

@@ -3,17 +3,17 @@
 ///     0        1        2        3        4 … 7      8 … 15
 ///     version  type     0        track    key id     counter      (big-endian)
 ///
-/// The key id is the receiver's choice, made in the handshake; in an initiation it is the sender's. There the counter is
-/// the initiation's timestamp, and in a response it is zero. Handshakes are on track 0.
+/// The receiver chooses the key id in the handshake; an initiation carries the sender's instead. The counter field
+/// holds the timestamp in an initiation, and zero in a response. Handshakes use track 0.
 struct DatagramHeader: Hashable, Sendable {
     static let version: UInt8 = 2
 
     enum Kind: UInt8, Sendable {
         case initiation = 1
         case response = 2
-        /// A sealed frame as it was on the wire, or nothing: a keepalive.
+        /// A sealed frame with complete checksums, or an empty keepalive.
         case frame = 3
-        /// A sealed IPv4 frame whose TCP or UDP checksum was left to the hardware and is still to be made.
+        /// A sealed IPv4 frame whose TCP or UDP checksum was offloaded and is not computed yet.
         case uncheckedFrame = 4
     }
 
@@ -31,7 +31,7 @@ struct DatagramHeader: Hashable, Sendable {
 
     enum ReadError: Error, Hashable {
         case truncated
-        /// RFC 7348 in clear: never accepted.
+        /// Unencrypted VXLAN (RFC 7348), which is never accepted.
         case clearVXLAN
         case unknownVersion(UInt8)
         case malformed
@@ -75,7 +75,7 @@ public struct VXLANHeader: Hashable, Sendable {
     /// 24 bits.
     public let vni: UInt32
 
-    /// Nil above 24 bits.
+    /// Returns nil if the VNI exceeds 24 bits.
     public init?(vni: UInt32) {
         guard vni <= OverlayLimits.greatestVNI else { return nil }
         self.vni = vni
@@ -100,9 +100,9 @@ public struct VXLANHeader: Hashable, Sendable {
     }
 }
 
-/// Whether the TCP or UDP checksum inside a frame is there, or still to be made by whoever needs it.
+/// Whether the TCP or UDP checksum inside a frame is computed, or left to the receiving kernel.
 public enum InnerChecksum: Hashable, Sendable {
     case complete
-    /// The field's content means nothing; only IPv4 TCP and UDP frames are so.
+    /// The checksum field is meaningless. Only IPv4 TCP and UDP frames can be pending.
     case pending
 }

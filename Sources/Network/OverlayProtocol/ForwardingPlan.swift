@@ -3,14 +3,14 @@ import Primitives
 
 /// Where a frame from a TAP goes.
 public enum FrameDecision: Hashable, Sendable {
-    /// To the peer of this index, which holds until the next table update.
+    /// To the peer with this index, which is valid until the next table update.
     case forward(peer: Int)
-    /// This reply to a question for a MAC address goes back into the TAP.
+    /// Write this ARP or neighbour discovery reply back to the TAP.
     case reply([UInt8])
     case drop(DropReason)
 }
 
-/// The managers' tables, made ready for one look-up a frame. There is no learning and no flooding.
+/// The managers' tables, indexed for per-frame lookups. There is no learning and no flooding.
 struct ForwardingPlan: Sendable {
     enum Owner: Hashable, Sendable {
         case local
@@ -31,8 +31,8 @@ struct ForwardingPlan: Sendable {
 
         /// Whether an IPv4 frame is from an address of `owner` and from that address's own MAC.
         ///
-        /// One look-up: a host's MAC has the same owner. What a node translates on the ingress network carries the
-        /// node's own address there, which is an endpoint as well.
+        /// One lookup is enough, because a host's MAC has the same owner. Traffic that a node translates on the ingress
+        /// network has the node's own address there, which is an endpoint too.
         @inline(__always)
         func isSource(of frame: UnsafeRawBufferPointer, _ owner: Owner) -> Bool {
             let address = IPv4Address(value: frame.bigEndianUInt32(at: OverlayLimits.ipv4SourceOffset))
@@ -40,7 +40,7 @@ struct ForwardingPlan: Sendable {
             return host.owner == owner && host.mac.value == frame.macValue(at: 6)
         }
 
-        /// The same of an IPv6 frame, whose address follows from one of IPv4.
+        /// The same check for an IPv6 frame, whose source address is derived from an IPv4 address.
         func isIPv6Source(of frame: UnsafeRawBufferPointer, _ owner: Owner) -> Bool {
             guard let address = dualSubnet?.ipv4(of: IPv6Layout.source(of: frame)), let host = hosts[address] else {
                 return false
@@ -58,13 +58,13 @@ struct ForwardingPlan: Sendable {
     private static let multicastBit: UInt64 = 0x0100_0000_0000
 
     private var networks: [UInt32: NetworkPlan] = [:]
-    /// Endpoints left out because they contradict another one or name a node that is no peer.
+    /// Endpoints that were ignored because they conflict with another one or name an unknown node.
     private(set) var refusedEndpoints: UInt64 = 0
 
     init() {}
 
-    /// Of two endpoints with one MAC or one address in a network only the first in the order of node, MAC and address
-    /// is used: two owners of one source would let one peer speak for the other.
+    /// If two endpoints in a network share a MAC or an address, only the first by node, MAC and address is used. Two
+    /// owners of one source would let one peer impersonate the other.
     init(_ tables: OverlayTables, localNode: NodeID, peerIndex: [NodeID: Int]) {
         for network in tables.networks where network.vni <= OverlayLimits.greatestVNI {
             networks[network.vni] = NetworkPlan(
@@ -89,7 +89,7 @@ struct ForwardingPlan: Sendable {
         }
     }
 
-    /// What happens to a frame that came out of the TAP of `vni`; of IPv4 only its first 42 bytes are looked at.
+    /// Decides what to do with a frame from the TAP of `vni`. For IPv4, only the first 42 bytes are read.
     func decide(_ frame: UnsafeRawBufferPointer, vni: UInt32) -> FrameDecision {
         guard frame.count >= OverlayLimits.ethernetHeaderBytes else { return .drop(.malformed) }
         guard let network = networks[vni] else { return .drop(.unknownNetwork) }
@@ -134,7 +134,8 @@ struct ForwardingPlan: Sendable {
         return .reply(packet.reply(from: answer))
     }
 
-    /// Neighbour discovery (RFC 4861) with the table's answers: none of it crosses. Hosts on this node answer for themselves.
+    /// Answers neighbour discovery (RFC 4861) from the tables; it is never forwarded. Hosts on this node answer for
+    /// themselves.
     private func answerSolicitation(_ frame: UnsafeRawBufferPointer, _ network: NetworkPlan) -> FrameDecision {
         guard network.owners[frame.macValue(at: 6)] == .local else { return .drop(.foreignSource) }
         guard let question = Solicitation(frame), let address = network.dualSubnet?.ipv4(of: question.target),
@@ -143,7 +144,7 @@ struct ForwardingPlan: Sendable {
         return .reply(question.advertisement(of: host.mac))
     }
 
-    /// Nil when the peer may send this frame to this node, else why not.
+    /// Returns nil if the peer may send this frame to this node, else the reason to drop it.
     func admit(_ frame: UnsafeRawBufferPointer, vni: UInt32, from peer: Int) -> DropReason? {
         guard frame.count >= OverlayLimits.ethernetHeaderBytes else { return .malformed }
         guard let network = networks[vni] else { return .unknownNetwork }
@@ -162,7 +163,7 @@ struct ForwardingPlan: Sendable {
         switch type {
         case EtherType.ipv4: return nil
         case EtherType.ipv6 where network.dualSubnet != nil:
-            // Whoever could send it would speak for other hosts.
+            // Neighbour discovery would let a sender impersonate other hosts.
             let isDiscovery = IPv6Layout.isNeighbourDiscovery(frame) || IPv6Layout.mayHideDiscovery(frame)
             return isDiscovery ? .unsupportedEthertype : nil
         case EtherType.arp:

@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// What travels inside and around the two Noise messages.
+/// The payloads and framing of the two Noise messages.
 enum HandshakeMessage {
     /// Header, node id, ephemeral key, sealed static key, sealed payload; then the code of all these.
     static let initiationBytes =
@@ -34,14 +34,14 @@ enum HandshakeMessage {
         bytes.reduce(0) { $0 << 8 | UInt128($1) }
     }
 
-    /// A byte whose upper half says how many tracks there are beside the first. Nodes of before there were any send zeros, and look at
-    /// the lower half of an initiation's alone. They are never answered with more than one.
+    /// Packs the number of additional tracks into the upper four bits. Nodes without track support send zeros there and
+    /// read only the lower bits of an initiation. Responses to them never have more than one track.
     private static func byte(_ lower: UInt8, tracks: Int) -> UInt8 { lower | UInt8(tracks - 1) << 4 }
 
     struct Initiation {
         /// A bit for each cipher that the initiator can use.
         var offer: UInt8
-        /// That the initiator has.
+        /// The number of tracks that the initiator has.
         var tracks: Int
 
         var encoded: [UInt8] {
@@ -74,7 +74,7 @@ enum HandshakeMessage {
 
     struct Response {
         var suite: CipherSuite
-        /// That both nodes have.
+        /// The number of tracks that both nodes have.
         var tracks: Int
         var keyID: UInt32
 

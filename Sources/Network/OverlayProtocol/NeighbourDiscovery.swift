@@ -1,11 +1,12 @@
 import Primitives
 
-/// What of an IPv6 frame is looked at; it has at least ``OverlayLimits/ipv6FrameBytes``.
+/// Reads the relevant fields of an IPv6 frame, which must have at least ``OverlayLimits/ipv6FrameBytes``.
 enum IPv6Layout {
     static let icmp: UInt8 = 58
     /// Router solicitation, router advertisement, neighbour solicitation and advertisement, redirect.
     private static let discovery: ClosedRange<UInt8> = 133...137
-    /// Hop-by-hop options, routing, destination options. A fragment cannot hide it: the kernel ignores such (RFC 6980).
+    /// Extension headers that could hide neighbour discovery: hop-by-hop options, routing, destination options. A
+    /// fragment header cannot, because the kernel ignores fragmented discovery (RFC 6980).
     private static let extensions: Set<UInt8> = [0, 43, 60]
 
     static func source(of frame: UnsafeRawBufferPointer) -> IPv6Address { address(frame, at: 22) }
@@ -14,7 +15,7 @@ enum IPv6Layout {
         IPv6Address(high: frame.bigEndianUInt64(at: offset), low: frame.bigEndianUInt64(at: offset + 8))
     }
 
-    /// What comes behind the IPv6 header.
+    /// The Next Header field.
     private static func next(_ frame: UnsafeRawBufferPointer) -> UInt8 { frame[20] }
 
     static func isNeighbourDiscovery(_ frame: UnsafeRawBufferPointer) -> Bool {
@@ -25,7 +26,7 @@ enum IPv6Layout {
     static func mayHideDiscovery(_ frame: UnsafeRawBufferPointer) -> Bool { extensions.contains(next(frame)) }
 }
 
-/// Which MAC an IPv6 address has, as a host asks for it (RFC 4861 section 4.3).
+/// A neighbour solicitation, which asks for the MAC of an IPv6 address (RFC 4861 section 4.3).
 struct Solicitation {
     private static let kind: UInt8 = 135
     private static let answer: UInt8 = 136
@@ -35,7 +36,8 @@ struct Solicitation {
     private let asker: IPv6Address
     let target: IPv6Address
 
-    /// nil for other frames, and for one from no address: nobody but its own host may have it (RFC 4862 section 5.4).
+    /// Returns nil for other frames, and for duplicate address detection (unspecified source, RFC 4862 section 5.4),
+    /// because no other host may have that address.
     init?(_ frame: UnsafeRawBufferPointer) {
         let start = OverlayLimits.ipv6FrameBytes
         guard frame.count >= start + OverlayLimits.solicitationBytes, frame[start] == Solicitation.kind,
@@ -47,9 +49,9 @@ struct Solicitation {
         if asker == IPv6Address(high: 0, low: 0) { return nil }
     }
 
-    /// That the target has this MAC.
+    /// The neighbour advertisement that gives `mac` as the target's.
     func advertisement(of mac: MACAddress) -> [UInt8] {
-        // Solicited, and to be believed instead of what was known.
+        // The Solicited and Override flags.
         let flags: [UInt8] = [0x60, 0, 0, 0]
         let targetsMAC: [UInt8] = [2, 1] + mac.bytes
         var message: [UInt8] = [Solicitation.answer, 0, 0, 0] + flags + target.bytes + targetsMAC
@@ -75,7 +77,7 @@ struct Solicitation {
 
 /// RFC 1071.
 enum InternetChecksum {
-    /// - Parameter bytes: an even number.
+    /// - Parameter bytes: must have an even length.
     static func of(_ bytes: [UInt8]) -> UInt16 {
         var sum: UInt32 = 0
         for index in stride(from: 0, to: bytes.count, by: 2) {

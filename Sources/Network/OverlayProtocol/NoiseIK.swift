@@ -1,32 +1,32 @@
 import CSodium
 import Sealing
 
-/// Why a handshake message was refused.
+/// Why a handshake message was rejected.
 public enum HandshakeError: Error, Hashable, Sendable {
     case wrongLength
     /// X25519 gave all zeroes: the other side's key is of small order (RFC 7748 section 6.1).
     case badKeyAgreement
-    /// Not sealed with the keys, prologue or order that this side has.
+    /// The message was sealed with other keys, another prologue or in another order.
     case authenticationFailed
-    /// Payload of a version, cipher or form that this side does not know.
+    /// The payload has an unknown version, cipher or format.
     case unknownPayload
     case cryptographyUnavailable
 }
 
 /// `Noise_IK_25519_ChaChaPoly_SHA256` (Noise Protocol Framework, revision 34): `-> e, es, s, ss; <- e, ee, se`.
 ///
-/// Each step is a value made only by the step before, so messages cannot come out of order.
+/// Each step's value can only be created by the previous step, so messages cannot be processed out of order.
 enum NoiseIK {
-    /// What both sides share at the end: one key a direction.
+    /// The result of a handshake: one key per direction.
     struct TransportKeys {
         let initiatorToResponder: SecretBytes
         let responderToInitiator: SecretBytes
-        /// For the keys of further tracks. Neither of the two above follows from it, nor it from them.
+        /// The root for the keys of further tracks. It cannot be derived from the two keys above, nor they from it.
         let trackRoot: SecretBytes
         let handshakeHash: [UInt8]
     }
 
-    /// The initiator after its message.
+    /// The initiator's state after sending its message.
     struct AwaitingResponse: Sendable {
         fileprivate let symmetric: SymmetricState
         fileprivate let local: KeyPair
@@ -36,7 +36,7 @@ enum NoiseIK {
         var handshakeHash: [UInt8] { symmetric.hash }
     }
 
-    /// The responder after the initiator's message, which is authentic.
+    /// The responder's state after authenticating the initiator's message.
     struct Received {
         let remoteStatic: PublicKey
         let payload: [UInt8]
@@ -113,7 +113,7 @@ extension NoiseIK.AwaitingResponse {
 
 /// The SymmetricState of the Noise specification, section 5.2.
 private struct SymmetricState: Sendable {
-    /// 32 bytes long, as a SHA-256 hash is, so it is the first hash itself.
+    /// The name is 32 bytes long, like a SHA-256 hash, so it is used directly as the initial hash.
     private static let protocolName = Array("Noise_IK_25519_ChaChaPoly_SHA256".utf8)
 
     private(set) var hash: [UInt8]

@@ -1,9 +1,9 @@
 import ClusterModel
 public import Primitives
 
-/// Asks peers for a sign of life. Every version gives it.
+/// Liveness probes of peers. Nodes of every version answer them.
 extension OverlayInstance {
-    /// Sends the call; track 0 alone does so.
+    /// Sends a probe. Only track 0 does this.
     public mutating func call(_ call: PeerCall, now: Instant) {
         guard let peer = indexByNode[call.node] else { return }
         let request = peers[peer].sessions.current?.canSend(at: now) == true ? echoRequest(to: call.node) : nil
@@ -13,7 +13,8 @@ extension OverlayInstance {
         needsTick = true
     }
 
-    /// For the peer's kernel; this node's ignores the answer. Nil where one of them has no address of its own.
+    /// An echo request for the peer's kernel; this node's kernel ignores the reply. Nil if either node has no ingress
+    /// address.
     private func echoRequest(to node: NodeID) -> (frame: [UInt8], vni: UInt32)? {
         guard let nodeAddresses, let own = nodeAddresses.addresses[identity.node],
             let other = nodeAddresses.addresses[node]

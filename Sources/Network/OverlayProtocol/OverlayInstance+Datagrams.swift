@@ -2,7 +2,7 @@ public import Primitives
 
 /// From the UDP socket to the TAPs.
 extension OverlayInstance {
-    /// Opens a datagram where it lies. After `.nothing` its content is undefined.
+    /// Decrypts a datagram in place. If the result is `.nothing`, its content is undefined.
     public mutating func open(_ datagram: UnsafeMutableRawBufferPointer, now: Instant) -> OpenedDatagram {
         let header: DatagramHeader
         do {
@@ -70,7 +70,7 @@ extension OverlayInstance {
         releaseQueue(peer: peer, now: now)
     }
 
-    /// One datagram from the UDP socket, by value. `wall` is the node's wall clock.
+    /// Handles a copy of one datagram from the UDP socket. `wall` is the node's wall clock.
     public mutating func onDatagram(
         _ bytes: [UInt8], now: Instant, wall: Timestamp, using random: inout some RandomNumberGenerator
     ) -> [OverlayDirective] {
@@ -85,7 +85,7 @@ extension OverlayInstance {
         return takeDirectives()
     }
 
-    /// Key ids that the peer had and has no more lead nowhere.
+    /// Removes the peer's retired key ids from the index.
     mutating func forgetKeyIDs(_ former: [UInt32], notIn peer: Int) {
         let present = peers[peer].keyIDs
         for keyID in former where !present.contains(keyID) { indexByKeyID[keyID] = nil }

@@ -20,10 +20,11 @@ extension OverlayInstance {
         counters.drop(reason, UInt64(count))
     }
 
-    /// Makes the datagram for a frame that lies at `datagram[24 ..< 24 + frameLength]`; 16 bytes of room follow it.
+    /// Builds the datagram in place for the frame at `datagram[24 ..< 24 + frameLength]`, which must be followed by 16
+    /// bytes of room.
     ///
-    /// Returns the datagram's length. Nil: there is no session; the frame was copied into the peer's queue or dropped,
-    /// and nothing in `datagram` may be sent.
+    /// Returns the datagram's length, or nil if there is no session. The frame was then queued or dropped, and nothing
+    /// in `datagram` may be sent.
     public mutating func seal(
         _ datagram: UnsafeMutableRawBufferPointer, frameLength: Int, vni: UInt32, checksum: InnerChecksum,
         to peer: Int, now: Instant
@@ -56,7 +57,7 @@ extension OverlayInstance {
         return length
     }
 
-    /// One frame from the TAP of `vni`, by value.
+    /// Handles a copy of one frame from the TAP of `vni`.
     public mutating func onFrame(
         _ frame: [UInt8], vni: UInt32, checksum: InnerChecksum = .complete, now: Instant
     ) -> [OverlayDirective] {
@@ -81,14 +82,14 @@ extension OverlayInstance {
         _ frame: [UInt8], vni: UInt32, checksum: InnerChecksum, peer: Int, now: Instant
     ) {
         guard track == 0 else {
-            // Whoever asks for the sealing track first does not come here.
+            // Unreachable for callers that use `sealingTrack` first.
             counters.drop(.noSession)
             return
         }
         let isCalled =
             switch peers[peer].handshake {
             case .idle: false
-            // A new peer's turn, for which a frame does not wait.
+            // A frame does not wait for a new peer's random handshake delay.
             case .due(let time): time <= now
             case .awaiting: true
             }
@@ -100,7 +101,7 @@ extension OverlayInstance {
         if !peers[peer].queue.append(entry) { counters.drop(.queueFull) }
     }
 
-    /// Sends what waited for the session that now exists.
+    /// Sends the frames that were queued for the new session.
     mutating func releaseQueue(peer: Int, now: Instant) {
         let stale = peers[peer].queue.dropStale(at: now)
         if stale > 0 { counters.drop(.noSession, UInt64(stale)) }
@@ -109,7 +110,7 @@ extension OverlayInstance {
         }
     }
 
-    /// An empty sealed datagram: proves to the peer that this node is there and has the keys.
+    /// Sends an empty sealed datagram, which proves to the peer that this node is alive and has the keys.
     mutating func sendKeepalive(peer: Int, now: Instant) {
         var datagram = [UInt8](repeating: 0, count: OverlayLimits.headerBytes + OverlayLimits.tagBytes)
         let sealed = datagram.withUnsafeMutableBytes { peers[peer].sessions.seal($0, kind: .frame, now: now) }

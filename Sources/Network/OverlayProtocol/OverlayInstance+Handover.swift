@@ -1,11 +1,11 @@
 import Primitives
 
-/// From one process to the next, without new handshakes.
+/// Hands sessions from one process to the next without new handshakes.
 extension OverlayInstance {
-    /// Gives all sessions away, for ``init(identity:aes:track:of:inheriting:)`` in another process. This instance seals and opens nothing from
-    /// then on, whatever it is told: a key's counters are its successor's now.
+    /// Exports all sessions for ``init(identity:aes:track:of:inheriting:)`` in another process. This instance never
+    /// seals or opens anything again, because the keys' counters now belong to its successor.
     ///
-    /// Handshakes under way are not part of it, nor frames that wait for one: both are repeated.
+    /// Handshakes in progress and their queued frames are not exported; both are retransmitted.
     public mutating func handOver() -> [PeerHandover] {
         defer {
             hasHandedOver = true
@@ -14,13 +14,13 @@ extension OverlayInstance {
             indexByKeyID = [:]
             plan = ForwardingPlan()
         }
-        // Where a peer is about to have fewer tracks, its session on this one is over.
+        // Skip the session if the peer is about to have too few tracks to use this one.
         return peers.filter { !$0.sessions.keyIDs.isEmpty && track < $0.tracks }.map {
             PeerHandover($0, track: track, ownTimestamp: lastTimestamp)
         }
     }
 
-    /// A peer that the tables name for the first time: called soon, unless there is a session of the former process with it.
+    /// The state for a peer that is new in the tables. A handshake is scheduled unless a session was inherited.
     mutating func admit(
         _ peer: OverlayPeer, now: Instant, using random: inout some RandomNumberGenerator
     ) -> PeerState {
@@ -32,7 +32,7 @@ extension OverlayInstance {
             state.sessions = SessionSet(former, aes: aes, now: now)
         }
         guard state.sessions.current == nil else {
-            // What has come in last may have had no answer yet.
+            // The last data received by the old process may still be unanswered.
             state.owesKeepaliveSince = now
             return state
         }

@@ -2,7 +2,7 @@ import ClusterModel
 public import Primitives
 
 extension OverlayInstance {
-    /// A datagram that `open` called a handshake; it must be unchanged.
+    /// Handles a datagram for which `open` returned `.handshake`. The bytes must be unchanged.
     public mutating func onHandshake(
         _ bytes: [UInt8], now: Instant, using random: inout some RandomNumberGenerator
     ) {
@@ -23,7 +23,7 @@ extension OverlayInstance {
 
     // MARK: Initiator
 
-    /// Sends a first or further initiation; an unanswered one before it is forgotten with its keys.
+    /// Sends an initiation or a retry. An earlier unanswered one is discarded with its keys.
     mutating func initiate(
         peer: Int, now: Instant, wall: Timestamp, using random: inout some RandomNumberGenerator
     ) {
@@ -89,7 +89,7 @@ extension OverlayInstance {
         if directives.count == sent { sendKeepalive(peer: peer, now: now) }
     }
 
-    /// New keys: this track's session, and the others'.
+    /// Installs new keys for this track, and distributes them to the other tracks.
     private mutating func take(_ agreed: AgreedKeys, peer: Int, now: Instant) throws(HandshakeError) {
         guard let session = TransportSession(agreed, track: track, aes: aes) else { throw .cryptographyUnavailable }
         install(session, peer: peer, now: now)
@@ -99,10 +99,11 @@ extension OverlayInstance {
 
     // MARK: Responder
 
-    /// The peer that an initiation names, when it is worth the key agreements that opening it costs.
+    /// The peer that an initiation names, or nil if the initiation is not worth the key agreements needed to decrypt
+    /// it.
     ///
-    /// What is checked here is cheap, and in this order: what no member has made or what is old takes nothing from a
-    /// limit, and what a member forges takes from the limit of the peer that it names alone.
+    /// The checks are cheap, and their order matters: an outsider's or a replayed initiation uses up no rate limit, and
+    /// a member's forgery only that of the peer that it names.
     private mutating func admittedPeer(_ bytes: [UInt8], timestamp: Int64, now: Instant) -> Int? {
         guard ownCode.isValid(bytes) else {
             counters.drop(.handshakeCodeInvalid)
@@ -125,8 +126,9 @@ extension OverlayInstance {
         return peer
     }
 
-    /// Who has lost its keys and whose clock has gone back calls in vain until that time is over: it is called instead. Somebody who
-    /// repeats what it has seen gets no more than a handshake from that, now and then, of a peer that is silent.
+    /// Initiates a handshake with a silent peer whose initiations are too old. If it has lost its keys and its clock
+    /// has gone back, they would be rejected until the clock catches up. A replay attacker gains only an occasional
+    /// handshake with a silent peer.
     private mutating func callBack(peer: Int, now: Instant) {
         let last = [peers[peer].lastReceivedAt, peers[peer].lastInitiationAt].compactMap { $0 }.max()
         let isSilent = last.map { now >= $0 + OverlayLimits.keepaliveTime } ?? true
@@ -148,7 +150,7 @@ extension OverlayInstance {
             prologue: prologue, local: identity.keys, message: Array(bytes[32...].dropLast(OverlayLimits.codeBytes)))
         guard received.remoteStatic == peers[peer].publicKey else { throw .authenticationFailed }
         let initiation = try HandshakeMessage.Initiation(received.payload)
-        // The header is part of the prologue, so this too is proven by now.
+        // The header is part of the prologue, so the timestamp is authenticated by now.
         peers[peer].greatestTimestamp = timestamp
         if let last = peers[peer].lastInitiationAt, now < last + OverlayLimits.handshakeSpacing {
             counters.drop(.handshakeRateLimited)
@@ -189,7 +191,7 @@ extension OverlayInstance {
         }
     }
 
-    /// Doubled each time up to a limit, then spread by a quarter either way so that two nodes do not stay in step.
+    /// Exponential backoff up to a limit, with ±25 % jitter so that two nodes do not stay in step.
     static func retryDelay(attempt: Int, using random: inout some RandomNumberGenerator) -> Duration {
         let doublings = min(max(attempt - 1, 0), 16)
         let base = min(OverlayLimits.firstRetryTime * (1 << doublings), OverlayLimits.greatestRetryTime)

@@ -1,10 +1,10 @@
 public import Primitives
 
 extension OverlayInstance {
-    /// Time has passed: handshakes are started and repeated, keepalives sent, old keys wiped, old frames dropped.
+    /// Starts and retries handshakes, sends keepalives, wipes expired keys and drops stale frames.
     ///
-    /// Call it every `OverlayLimits.tickTime`, and soon when `needsTick` is set. `wall` is the node's wall clock; of
-    /// this node's initiations a later one always has the later time.
+    /// Call it every `OverlayLimits.tickTime`, and soon when `needsTick` is set. `wall` is the node's wall clock;
+    /// initiation timestamps increase even if it goes back.
     public mutating func onTick(
         now: Instant, wall: Timestamp, using random: inout some RandomNumberGenerator
     ) -> [OverlayDirective] {
@@ -29,7 +29,7 @@ extension OverlayInstance {
         }
     }
 
-    /// Has track 0 make the handshake. It is asked again at the next tick for as long as there are no new keys.
+    /// Asks track 0 for a handshake. The request is repeated on each tick until there are new keys.
     private mutating func call(peer: Int) {
         peers[peer].handshake = .idle
         guard let keyID = peers[peer].sessions.current?.localKeyID else { return }
@@ -56,7 +56,7 @@ extension OverlayInstance {
         sendKeepalive(peer: peer, now: now)
     }
 
-    /// A successor for a session that is used and old, or whose peer has fallen silent.
+    /// Schedules a handshake if frames are queued, a session in use is old, or the peer has fallen silent.
     private mutating func scheduleHandshake(peer: Int, now: Instant) {
         guard case .idle = peers[peer].handshake else { return }
         if !peers[peer].queue.entries.isEmpty {

@@ -1,14 +1,14 @@
 import ClusterModel
 public import Primitives
 
-/// What the instances of one node tell each other of a peer. Track 0 makes all handshakes, and the others have their keys from it.
+/// A message about a peer between the instances of one node. Track 0 performs all handshakes and distributes the keys.
 public struct TrackMessage: Sendable {
     enum Content: Sendable {
         /// From track 0: there are new keys.
         case agreed(AgreedKeys)
-        /// The peer has used the keys of this id.
+        /// The peer has used the keys with this id.
         case confirmed(UInt32)
-        /// To track 0: new keys are due after those of this id.
+        /// To track 0: the keys with this id need to be replaced.
         case call(UInt32)
     }
 
@@ -17,29 +17,31 @@ public struct TrackMessage: Sendable {
     let content: Content
 }
 
-/// A node whose packets several threads carry has an instance for each, on a track of its own: keys, counters and replay windows are
-/// shared by no two of them. They know the same tables.
+/// A node with several data path threads has one instance per thread, each on its own track. They have the same tables,
+/// but share no keys, counters or replay windows.
 extension OverlayInstance {
-    /// Which of a node's tracks a datagram is on; nil where it says nothing of it.
+    /// The track of a datagram, or nil if it is too short or has another version.
     public static func track(of datagram: UnsafeRawBufferPointer) -> Int? {
         datagram.count > OverlayLimits.trackOffset && datagram[0] == DatagramHeader.version
             ? Int(datagram[OverlayLimits.trackOffset]) : nil
     }
 
-    /// The track whose instance seals what goes to a peer now: this one where it has a session. Else one that the peer has too, and at the
-    /// end track 0, where frames wait for a handshake.
+    /// The track that seals packets for a peer: this one if it has a session, else one that the peer also has, and
+    /// finally track 0, where frames wait for a handshake.
     public func sealingTrack(ofPeer peer: Int, now: Instant) -> Int {
         if track == 0 || peers[peer].sessions.current?.canSend(at: now) == true { return track }
         return track < peers[peer].tracks ? 0 : track % peers[peer].tracks
     }
 
-    /// What the others have to hear, before anything that is sent from now on: those of track 0 all others, those of another track 0.
+    /// Takes the messages for other tracks, which must be delivered before any further datagram is sent. Those of track
+    /// 0 go to all others; all other messages go to track 0.
     public mutating func takeMessages() -> [TrackMessage] {
         defer { messages.removeAll(keepingCapacity: true) }
         return messages
     }
 
-    /// A message from another instance of this node, in the order in which that made them.
+    /// Handles a message from another instance of this node. Messages must arrive in the order in which they were
+    /// created.
     public mutating func onMessage(_ message: TrackMessage, now: Instant) {
         // The tables may have changed since.
         guard let peer = indexByNode[message.node], peers[peer].publicKey == message.publicKey else { return }
@@ -52,7 +54,7 @@ extension OverlayInstance {
                 forgetSessions(peer: peer)
             }
         case .call(let keyID):
-            // Another track may have asked for the same.
+            // Another track may have requested the same handshake.
             guard track == 0, case .idle = peers[peer].handshake,
                 let slot = peers[peer].sessions.slot(of: keyID), slot != .previous
             else { return }
@@ -68,14 +70,15 @@ extension OverlayInstance {
     private mutating func adopt(_ agreed: AgreedKeys, peer: Int, now: Instant) {
         peers[peer].tracks = agreed.tracks
         guard track < agreed.tracks, let session = TransportSession(agreed, track: track, aes: aes) else {
-            // The peer's process has fewer than its former one. As the initiator it has yet to prove that it is the peer.
+            // The peer's new process has fewer tracks. If the peer initiated, keep the sessions until it has proved its
+            // identity.
             if agreed.role == .initiator { forgetSessions(peer: peer) }
             return
         }
         install(session, peer: peer, now: now)
     }
 
-    /// A session that a handshake has just made.
+    /// Installs the session from a completed handshake.
     mutating func install(_ session: TransportSession, peer: Int, now: Instant) {
         let former = peers[peer].keyIDs
         switch session.role {

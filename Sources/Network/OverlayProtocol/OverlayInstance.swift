@@ -1,15 +1,15 @@
 public import ClusterModel
 public import Primitives
 
-/// What the overlay asks its shell to do.
+/// An effect that the overlay asks its shell for.
 public enum OverlayDirective: Hashable, Sendable {
     case sendDatagram([UInt8], to: UnderlayEndpoint)
     case writeFrame([UInt8], vni: UInt32, checksum: InnerChecksum)
 }
 
-/// What a datagram was.
+/// The result of opening a datagram.
 public enum OpenedDatagram: Hashable, Sendable {
-    /// The frame lies in the datagram's own memory, at these bytes, in clear.
+    /// The decrypted frame is at this range of the datagram's own memory.
     case frame(Range<Int>, vni: UInt32, checksum: InnerChecksum)
     /// For `onHandshake`.
     case handshake
@@ -19,14 +19,14 @@ public enum OpenedDatagram: Hashable, Sendable {
 
 /// The encrypted overlay of one node: handshakes, sessions and forwarding, without any I/O.
 ///
-/// There are two ways in. The `on…` methods take an event and return directives; they copy, and serve tests and rare
-/// events. For every packet there are `decide`, `seal` and `open`, which work in the caller's memory; what these cause
-/// beside their result (queued frames released, a handshake wanted) is fetched by `takeDirectives` and, where
-/// `needsTick` says so, `onTick` after a batch.
+/// There are two interfaces. The `on…` methods take an event and return directives; they copy, and are for tests and
+/// rare events. The per-packet methods `decide`, `seal` and `open` work in the caller's memory. After a batch, fetch
+/// their side effects (released frames, needed handshakes) with `takeDirectives`, and call `onTick` if `needsTick` is
+/// set.
 ///
 /// It fails closed: without a session that both nodes have agreed on, a frame waits within limits and is then dropped.
 public struct OverlayInstance: Sendable {
-    /// Who this node is.
+    /// This node's identity and keys.
     public struct Identity: Sendable {
         public var cluster: ClusterID
         public var node: NodeID
@@ -43,23 +43,23 @@ public struct OverlayInstance: Sendable {
     }
 
     let identity: Identity
-    /// Nil: AES-256-GCM is neither offered nor accepted.
+    /// If nil, AES-256-GCM is neither offered nor accepted.
     let aes: AESEngine?
-    /// This instance's, of all that the node has.
+    /// This instance's track, out of the node's `tracks`.
     public let track: Int
     let tracks: Int
-    /// Of the initiations that come in.
+    /// Verifies the code of incoming initiations.
     let ownCode: HandshakeCode
     var peers: [PeerState] = []
     var indexByNode: [NodeID: Int] = [:]
     var indexByKeyID: [UInt32: Int] = [:]
     var plan = ForwardingPlan()
     var nodeAddresses: NodeAddresses?
-    /// Of this node's newest initiation: the next is later, whatever the wall clock does.
+    /// The timestamp of this node's newest initiation. The next one is greater, even if the wall clock goes back.
     var lastTimestamp = Int64.min
     var directives: [OverlayDirective] = []
     var messages: [TrackMessage] = []
-    /// Sessions of a former process, until the tables have named their peers.
+    /// Sessions from an earlier process, held until the tables name their peers.
     var inherited: [NodeID: PeerHandover] = [:]
     var hasHandedOver = false
 
@@ -68,9 +68,9 @@ public struct OverlayInstance: Sendable {
     public internal(set) var needsTick = false
 
     /// - Parameters:
-    ///   - aes: what does AES-256-GCM; nil where the processor has no instructions for it.
-    ///   - track: of `tracks`; no two instances of a node have the same.
-    ///   - sessions: of the process before this one, which has none of them any more. Those of this track are taken.
+    ///   - aes: the AES-256-GCM implementation; nil if the CPU has no AES instructions.
+    ///   - track: this instance's index among `tracks`, unique within the node.
+    ///   - sessions: sessions that the previous process has given up. Only those of this track are used.
     public init(
         identity: Identity, aes: AESEngine? = .sodium, track: Int = 0, of tracks: Int = 1,
         inheriting sessions: [PeerHandover] = []
@@ -83,16 +83,17 @@ public struct OverlayInstance: Sendable {
         ownCode = HandshakeCode(cluster: identity.cluster, responder: identity.keys.publicKey)
         for peer in sessions {
             lastTimestamp = max(lastTimestamp, peer.ownTimestamp)
-            // With more tracks than there are now, the peer would send on some that nobody serves: it gets new keys.
+            // If the session had more tracks than exist now, the peer would send on unserved ones, so negotiate new
+            // keys.
             if peer.track == track, peer.tracks <= tracks { inherited[peer.node] = peer }
         }
     }
 
     // MARK: Tables
 
-    /// Replaces the tables. Sessions of a peer live on unless its key has changed or it is gone.
+    /// Replaces the tables. A peer keeps its sessions unless its key has changed or it was removed.
     ///
-    /// Peer indexes from before are void afterwards.
+    /// This invalidates all earlier peer indexes.
     public mutating func onTables(
         _ tables: OverlayTables, now: Instant, using random: inout some RandomNumberGenerator
     ) {
@@ -123,7 +124,7 @@ public struct OverlayInstance: Sendable {
 
     public var peerCount: Int { peers.count }
 
-    /// What the shell has to do since the last call.
+    /// Takes the directives that have accumulated since the last call.
     public mutating func takeDirectives() -> [OverlayDirective] {
         defer { directives.removeAll(keepingCapacity: true) }
         return directives
@@ -139,7 +140,7 @@ public struct OverlayInstance: Sendable {
 
     mutating func rebuildKeyIDs() { indexByKeyID = rebuiltKeyIDs() }
 
-    /// What is known of each peer, in the order of node ids.
+    /// The status of each peer, ordered by node id.
     public func peerStatuses() -> [OverlayPeerStatus] {
         peers.map { peer in
             var status = OverlayPeerStatus(
@@ -159,13 +160,14 @@ public struct OverlayInstance: Sendable {
 public struct OverlayPeerStatus: Hashable, Sendable {
     public var node: NodeID
     public var endpoint: UnderlayEndpoint
-    /// When the session that is sent with was made; nil without one.
+    /// When the current sending session was created; nil if there is none.
     public var sessionSince: Instant?
     public var suite: CipherSuite?
     public var queuedFrames: Int
-    /// Data or a handshake.
+    /// When data or a handshake was last received.
     public var heardAt: Instant?
     public var sentAt: Instant?
-    /// The first datagram that was sent after the last one that came in; the first call for keys where there are none.
+    /// When the first datagram after the last received one was sent. Without a session, the time of the first handshake
+    /// attempt.
     public var unansweredSince: Instant?
 }

@@ -36,14 +36,14 @@ public struct OverlayPeer: Hashable, Sendable {
     }
 }
 
-/// A network of which this node runs a task.
+/// A network in which this node runs a task.
 public struct OverlayNetwork: Hashable, Sendable {
     /// 24 bits.
     public var vni: UInt32
     public var gateway: IPv4Address
-    /// This node's own; every node has the same gateway address and another MAC.
+    /// This node's gateway MAC. All nodes share the gateway address, but each has its own MAC.
     public var gatewayMAC: MACAddress
-    /// Of endpoints that have addresses of IPv6, too.
+    /// Set if the network has IPv6.
     public var dualSubnet: DualSubnet?
 
     public init(vni: UInt32, gateway: IPv4Address, gatewayMAC: MACAddress, dualSubnet: DualSubnet? = nil) {
@@ -69,10 +69,10 @@ public struct OverlayEndpoint: Hashable, Sendable {
     }
 }
 
-/// Where the kernels of nodes answer themselves: on the ingress network.
+/// The nodes' own addresses on the ingress network, at which their kernels respond.
 public struct NodeAddresses: Hashable, Sendable {
     public var vni: UInt32
-    /// They are among the network's endpoints.
+    /// These addresses are also among the network's endpoints.
     public var addresses: [NodeID: IPv4Address]
 
     public init(vni: UInt32, _ addresses: [NodeID: IPv4Address]) {
@@ -81,14 +81,14 @@ public struct NodeAddresses: Hashable, Sendable {
     }
 }
 
-/// Everything the managers say that the overlay of one node has to know; the order of the lists means nothing.
+/// The managers' data that one node's overlay needs. The order of the lists is irrelevant.
 public struct OverlayTables: Hashable, Sendable {
-    /// Without this node itself.
+    /// Excludes this node.
     public var peers: [OverlayPeer]
     public var networks: [OverlayNetwork]
-    /// Of all nodes, this one included.
+    /// The endpoints of all nodes, including this one.
     public var endpoints: [OverlayEndpoint]
-    /// Nil where nodes have none.
+    /// Nil if the nodes have no ingress addresses.
     public var nodeAddresses: NodeAddresses?
 
     public init(

@@ -1,27 +1,27 @@
 import ClusterModel
 import Primitives
 
-/// What this node keeps about one peer.
+/// This node's state for one peer.
 struct PeerState: Sendable {
     let node: NodeID
     let publicKey: PublicKey
     var endpoint: UnderlayEndpoint
     var sessions = SessionSet()
-    /// That both nodes have, by the last handshake.
+    /// The number of tracks that both nodes have, as of the last handshake.
     var tracks = 1
     var handshake = HandshakeProgress.idle
-    /// Of the newest initiation that this peer has sent; older ones are replays.
+    /// The timestamp of this peer's newest initiation. Older ones are replays.
     var greatestTimestamp = Int64.min
-    /// Of initiations that name this peer, proven or not.
+    /// Rate limit for initiations that name this peer, authenticated or not.
     var answerLimit = TokenBucket(
         perSecond: OverlayLimits.handshakesPerSecond, burst: OverlayLimits.handshakeBurst)
-    /// Of one that was proven to be this peer's.
+    /// When the last authenticated initiation arrived.
     var lastInitiationAt: Instant?
     var lastReceivedAt: Instant?
-    /// The first datagram sent after the last one that came in.
+    /// When the first datagram after the last received one was sent.
     var unansweredSince: Instant?
     var lastSentAt: Instant?
-    /// Data came in then, and nothing has gone out since.
+    /// When data was received, if nothing has been sent since.
     var owesKeepaliveSince: Instant?
     var hasSentData = false
     var queue = FrameQueue()
@@ -41,12 +41,12 @@ struct PeerState: Sendable {
 
 enum HandshakeProgress: Sendable {
     case idle
-    /// A call is to be made then: the first attempt.
+    /// The first initiation is due at this time.
     case due(Instant)
     case awaiting(PendingInitiation)
 }
 
-/// A message that this node has sent and that was not answered yet.
+/// An initiation that this node has sent and that is not answered yet.
 struct PendingInitiation: Sendable {
     var noise: NoiseIK.AwaitingResponse
     var keyID: UInt32
@@ -68,7 +68,7 @@ struct FrameQueue: Sendable {
     private(set) var entries: [Entry] = []
     private var byteCount = 0
 
-    /// False when the limit is reached; the frame is not kept then.
+    /// Returns false and drops the frame if the queue is full.
     mutating func append(_ entry: Entry) -> Bool {
         guard entries.count < OverlayLimits.queuedFramesPerPeer,
             byteCount + entry.bytes.count <= OverlayLimits.queuedBytesPerPeer
@@ -83,7 +83,7 @@ struct FrameQueue: Sendable {
         return entries
     }
 
-    /// Drops what has waited too long and says how much that was.
+    /// Drops the frames that have waited too long, and returns their number.
     mutating func dropStale(at now: Instant) -> Int {
         let stale = entries.prefix { now >= $0.queuedAt + OverlayLimits.queuedFrameTime }.count
         guard stale > 0 else { return 0 }
@@ -93,7 +93,7 @@ struct FrameQueue: Sendable {
     }
 }
 
-/// At most so many a second, with a burst.
+/// Limits a rate to `perSecond`, allowing a burst.
 struct TokenBucket: Sendable {
     private let perSecond: UInt64
     private let burst: UInt64

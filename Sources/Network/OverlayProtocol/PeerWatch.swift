@@ -1,10 +1,10 @@
 public import ClusterModel
 public import Primitives
 
-/// A sign of life that is to be asked for.
+/// A liveness probe to send to a peer.
 public struct PeerCall: Hashable, Sendable {
     public var node: NodeID
-    /// The peer may have lost its keys.
+    /// Whether to start a handshake too, because the peer may have lost its keys.
     public var needsKeys: Bool
 
     public init(_ node: NodeID, needsKeys: Bool) {
@@ -12,19 +12,19 @@ public struct PeerCall: Hashable, Sendable {
     }
 }
 
-/// Finds peers that have fallen silent, within a second and long before the managers miss them.
+/// Detects silent peers within a second, long before the managers do.
 ///
-/// That nothing came back says little: the last packet of a connection has no answer, and syslog has none at all. So the peer is called,
-/// and it is silent if it does not answer that either. Anything that comes from it ends this.
+/// A missing reply proves little: the last packet of a connection gets none, and syslog never does. So the peer is
+/// probed, and counts as silent if it does not answer the probe either. Any datagram from it ends that state.
 public struct PeerWatch: Sendable {
     private enum State {
         case called(at: Instant, deadline: Instant)
-        /// Not called again before then.
+        /// The peer is not probed again before this time.
         case answered(until: Instant)
         case silent(since: Instant, calledAt: Instant)
     }
 
-    /// Signs of life of one peer, on all tracks together.
+    /// The traffic timestamps of one peer, across all tracks.
     private struct Signs {
         var heardAt = Instant(nanoseconds: 0)
         var sentAt = Instant(nanoseconds: 0)
@@ -42,7 +42,7 @@ public struct PeerWatch: Sendable {
         var quietSince: Instant { max(unansweredSince, heardAt) }
     }
 
-    /// The longer time to answer of a peer that was taken for silent, and was only busy or far away.
+    /// The extended answer time of a peer that was considered silent, but was only busy or far away.
     private struct Slowness {
         var answerTime: Duration
         var end: Instant
@@ -52,7 +52,7 @@ public struct PeerWatch: Sendable {
     private var slow: [NodeID: Slowness] = [:]
     private var budget = TokenBucket(perSecond: OverlayLimits.callsPerSecond, burst: OverlayLimits.callBurst)
     private var lastLookAt: Instant?
-    /// Whether to look again after ``OverlayLimits/watchTime``, not only with the next tick.
+    /// Whether to check again after ``OverlayLimits/watchTime`` instead of waiting for the next tick.
     public private(set) var isWaiting = false
 
     public init() {}
@@ -61,18 +61,19 @@ public struct PeerWatch: Sendable {
         Set(states.filter { if case .silent = $0.value { true } else { false } }.keys)
     }
 
-    /// - Parameter peers: of all tracks.
-    /// - Returns: whom to call now.
+    /// - Parameter peers: the statuses from all tracks.
+    /// - Returns: the probes to send now.
     public mutating func look(_ peers: [OverlayPeerStatus], now: Instant) -> [PeerCall] {
         let present = signs(of: peers)
         states = states.filter { present[$0.key] != nil }
         slow = slow.filter { now < $0.value.end }
-        // Who did not look has not listened either: the answer may wait in the socket.
+        // If this thread was stalled, it has not read its socket either, and the answer may be queued there.
         let hasPaused = lastLookAt.map { now > $0 + OverlayLimits.watchTime * 2 } ?? false
         lastLookAt = now
         isWaiting = false
         var calls: [PeerCall] = []
-        // There may be more than can be called. Those that were not heard for the longest time come first, but for the silent ones.
+        // The probe budget may not cover all peers. Start with those unheard for the longest time, and take silent ones
+        // last.
         let silent = silentPeers
         let order = present.sorted { ($0.value.heardAt, $0.key) < ($1.value.heardAt, $1.key) }
         for (node, signs) in order.filter({ !silent.contains($0.key) }) + order.filter({ silent.contains($0.key) }) {
@@ -83,7 +84,7 @@ public struct PeerWatch: Sendable {
         return calls
     }
 
-    /// Signs of the peers that have left something unanswered or are being watched: mostly there are none.
+    /// The timestamps of peers that have unanswered traffic or are being watched. Usually there are none.
     private func signs(of peers: [OverlayPeerStatus]) -> [NodeID: Signs] {
         var found: [NodeID: Signs] = [:]
         for peer in peers where peer.unansweredSince != nil || states[peer.node] != nil { found[peer.node] = Signs() }
@@ -123,12 +124,12 @@ public struct PeerWatch: Sendable {
         return nil
     }
 
-    /// One that was silent for long is called less often.
+    /// The probe interval, which grows with the length of the silence.
     private static func callSpacing(after silence: Duration) -> Duration {
         max(OverlayLimits.silentCallSpacing, min(silence / 10, OverlayLimits.greatestSilentCallSpacing))
     }
 
-    /// It is not taken for silent again and again.
+    /// Doubles a slow peer's answer time, so that it is not repeatedly considered silent.
     private mutating func grantTime(_ node: NodeID, _ now: Instant) {
         let former = slow[node]?.answerTime ?? OverlayLimits.answerTime
         slow[node] = Slowness(

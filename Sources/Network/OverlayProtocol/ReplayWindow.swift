@@ -22,7 +22,7 @@ struct ReplayWindow: Hashable, Sendable {
 
     enum Answer: Hashable { case fresh, replayed, tooOld }
 
-    /// Looks only; the packet is not authenticated yet.
+    /// Checks a counter without recording it, because the packet is not authenticated yet.
     func check(_ counter: UInt64) -> Answer {
         if counter > greatest { return .fresh }
         if greatest - counter >= OverlayLimits.replayWindowPackets { return .tooOld }

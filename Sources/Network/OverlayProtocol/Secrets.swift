@@ -1,7 +1,7 @@
 import CSodium
 import Sealing
 
-/// What of libsodium this process can use.
+/// The libsodium features available to this process.
 enum Sodium {
     /// False when libsodium cannot be used, and then nothing is sealed or opened.
     static var isReady: Bool { Seal.isReady }
@@ -28,7 +28,7 @@ public struct PublicKey: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// An X25519 key pair; the secret half is wiped with the last copy.
+/// An X25519 key pair. The secret key is wiped when the last copy is released.
 public struct KeyPair: Sendable {
     public let publicKey: PublicKey
     let secret: SecretBytes
@@ -53,7 +53,7 @@ public struct KeyPair: Sendable {
         self.secret = secret
     }
 
-    /// The secret half, for the file that keeps it; the caller wipes or protects the copy.
+    /// Gives access to the secret key, for storing it. The caller must wipe or protect any copy.
     public func withSecretBytes<R>(_ body: (UnsafeRawBufferPointer) -> R) -> R {
         secret.withBytes { body(UnsafeRawBufferPointer(start: $0, count: OverlayLimits.keyBytes)) }
     }

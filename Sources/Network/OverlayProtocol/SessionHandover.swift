@@ -2,14 +2,14 @@ public import ClusterModel
 public import Primitives
 import Sealing
 
-/// A session on its way from one process to the next: all that sealing and opening go on from.
+/// The complete state of a session, for continuing it in the next process.
 struct SessionHandover: Sendable {
     var role: TransportSession.Role
     var suite: CipherSuite
     var localKeyID: UInt32
     var remoteKeyID: UInt32
     var createdAt: Instant
-    /// Of the next datagram.
+    /// The counter of the next datagram.
     var sendCounter: UInt64
     var window: ReplayWindow
     var sendKey: SecretBytes
@@ -18,21 +18,23 @@ struct SessionHandover: Sendable {
     fileprivate static let encodedBytes = 2 + 4 + 4 + 8 + 8 + ReplayWindow.encodedBytes + 2 * SecretBytes.count
 }
 
-/// The sessions with one peer on one track, for the process that takes this one's place.
+/// The sessions with one peer on one track, for the process that replaces this one.
 ///
-/// Only `OverlayInstance.handOver()` makes one, and seals nothing afterwards: of two holders of one key, both would use the same nonces.
+/// Only `OverlayInstance.handOver()` creates one, and that instance seals nothing afterwards, because two holders of a
+/// key would reuse nonces.
 public struct PeerHandover: Sendable {
-    /// Others are refused, and new sessions are made. A peer with one track has version 1, which processes of before there were more read.
+    /// Other versions are rejected, and new sessions are negotiated. A peer with one track uses version 1, which
+    /// processes without track support can read.
     static let versions: ClosedRange<UInt16> = 1...2
     private static let greatestBytes =
         2 + 2 + 16 + OverlayLimits.keyBytes + 8 + 8 + 1 + 3 * (1 + SessionHandover.encodedBytes)
 
     public let node: NodeID
     let track: Int
-    /// That both nodes have.
+    /// The number of tracks that both nodes have.
     let tracks: Int
     let publicKey: PublicKey
-    /// Of this node's own newest initiation, and of the peer's.
+    /// The timestamps of this node's newest initiation and of the peer's.
     let ownTimestamp: Int64
     let greatestTimestamp: Int64
     let hasSentData: Bool
@@ -53,13 +55,13 @@ public struct PeerHandover: Sendable {
         next = peer.sessions.next?.handover
     }
 
-    /// Those of all of a node's instances as they are to be sent. The next process may get or read the first ones only: of a peer track 0
-    /// comes last, so that either all are there or there is a new handshake.
+    /// Orders the sessions of all instances for sending. The next process may receive only a prefix, so each peer's
+    /// track 0 comes last: it either has all tracks or starts a new handshake.
     public static func inOrder(_ sessions: [PeerHandover]) -> [PeerHandover] {
         sessions.filter { $0.tracks == 1 } + sessions.filter { $0.tracks > 1 }.sorted { $0.track > $1.track }
     }
 
-    /// Reads what ``withBytes(_:)`` gave, and wipes it.
+    /// Decodes the output of ``withBytes(_:)``, and wipes the bytes.
     public init(wiping bytes: inout [UInt8]) throws(DecodeError) {
         defer { bytes.wipe() }
         try self.init(bytes)
@@ -94,7 +96,8 @@ public struct PeerHandover: Sendable {
         guard reader.isAtEnd else { throw DecodeError("\(reader.remaining) bytes too many", offset: reader.offset) }
     }
 
-    /// For a socket to the next process, and nothing else. The bytes are wiped afterwards: `body` keeps none.
+    /// Provides the encoding, only for sending it to the next process. The bytes are wiped afterwards, so `body` must
+    /// not keep them.
     public func withBytes<E: Error>(_ body: ([UInt8]) throws(E) -> Void) throws(E) {
         var bytes = encoded()
         defer { bytes.wipe() }
@@ -102,7 +105,7 @@ public struct PeerHandover: Sendable {
     }
 
     private func encoded() -> [UInt8] {
-        // Never moved to a larger place: its former one would not be wiped.
+        // Reserve the full size, because a reallocation would leave an unwiped copy.
         var writer = ByteWriter(reserving: PeerHandover.greatestBytes)
         writer.write(UInt16(tracks > 1 ? 2 : 1))
         if tracks > 1 {
@@ -154,6 +157,6 @@ extension SessionHandover {
 }
 
 extension [UInt8] {
-    /// Where others hold the same array, theirs stays: there must be none.
+    /// Wipes the array, which must be uniquely referenced: a shared buffer would keep its content.
     fileprivate mutating func wipe() { withUnsafeMutableBytes { Sodium.wipe($0) } }
 }

@@ -1,13 +1,13 @@
 import Primitives
 
-/// One direction-pair of keys between this node and a peer on one track, from a handshake to its 180th second.
+/// The send and receive keys between this node and a peer on one track, valid for 180 s after their handshake.
 struct TransportSession: Sendable {
     enum Role: Hashable, Sendable { case initiator, responder }
 
     let track: UInt8
-    /// What the peer writes into its headers.
+    /// The key id in the peer's headers.
     let localKeyID: UInt32
-    /// What this node writes into its headers.
+    /// The key id in this node's headers.
     let remoteKeyID: UInt32
     let role: Role
     let suite: CipherSuite
@@ -18,8 +18,8 @@ struct TransportSession: Sendable {
     private(set) var sendCounter: UInt64 = 0
     private var window = ReplayWindow()
 
-    /// The one of a track that a handshake has made. Only once: a second one would use the same nonces. Nil when this node cannot do its
-    /// cipher.
+    /// Creates a track's session from a handshake. Call it only once per track, because a second session would reuse
+    /// nonces. Returns nil if this node does not support the cipher.
     init?(_ agreed: AgreedKeys, track: Int, aes: AESEngine?) {
         let (out, back) = agreed.keys(ofTrack: track)
         let (send, receive) = agreed.role == .initiator ? (out, back) : (back, out)
@@ -37,7 +37,8 @@ struct TransportSession: Sendable {
         expiresAt = agreed.createdAt + OverlayLimits.rejectAfterTime
     }
 
-    /// Goes on with one of a former process, from its next counter; nil when this node cannot do its cipher.
+    /// Continues a session of an earlier process from its next counter. Returns nil if this node does not support the
+    /// cipher.
     init?(_ former: SessionHandover, track: Int, aes: AESEngine?) {
         guard let sendKey = CipherKey(former.suite, key: former.sendKey, aes: aes),
             let receiveKey = CipherKey(former.suite, key: former.receiveKey, aes: aes)
@@ -65,7 +66,7 @@ struct TransportSession: Sendable {
         now < expiresAt && sendCounter < OverlayLimits.rejectAfterMessages
     }
 
-    /// Whether a successor is due, given that data is being sent.
+    /// Whether rekeying is due, given that data is being sent.
     func wantsSuccessor(at now: Instant) -> Bool {
         let age = role == .initiator ? OverlayLimits.rekeyAfterTime : OverlayLimits.responderRekeyAfterTime
         return sendCounter >= OverlayLimits.rekeyAfterMessages || now >= createdAt + age
@@ -73,7 +74,7 @@ struct TransportSession: Sendable {
 
     /// Seals `datagram`, whose last 16 bytes are room for the tag; false when this key must not be used any more.
     ///
-    /// The counter moves before the key is used, so that no failure can bring it back.
+    /// The counter is incremented before the key is used, so that no failure can lead to its reuse.
     mutating func seal(_ datagram: UnsafeMutableRawBufferPointer, kind: DatagramHeader.Kind, now: Instant) -> Bool {
         guard canSend(at: now), let base = datagram.baseAddress else { return false }
         let counter = sendCounter
@@ -85,7 +86,7 @@ struct TransportSession: Sendable {
         return sendKey.seal(text, tag: base + tagOffset, counter: counter, authenticating: header)
     }
 
-    /// Opens `datagram` where it lies; nil when it is authentic and was never seen, else why not.
+    /// Decrypts `datagram` in place. Returns nil if it is authentic and not a replay, else the reason to drop it.
     mutating func open(_ datagram: UnsafeMutableRawBufferPointer, counter: UInt64, now: Instant) -> DropReason? {
         guard now < expiresAt else { return .keyExpired }
         guard counter < OverlayLimits.rejectAfterMessages else { return .notAuthentic }
@@ -104,20 +105,20 @@ struct TransportSession: Sendable {
     }
 }
 
-/// The sessions of one peer. Reception overlaps: what was sealed before a rekey still arrives.
+/// The sessions with one peer. They overlap, because datagrams sealed before a rekey may still arrive.
 struct SessionSet: Sendable {
     enum Slot: Hashable { case previous, current, next }
 
-    /// Only received with.
+    /// Used only for receiving.
     private(set) var previous: TransportSession?
-    /// Sent with and received with.
+    /// Used for sending and receiving.
     private(set) var current: TransportSession?
-    /// Made as responder; becomes current when the initiator's first packet proves that it has the keys.
+    /// Created as responder. It becomes current when the initiator's first packet proves that it has the keys.
     private(set) var next: TransportSession?
 
     init() {}
 
-    /// Those of a former process that have not expired meanwhile.
+    /// Restores the unexpired sessions of an earlier process.
     init(_ former: PeerHandover, aes: AESEngine?, now: Instant) {
         previous = former.previous.flatMap { TransportSession($0, track: former.track, aes: aes) }
         current = former.current.flatMap { TransportSession($0, track: former.track, aes: aes) }
@@ -133,7 +134,7 @@ struct SessionSet: Sendable {
         return previous?.localKeyID == keyID ? .previous : nil
     }
 
-    /// A session that this node initiated: the peer has its keys already.
+    /// Installs a session that this node initiated, whose keys the peer already has.
     mutating func install(initiated session: TransportSession) {
         previous = next ?? current
         next = nil
@@ -166,7 +167,7 @@ struct SessionSet: Sendable {
         current?.seal(datagram, kind: kind, now: now) ?? false
     }
 
-    /// Wipes what nothing can be sent or received with any more.
+    /// Wipes the expired sessions.
     mutating func eraseExpired(at now: Instant) {
         if let session = previous, now >= session.expiresAt { previous = nil }
         if let session = current, now >= session.expiresAt { current = nil }
