@@ -1,13 +1,14 @@
 import ClusterModel
 import ClusterState
 
-/// What one node alone has to know: its tasks with their secrets, configs and networks, and those of its plain containers.
+/// Assignments specific to one node: its tasks with their secrets, configs and networks, and the networks of its plain
+/// containers.
 struct OwnAssignments: Hashable, Sendable {
     var items: [AssignmentKey: AssignmentItem] = [:]
-    /// Whose endpoints it has to know; with any, also the other nodes of the overlay.
+    /// Networks whose endpoints the node needs. If there is any, it also needs the overlay peers.
     var networks: Set<NetworkID> = []
 
-    /// - Returns: the item, where it is new or other than it was.
+    /// - Returns: the item if it is new or changed, otherwise nothing.
     @discardableResult
     private mutating func add(_ item: AssignmentItem) -> [AssignmentItem] {
         items.updateValue(item, forKey: item.key) == item ? [] : [item]
@@ -26,10 +27,11 @@ struct OwnAssignments: Hashable, Sendable {
         add(.network(ingress))
     }
 
-    /// Takes in a task with all that it needs.
+    /// Adds a task with its secrets, configs and networks.
     ///
-    /// - Parameter isHeld: ``Withdrawals``: it goes on as if nobody wanted it to stop.
-    /// - Returns: what of that is new to the node.
+    /// - Parameter isHeld: whether ``Withdrawals`` delays the task's stop. It is then sent with desired state
+    ///   `running`.
+    /// - Returns: the items that are new or changed for the node.
     @discardableResult
     mutating func add(_ task: ClusterTask, isHeld: Bool, _ tables: ClusterTables) -> [AssignmentItem] {
         let spec = tables.services[task.serviceID]?.spec
@@ -55,19 +57,19 @@ struct OwnAssignments: Hashable, Sendable {
     }
 }
 
-/// Whose own assignments a change may touch.
+/// The nodes whose ``OwnAssignments`` a change may affect.
 enum AffectedNodes: Equatable {
     case nobody
     case everybody
     case some(Set<NodeID>)
-    /// A node has one task more, or has it in another form: all else is as it was.
+    /// One task of one node was added or changed, and nothing else.
     case one(NodeID, TaskID)
 }
 
 extension ClusterTables {
     /// - Parameters:
     ///   - ingress: ``ingressNetworks``, which are the same for every node.
-    ///   - held: tasks that go on as if nobody wanted them to stop.
+    ///   - held: tasks whose stop ``Withdrawals`` delays.
     func ownAssignments(of node: NodeID, ingress: [Network], held: Set<TaskID> = []) -> OwnAssignments {
         var own = OwnAssignments()
         for task in tasks(on: node) where task.isForAgent { own.add(task, isHeld: held.contains(task.id), self) }
@@ -78,7 +80,7 @@ extension ClusterTables {
         return own
     }
 
-    /// Where a task is in its networks, and how it is called there; nowhere once its node was removed.
+    /// The task's address and names in each of its networks; empty once its node was removed.
     func endpoints(of id: TaskID) -> [NetworkEndpoint] {
         guard let task = tasks[id], let node = task.nodeID.flatMap({ nodes[$0] }) else { return [] }
         let service = services[task.serviceID]
@@ -88,7 +90,8 @@ extension ClusterTables {
             keepsClientAddress: service?.spec.keepsClientAddress == true)
     }
 
-    /// A task that has been started says so once, where a session begins: an agent that lost its records does not start it again.
+    /// Adds the stored state to a task that has already started. Used at the start of a session, so that an agent that
+    /// lost its records does not start the task again.
     func withStart(_ item: AssignmentItem) -> AssignmentItem {
         guard case .task(var task) = item, !task.status.state.isTerminal,
             let state = tasks[task.id]?.status.state, state >= .starting
@@ -97,7 +100,7 @@ extension ClusterTables {
         return .task(task)
     }
 
-    /// Networks that every node is in; none that was removed.
+    /// The allocated ingress networks, except removed ones. Every node is attached to them.
     var ingressNetworks: [Network] {
         var found: [Network] = []
         networks.forEachUnordered { if $0.spec.isIngress, !$0.isRemoved, $0.allocation != nil { found.append($0) } }
@@ -135,7 +138,7 @@ extension ClusterTables {
         switch (before.isForAgent, after.isForAgent) {
         case (false, false): return .nobody
         case (true, true):
-            // All else than what its own agent says has a version.
+            // Every change except the agent's own status reports bumps the version.
             if before.meta.version == after.meta.version, !after.status.state.isTerminal { return .nobody }
             if before.asAssigned() == after.asAssigned() { return .nobody }
             guard let node = after.nodeID, before.networks == after.networks else {
@@ -149,13 +152,14 @@ extension ClusterTables {
 }
 
 extension ClusterTask {
-    /// Whether the node has to know of the task. An ended one is kept there, with its logs, until it leaves the store.
+    /// Whether the task is sent to its node. The node keeps an ended task and its logs until the task is deleted from
+    /// the store.
     var isForAgent: Bool { status.state >= .assigned && status.state < .orphaned }
 
-    /// The task without what its own agent reports, which would only be sent back to it; an end stays, so that an agent
-    /// that lost its records does not run the task again.
+    /// The task without the status that its agent reported, which would only be echoed back. A terminal status is kept,
+    /// so that an agent that lost its records does not run the task again.
     ///
-    /// - Parameter change: what else is told otherwise than it is stored.
+    /// - Parameter change: further changes to the copy that is sent.
     func asAssigned(_ change: (inout Fields) -> Void = { _ in }) -> ClusterTask {
         var task = self
         task.change {
@@ -169,23 +173,24 @@ extension ClusterTask {
     }
 
     /// - Parameters:
-    ///   - description: its node's.
-    ///   - isLost: whether that is down.
+    ///   - description: the description of the task's node.
+    ///   - isLost: whether that node is down.
     ///   - isLastServing: ``ClusterTables/isLastServing(_:)``.
-    ///   - virtualIPs: its service's.
-    ///   - keepsClientAddress: of its service.
+    ///   - virtualIPs: the virtual IPs of the task's service.
+    ///   - keepsClientAddress: the service's setting of that name.
     func endpoints(
         on description: NodeDescription?, isLost: Bool = false, isLastServing: Bool = false,
         virtualIPs: [VirtualIP] = [],
         keepsClientAddress: Bool = false
     ) -> [NetworkEndpoint] {
         guard let nodeID, status.state >= .assigned, status.state <= .running else { return [] }
-        // A task that is to end is no answer where there is another one, and one whose node is lost cannot say so itself.
+        // Keep clients away from a stopping task unless it is the last one serving, and from a task on a down node,
+        // which cannot report that itself.
         let isAnswer = (desiredState <= .running || isLastServing) && !isLost
         let isServing = status.isServing && isAnswer
         let isRunning = status.state == .running && isAnswer
         var ownNames = isRunning ? ownNames(on: NodeNames(nodeID, description)) : []
-        // Programs that make a cluster look for each other there, and are ready only then.
+        // Clustered programs discover their peers through this name, and become ready only afterwards.
         if isRunning, status.isUnready { ownNames.append("tasks." + serviceName) }
         return networks.map { attachment in
             NetworkEndpoint(
@@ -199,10 +204,11 @@ extension ClusterTask {
 }
 
 extension Service {
-    /// Its names in its networks, which are its own as long as it is there: without a task they lead to nobody else.
+    /// The service's names in each of its networks. They stay reserved while it exists, so they never resolve to
+    /// anything else, even if it has no tasks.
     var endpoints: [ServiceEndpoint] {
         let own = spec.task.networks.map(\.network)
-        // Last the ingress network, where it has a virtual IP alone.
+        // The ingress network comes last; the service has only a virtual IP there.
         let others = Set(virtualIPs.map(\.network)).subtracting(own).sorted()
         return (own + others).map { network in
             ServiceEndpoint(
@@ -215,15 +221,15 @@ extension Service {
 }
 
 extension Node {
-    /// Its tasks are replaced.
+    /// Whether the node is down, so that its tasks are replaced.
     var isLost: Bool { status.state == .down }
 
-    /// A manager until Raft goes on without it.
+    /// A demoted node stays a manager until it has been removed from Raft.
     var wantedRole: WantedRole {
         spec.role == .manager || manager != nil ? .manager(raftID: manager?.raftID ?? 0) : .worker
     }
 
-    /// Of its plain containers.
+    /// The endpoints of the node's plain containers.
     var endpoints: [NetworkEndpoint] {
         attachments.compactMap { attachment in
             guard let address = attachment.address else { return nil }

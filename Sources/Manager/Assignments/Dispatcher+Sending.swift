@@ -2,7 +2,7 @@ import ClusterModel
 public import ClusterState
 import Primitives
 
-/// What the agents are told, and when.
+/// Builds and sends the assignment messages for agents.
 extension Dispatcher {
     /// Sends what changed since the last flush. The shell calls it after a short delay, so that changes are batched.
     public mutating func flush(tables: ClusterTables) -> [Directive] {
@@ -35,7 +35,7 @@ extension Dispatcher {
         return directives
     }
 
-    /// What a node is to be told of its own, and in which networks it was before.
+    /// Changes to a node's ``OwnAssignments``, and the networks it was in before them.
     private struct OwnStep {
         var updates: [AssignmentItem] = []
         var removals: [AssignmentKey] = []
@@ -56,7 +56,8 @@ extension Dispatcher {
         return step
     }
 
-    /// The node has other tasks as well: to look at them all for each that comes would be most of a large deployment's work.
+    /// Adds only the given tasks. Recomputing all tasks of the node for each new one would dominate the cost of a large
+    /// deployment.
     private mutating func addOwn(
         _ tasks: Set<TaskID>, to id: SessionID, _ node: NodeID, _ tables: ClusterTables
     ) -> OwnStep {
@@ -75,7 +76,7 @@ extension Dispatcher {
 
     mutating func sendComplete(_ id: SessionID, tables: ClusterTables) -> [Directive] {
         guard var session = sessions[id] else { return [] }
-        // As the other sessions were told last: what changed since comes with their next message.
+        // Use the view that the other sessions last received; later changes follow in the next flush.
         let shared = shared ?? SharedView(tables)
         self.shared = shared
         session.own = tables.ownAssignments(
@@ -107,7 +108,7 @@ extension Dispatcher {
         let role = tables.nodes[session.node]?.wantedRole
         let trustDigest = tables.trustDigest
         let period = tables.heartbeatPeriod
-        // Also where there is no news: what the agent was told before, without a question, may not have come through.
+        // Ask even if nothing changed: earlier messages, which needed no answer, may not have arrived.
         let isAsked = session.answers && withdrawals.concern(networks)
         guard
             isAsked || !updates.isEmpty || !removals.isEmpty || !delta.removedNodes.isEmpty
@@ -132,8 +133,8 @@ extension Dispatcher {
     }
 
     /// - Parameters:
-    ///   - removed: whose certificates count no more, as far as the node does not know.
-    ///   - isAsked: whether the agent is to say when its node leads clients where the last of them says.
+    ///   - removed: revoked nodes that the agent does not know about yet.
+    ///   - isAsked: whether the agent must acknowledge the last message once its node routes clients accordingly.
     private mutating func messages(
         _ kind: AssignmentMessage.Kind, _ updates: [AssignmentItem], _ removals: [AssignmentKey], removed: [NodeID],
         isAsked: Bool, _ session: inout Session, _ id: SessionID

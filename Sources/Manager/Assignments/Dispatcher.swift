@@ -9,42 +9,44 @@ public struct SessionID: Hashable, Comparable, Sendable {
     public static func < (a: Self, b: Self) -> Bool { a.value < b.value }
 }
 
-/// The leader's side of every agent's session: who is alive, what each node has been told, what tasks report.
+/// The leader's side of all agent sessions: tracks liveness, the assignments sent to each node, and task status
+/// reports.
 ///
 /// An Instance: no I/O. Every event returns the directives that the shell performs, in order.
 public struct Dispatcher: Sendable {
     public enum Directive: Hashable, Sendable {
         case send(SessionID, AssignmentMessage)
-        /// The session is over; the agent connects again.
+        /// Close the session; the agent reconnects.
         case close(SessionID, reason: String)
-        /// The session is refused: another machine with its node's identity is alive.
+        /// Reject the session: another machine with the same node identity is alive.
         case fence(SessionID, reason: String)
-        /// To be written to the log, again and again until it is there or leadership is lost.
+        /// Write to the log, retrying until it is committed or leadership is lost.
         case write([Change])
     }
 
-    // Those without `private` are also for Dispatcher+Sending.swift.
+    // Members that are not `private` are also used by Dispatcher+Sending.swift.
 
     struct Session: Sendable {
         var node: NodeID
         var lastHeard: Instant
         var sequence: UInt64 = 0
-        /// What the agent holds once it has worked through all that was sent; with it what `shared` says of its networks.
+        /// The agent's assignments once it has processed all messages sent, apart from its networks' entries in
+        /// `shared`.
         var own = OwnAssignments()
-        /// The heartbeat that it was told.
+        /// The heartbeat period last sent to the agent.
         var period: Duration
-        /// A longer one that it may still go by, for so many heartbeats.
+        /// A previous, longer period that the agent may still use, and for how many more heartbeats.
         var earlier: (period: Duration, beats: Int)?
         var managers = ManagerList()
         var role: WantedRole?
-        /// What it was told to trust.
+        /// The trust digest last sent to the agent.
         var trustDigest: [UInt8] = []
         var marks = SessionMarks()
-        /// Whether the agent answers where it is asked to.
+        /// Whether the agent acknowledges messages on request.
         var answers = false
-        /// Whether it is told of services: an agent of version 0.1 gives up a session with an item that it does not know.
+        /// Whether service endpoints are sent. An agent of version 0.1 drops the session when it gets an unknown item.
         var knowsServices = true
-        /// What its registration wrote of the node: it may not be stored yet.
+        /// The status and description written at registration, which may not be committed yet.
         var registration: (status: NodeStatus, description: NodeDescription)?
 
         var longestPeriod: Duration { max(period, earlier?.period ?? period) }
@@ -57,7 +59,7 @@ public struct Dispatcher: Sendable {
     private var contests = IdentityContests()
     var dirty: Set<NodeID> = []
     var allDirty = false
-    /// Tasks that came to nodes or have changed there, where nothing else of the node's has.
+    /// New or changed tasks, by node. Used if nothing else changed for that node.
     var changedTasks: [NodeID: Set<TaskID>] = [:]
     /// Nil until the first session.
     var shared: SharedView?
@@ -70,7 +72,7 @@ public struct Dispatcher: Sendable {
 
     public func node(of id: SessionID) -> NodeID? { sessions[id]?.node }
 
-    /// A session is its node's only one, and a node that has one is called down once it is silent. Assertions alone look.
+    /// Asserts that a node has at most one session, and that a node with a session has a heartbeat deadline.
     func assertSound(_ node: NodeID) {
         assert(sessions.count == sessionOfNode.count, "\(sessions.count) sessions of \(sessionOfNode.count) nodes")
         guard let id = sessionOfNode[node] else { return }
@@ -78,8 +80,8 @@ public struct Dispatcher: Sendable {
         assert(heartbeatDeadlines[node] != nil, "nobody would miss node \(node)")
     }
 
-    /// A new leader gives every node that was alive the time of three heartbeats to find it; so does one that let all go. Those that
-    /// may not find it by themselves have longer.
+    /// Gives every node that was alive three heartbeat periods to connect. Called on a new leader, and on one that
+    /// dropped all sessions. Disconnected nodes, which may not find the leader by themselves, get longer.
     public mutating func onLeadership(_ tables: ClusterTables, now: Instant) -> [Directive] {
         let grace = tables.heartbeatTimeout
         tables.nodes.forEachUnordered { node in
@@ -96,9 +98,10 @@ public struct Dispatcher: Sendable {
 
     private static let strandedGrace = Duration.seconds(60 * AssignmentLimits.strandedMinutes)
 
-    /// An agent says hello: it gets everything, and its node is ready; unless another machine is the node.
+    /// Registers an agent: sends its complete assignments and marks its node ready, unless another machine holds the
+    /// node's identity.
     ///
-    /// - Parameter answers: whether it answers where it is asked to; those of before do not.
+    /// - Parameter answers: whether the agent acknowledges messages on request; older agents do not.
     public mutating func onRegister(
         _ id: SessionID, node: NodeID, marks: SessionMarks = SessionMarks(), answers: Bool = false,
         description: NodeDescription, address: String, tables: ClusterTables, now: Instant, wallClock: Timestamp
@@ -135,13 +138,13 @@ public struct Dispatcher: Sendable {
         return directives
     }
 
-    /// What is done instead of a registration that may be another machine's; nil when it is the node's own.
+    /// Returns the directives that reject a possible clone's registration, or nil to accept the registration.
     private mutating func refusal(
         of id: SessionID, _ node: Node, _ marks: SessionMarks, _ address: String, now: Instant
     ) -> [Directive]? {
         guard let holder = sessionOfNode[node.id].flatMap({ sessions[$0] }) else {
             contests.end(node.id)
-            // The node itself comes first, also to another leader and after a restart.
+            // The original node takes precedence over its clone, even after a leader change or a restart.
             guard node.hasKnownCopy, address != node.status.address, let end = heartbeatDeadlines[node.id], now < end
             else {
                 return nil
@@ -182,24 +185,24 @@ public struct Dispatcher: Sendable {
         assertSound(session.node)
     }
 
-    /// A node says which volumes it has now.
+    /// Records the volumes that a node reports.
     public mutating func onVolumes(_ volumes: [NodeVolume], of node: NodeID, tables: ClusterTables) -> [Directive] {
         guard let id = sessionOfNode[node], var (status, description) = sessions[id]?.registration,
             let stored = tables.nodes[node], description.volumes != volumes
         else { return [] }
         description.volumes = volumes
         sessions[id]?.registration?.description = description
-        // It may have got a message since.
+        // The stored status may have gained a message since the registration.
         if stored.status.state == .ready { status = stored.status }
         return [.write([.observeNode(node, status, description)])]
     }
 
-    /// The node leads its clients where the message of this number says, and those before it.
+    /// Records that the node now routes clients according to all messages up to `sequence`.
     public mutating func onAnswer(_ id: SessionID, sequence: UInt64) {
         if let node = sessions[id]?.node { withdrawals.onAnswer(node, sequence: sequence) }
     }
 
-    /// An agent reports on tasks of its own; what it says of others' is not listened to.
+    /// Handles an agent's status reports. Reports about other nodes' tasks are ignored.
     public mutating func onStatuses(
         _ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)], tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {
@@ -207,7 +210,7 @@ public struct Dispatcher: Sendable {
         let own = statuses.compactMap { report -> (task: TaskID, status: TaskStatus)? in
             guard let task = tables.tasks[report.task], task.nodeID == node else { return nil }
             #if !MUTANT_LOST_END_REPORTED_AGAIN
-                // An agent that lost its record of an end to a power cut takes the task for lost.
+                // An agent that lost a task's exit record in a power failure reports the task as lost.
                 guard !task.status.state.isTerminal || report.status.state == task.status.state else { return nil }
             #endif
             return (report.task, report.status.bounded.timed(behind: task.status, now: wallClock))
@@ -218,7 +221,7 @@ public struct Dispatcher: Sendable {
         }
     }
 
-    /// The connection broke. The node is down only when its heartbeats stay away.
+    /// Handles a broken connection. The node is marked down only when its heartbeat deadline passes.
     public mutating func onDisconnect(_ id: SessionID) {
         guard let session = sessions.removeValue(forKey: id) else { return }
         if sessionOfNode[session.node] == id {
@@ -229,12 +232,12 @@ public struct Dispatcher: Sendable {
         assertSound(session.node)
     }
 
-    /// Whether an agent that wants to leave is the node, or a copy of it whose node is alive; nil when that is not known yet.
+    /// Whether an agent that asks to leave is a clone of a live node; nil if that is not known yet.
     public mutating func isCopy(_ node: NodeID, _ marks: SessionMarks, now: Instant) -> Bool? {
         guard let id = sessionOfNode[node], let holder = sessions[id], !marks.follow(holder.marks) else { return false }
         switch contests.judge(node, lastHeard: holder.lastHeard, period: holder.longestPeriod, now: now) {
         case .succeeds:
-            // It asks again, and ends the silent session with its last word.
+            // The agent retries, and its leave request then ends the silent session.
             sessions[id]?.marks = marks
             return false
         case .waits: return nil
@@ -242,14 +245,14 @@ public struct Dispatcher: Sendable {
         }
     }
 
-    /// Why a node says goodbye.
+    /// Why a node disconnects on purpose.
     public enum Farewell: String, Sendable {
         case leaves = "has left the cluster"
-        /// It comes back by itself.
+        /// The node will reconnect by itself.
         case shutsDown = "was shut down with its machine"
     }
 
-    /// The node goes on purpose: it is down at once.
+    /// Marks a node down immediately because it disconnects on purpose.
     public mutating func onLeave(
         _ node: NodeID, _ farewell: Farewell = .leaves, tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {
@@ -293,7 +296,7 @@ public struct Dispatcher: Sendable {
         return directives
     }
 
-    /// The node is none of this cluster's any more.
+    /// Drops the session and deadline of a node that was removed from the cluster.
     private mutating func forget(_ node: NodeID) -> [Directive] {
         heartbeatDeadlines[node] = nil
         withdrawals.forget(node)
@@ -303,14 +306,14 @@ public struct Dispatcher: Sendable {
         return [.close(session, reason: "node \(node) was removed from the cluster")]
     }
 
-    /// Declares nodes down whose heartbeats stayed away.
+    /// Marks nodes down whose heartbeat deadline has passed.
     public mutating func onTick(tables: ClusterTables, now: Instant, wallClock: Timestamp) -> [Directive] {
-        // Never twice in a row, or a leader that is always late would never find a node down.
+        // Never skip two ticks in a row, or a leader that is always late would never mark a node down.
         let pause = lastTick.map { now - $0 } ?? .zero
         let isLate = pause > .seconds(AssignmentLimits.lateTickSeconds)
         lastTick = isLate ? nil : now
         if isLate {
-            // This machine stood still for so long that agents may have given it up: they need the time to find it again.
+            // This machine stalled so long that agents may have dropped their sessions. Give them time to reconnect.
             if pause >= tables.heartbeatPeriod {
                 let end = now + tables.heartbeatTimeout
                 heartbeatDeadlines = heartbeatDeadlines.mapValues { max($0, end) }
@@ -351,13 +354,13 @@ extension ClusterTables {
     var managerList: ManagerList { ManagerList(addresses: managerAddresses, nodes: roster.managers.map(\.id)) }
 }
 
-/// Who the managers are, ordered by raft id.
+/// The managers' addresses and node ids, ordered by raft id.
 struct ManagerList: Hashable, Sendable {
     var addresses: [String] = []
     var nodes: [NodeID] = []
 }
 
 extension Node {
-    /// Another machine shows its identity: a node that is ready has no other message.
+    /// Whether a clone presents this node's identity. That is the only status message a ready node can have.
     fileprivate var hasKnownCopy: Bool { status.state == .ready && !status.message.isEmpty }
 }

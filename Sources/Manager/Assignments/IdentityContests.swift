@@ -1,12 +1,12 @@
 import ClusterModel
 import Primitives
 
-/// By what a session shows whose it is: an agent knows the marks of the sessions that it had before, a second machine
-/// with the same identity does not.
+/// Random tokens that link an agent's sessions. An agent knows the marks of its previous sessions; a clone with the
+/// same identity does not.
 public struct SessionMarks: Hashable, Sendable {
-    /// Random, of this session.
+    /// The random mark of this session.
     public var own: [UInt8]
-    /// Of sessions that the agent had, or may have had, before this one.
+    /// Marks of the sessions that the agent had, or may have had, before this one.
     public var earlier: [[UInt8]]
 
     public init(own: [UInt8] = [], earlier: [[UInt8]] = []) {
@@ -14,28 +14,28 @@ public struct SessionMarks: Hashable, Sendable {
         self.earlier = earlier
     }
 
-    /// Whether whoever shows these marks is the agent that has or had `session`; agents without marks are believed.
+    /// Whether these marks come from the agent that has or had `session`. Agents without marks are trusted.
     func follow(_ session: SessionMarks) -> Bool {
         own.isEmpty || session.own.isEmpty || own == session.own || earlier.contains(session.own)
     }
 }
 
-/// Nodes whose identity two machines show: a cloned disk, or a machine restored beside itself.
+/// Tracks nodes whose identity two machines present: a cloned disk, or a restored backup whose original still runs.
 ///
-/// The machine that has the session keeps it as long as it gives signs of life. A machine that comes up again after a
-/// power cut looks the same at first; its former session is silent, and it waits no longer than that takes to be seen.
+/// The machine that holds the session keeps it as long as it sends heartbeats. A machine that reboots after a power
+/// failure looks like a clone at first, but waits only until its old session is seen to be silent.
 struct IdentityContests: Hashable, Sendable {
     enum Verdict: Hashable, Sendable {
-        /// The session's machine is silent: the newcomer is its successor.
+        /// The session holder is silent: the new connection takes over.
         case succeeds
-        /// Not known yet: the newcomer asks again in a moment.
+        /// Undecided: the new connection retries shortly.
         case waits
-        /// The session's machine is alive.
+        /// The session holder is alive: the new connection is a clone.
         case isFenced
     }
 
     private struct Contest: Hashable, Sendable {
-        /// A sign of life after this time counts.
+        /// Only heartbeats after this time prove that the holder is alive.
         var since: Instant
         var isProven = false
     }
@@ -43,8 +43,8 @@ struct IdentityContests: Hashable, Sendable {
     private var contests: [NodeID: Contest] = [:]
 
     /// - Parameters:
-    ///   - lastHeard: when the present session gave its last sign of life.
-    ///   - period: the longest time that it may be between two of them.
+    ///   - lastHeard: the time of the current session's last heartbeat.
+    ///   - period: the longest interval between two of its heartbeats.
     mutating func judge(_ node: NodeID, lastHeard: Instant, period: Duration, now: Instant) -> Verdict {
         guard var contest = contests[node] else {
             contests[node] = Contest(since: now)
@@ -61,12 +61,12 @@ struct IdentityContests: Hashable, Sendable {
         return .succeeds
     }
 
-    /// The session is over: whoever comes next is let in.
+    /// Call when the session ends; the next registration is accepted.
     mutating func end(_ node: NodeID) { contests[node] = nil }
 
-    /// Forgets contests whose newcomer stays away.
+    /// Drops contests whose challenger has stopped connecting.
     ///
-    /// - Returns: nodes of which it was said that there are two, ordered.
+    /// - Returns: the nodes among them that were reported as cloned, sorted.
     mutating func expire(now: Instant) -> [NodeID] {
         if contests.isEmpty { return [] }
         let old = contests.filter { now > $0.value.since + .seconds(AssignmentLimits.contestMemorySeconds) }

@@ -1,15 +1,16 @@
 import ClusterModel
 import ClusterState
 
-/// Tasks that are to stop while no other one of their service takes clients.
+/// Handles stopping tasks whose service has no other serving task.
 ///
-/// There is nowhere else to lead these clients. So names and ports lead to such a task until it ends, and it is told to stop at once.
+/// Their clients have nowhere else to go. So names and ports route to such a task until it exits, and it is told to
+/// stop without delay.
 extension ClusterTables {
     func isLastServing(_ task: ClusterTask) -> Bool {
         task.isServingToTheEnd && hasSuccessors(task.serviceID) && !hasServer(task.serviceID)
     }
 
-    /// Whether the service goes on when one of its tasks stops.
+    /// Whether the service still wants tasks after one of them stops.
     func hasSuccessors(_ service: ServiceID) -> Bool {
         switch services[service]?.spec.mode {
         case .replicated(let replicas): replicas > 0
@@ -18,7 +19,7 @@ extension ClusterTables {
         }
     }
 
-    /// Whether clients are led to a task that is to go on. With many tasks, one of them is taken to serve.
+    /// Whether the service has a serving task that is not stopping. A service with many tasks is assumed to have one.
     private func hasServer(_ service: ServiceID) -> Bool {
         guard taskCount(of: service, desiring: .running) <= AssignmentLimits.tasksSearchedForServer else { return true }
         return tasks(of: service, desiring: .running).contains { task in
@@ -26,8 +27,8 @@ extension ClusterTables {
         }
     }
 
-    /// A task that is to stop comes with its endpoints as they are now: by them its agent knows whether its clients have somewhere else to
-    /// go. Those that all were told last may be older.
+    /// Adds the current endpoints of each stopping task, from which its agent learns whether the clients have somewhere
+    /// else to go. The endpoints last sent to all nodes may be outdated.
     func withPlaces(_ updates: [AssignmentItem]) -> [AssignmentItem] {
         let places = updates.flatMap { item -> [AssignmentItem] in
             guard case .task(let task) = item, task.desiredState > .running, !task.status.state.isTerminal else {
@@ -40,7 +41,7 @@ extension ClusterTables {
         return updates.filter { !keys.contains($0.key) } + places
     }
 
-    /// The service's tasks for which ``isLastServing(_:)`` may change with another one.
+    /// The service's tasks whose ``isLastServing(_:)`` may change when another task changes.
     func leavingTasks(of service: ServiceID) -> [ClusterTask] {
         guard taskCount(of: service, desiring: .running) <= AssignmentLimits.tasksSearchedForServer else { return [] }
         return [TaskState.shutdown, .remove].flatMap { tasks(of: service, desiring: $0) }.filter(\.isServingToTheEnd)
@@ -48,8 +49,8 @@ extension ClusterTables {
 }
 
 extension ClusterTask {
-    /// It is to stop, and its agent has not withdrawn it.
+    /// Whether the task should stop but its agent still reports it as serving.
     fileprivate var isServingToTheEnd: Bool { desiredState > .running && status.isServing }
-    /// Clients are led to it, and it is to go on.
+    /// Whether the task is serving and should keep running.
     var isServer: Bool { desiredState == .running && status.isServing }
 }

@@ -1,41 +1,41 @@
 public enum AssignmentLimits {
     /// Heartbeats missed before a node is down.
     public static let missedHeartbeats = 3
-    /// Workers that may look for managers where none is any more keep their tasks for so long: somebody has to tell each of them. In
-    /// minutes, from the beginning of each leadership.
+    /// How long workers that may know only outdated manager addresses keep their tasks: an operator has to give each a
+    /// new address. In minutes, from the start of each leadership.
     public static let strandedMinutes = 60
-    /// The agent's heartbeat until a manager has told it another.
+    /// The agent's heartbeat period until a manager sends another.
     public static let firstHeartbeatSeconds = 5
-    /// An agent that is told of another period may first end the pause that it is in, and its last heartbeat may have
-    /// been under way: so many heartbeats count by the longer period.
+    /// Heartbeats still timed by the longer period after a period change: the agent may first finish its current
+    /// interval, and one heartbeat may be in flight.
     public static let heartbeatsByOldPeriod = 2
-    /// A look at the heartbeats that comes so long after the one before says nothing: they may wait as well. In seconds.
+    /// A tick that comes more than this after the previous one skips the deadline check, since heartbeats may be queued
+    /// too. In seconds.
     public static let lateTickSeconds = 1
-    /// Items of one message.
+    /// Maximum number of updated items in one message.
     public static let itemsPerMessage = 200
     /// Estimated size at which a message is closed. One item may be above it: a task, whose spec is below 256 KiB, or a
     /// config, which is below 1 MiB. gRPC's limit is 4 MiB.
     public static let bytesPerMessage = 1 << 20
     static let bytesPerRemoval = 64
-    /// An agent's message or error in a task's status; what is longer is cut.
+    /// Maximum length of the message or error in a task status; longer text is truncated.
     public static let statusTextBytes = 4_096
-    /// Of a container in a task's status; Docker's has 64.
+    /// Maximum length of the container id in a task status; Docker's ids have 64 bytes.
     public static let containerIDBytes = 128
     /// Statuses written by one transaction.
     public static let statusesPerTransaction = 200
-    /// How long a task that is to stop goes on for a node that has not said that it leads nobody there any more: a restart of `swarmd`
-    /// takes less. In seconds.
+    /// How long a task's stop is delayed for a node that has not confirmed that it no longer routes to the task. Longer
+    /// than a restart of `swarmd`. In seconds.
     public static let answerSeconds = 30
-    /// Tasks of a service among which one that serves is looked for when another one stops.
+    /// Maximum number of a service's tasks that are searched for a serving one when another stops.
     static let tasksSearchedForServer = 100
-    /// Messages of one node that wait for its answer, each for itself; further ones share the last place.
+    /// Unacknowledged messages tracked individually per node; further ones share the last entry.
     static let awaitedAnswers = 16
-    /// A heartbeat may have been on its way when a second machine came with a node's identity: a sign of life counts from
-    /// so long after that.
+    /// Heartbeats within this time after a possible clone connects are ignored, since they may already have been in
+    /// flight.
     static let contestGraceMilliseconds = 200
-    /// Heartbeats for which a session may be silent before its node's next session takes its place: with the jitter of
-    /// heartbeats.
+    /// Heartbeat periods that a session may be silent before the node's next session replaces it. Allows for jitter.
     static let contestPeriods = 1.5
-    /// A second machine that has not come for so long is forgotten. In seconds.
+    /// A clone that has not connected for this long is forgotten. In seconds.
     static let contestMemorySeconds = 60
 }

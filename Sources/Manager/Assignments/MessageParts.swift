@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// Updates and removals cut into messages, in the order of their keys: what a task needs comes before the task.
+/// Splits updates and removals into messages, sorted by key so that a task's dependencies precede the task.
 struct MessageParts {
     private(set) var parts: [(updates: [AssignmentItem], removals: [AssignmentKey])] = [([], [])]
 

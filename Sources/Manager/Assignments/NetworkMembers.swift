@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// What all nodes of a network are told alike of those in it, by whose it is.
+/// The endpoints of each network, keyed by their owner. All nodes in a network receive the same ones.
 struct NetworkMembers<Owner: Hashable & Comparable & Sendable, Item: Hashable & Sendable>: Sendable {
     struct Delta: Sendable {
         var updates: [NetworkID: [Item]] = [:]
@@ -30,7 +30,7 @@ struct NetworkMembers<Owner: Hashable & Comparable & Sendable, Item: Hashable & 
         networks[owner] = wanted.isEmpty ? nil : wanted
     }
 
-    /// What brings a node up to date that was in the networks `before` and is in those `after`.
+    /// The updates and removals for a node whose networks change from `before` to `after`.
     func step(
         _ delta: Delta, from before: Set<NetworkID>, to after: Set<NetworkID>
     ) -> (updates: [Item], removals: [(network: NetworkID, owner: Owner)]) {

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 
 extension TaskStatus {
-    /// The status with texts of a bounded size: an agent's could be too large for the log.
+    /// The status with its strings truncated, since an agent could send more than fits in the log.
     var bounded: TaskStatus {
         var status = self
         status.message = message.cut(to: AssignmentLimits.statusTextBytes)
@@ -11,17 +11,17 @@ extension TaskStatus {
         return status
     }
 
-    /// The status by the leader's clock where the node's is evidently another one: back-offs and updates compare its time with
-    /// times of the managers. What is said once more is from when it was said first.
+    /// The status, timestamped with the leader's clock if the node's clock is clearly off: backoffs and updates compare
+    /// this timestamp with the managers' times. A repeated status keeps its first timestamp.
     func timed(behind stored: TaskStatus, now: Timestamp) -> TaskStatus {
         var status = self
-        // Of a task that only takes clients now, or no more, people want to know since when it runs.
+        // If only a running task's readiness changes, users still want to see since when it has been running.
         let runsOn = state == .running && stored.state == .running && container?.isReady != nil
         status.container?.runningSince = runsOn ? stored.container?.runningSince : nil
         status.timestamp = stored.timestamp
         if status == stored { return stored }
         let isByOtherClock = timestamp < stored.timestamp || timestamp > now
-        // Where only its health, or a text, is another one, its state is from before.
+        // If only the health or a message changed, the state keeps its old timestamp.
         let isNews = state != stored.state || isServing != stored.isServing
         status.timestamp = !isByOtherClock ? timestamp : isNews ? now : stored.timestamp
         if runsOn, status.timestamp != stored.timestamp { status.container?.runningSince = stored.stateSince }
@@ -32,7 +32,7 @@ extension TaskStatus {
 extension String {
     fileprivate func cut(to bytes: Int) -> String {
         if utf8.count <= bytes { return self }
-        // A character that the cut goes through becomes U+FFFD.
+        // A character split by the cut becomes U+FFFD.
         return String(decoding: utf8.prefix(bytes - 3), as: UTF8.self) + "…"
     }
 }

@@ -1,20 +1,21 @@
 import ClusterModel
 import ClusterState
 
-/// What all nodes of a network are told alike: who is in it, and how the overlay reaches every node.
+/// The assignments that all nodes of a network share: its endpoints, and the overlay address of every node.
 ///
-/// As every session was last told. Kept from change to change, so that sending costs what changed, not what there is.
+/// Holds the state last sent to all sessions. It is updated incrementally, so the cost of sending depends on the
+/// changes, not on the cluster's size.
 struct SharedView: Sendable {
-    /// What changed between two looks at the tables.
+    /// The changes between two calls of `advance(to:)`.
     struct Delta: Sendable {
         var endpoints = NetworkMembers<TaskID, NetworkEndpoint>.Delta()
         var services = NetworkMembers<ServiceID, ServiceEndpoint>.Delta()
         var peers: [OverlayPeer] = []
         var lostPeers: [NodeID] = []
-        /// Whose certificates count no more. It concerns everybody: any node may be asked for images and logs.
+        /// Newly revoked nodes. Sent to all nodes, since any node may be asked for images and logs.
         var removedNodes: [NodeID] = []
 
-        /// Whether it says anything to a node that is in these networks.
+        /// Whether the delta affects a node in these networks.
         func concerns(_ networks: Set<NetworkID>) -> Bool {
             if networks.isEmpty { return false }
             if !peers.isEmpty || !lostPeers.isEmpty { return true }
@@ -22,13 +23,13 @@ struct SharedView: Sendable {
         }
     }
 
-    /// Of tasks and of plain containers.
+    /// Endpoints of tasks and plain containers.
     private var endpoints = NetworkMembers<TaskID, NetworkEndpoint>()
     private var services = NetworkMembers<ServiceID, ServiceEndpoint>()
     private var peers: [NodeID: OverlayPeer] = [:]
-    /// ``Cluster/revocations``; without a change it is the same buffer, which costs nothing to compare.
+    /// A copy of ``Cluster/revocations``. While unchanged it shares the buffer, so comparing is free.
     private var revocations: [Revocation] = []
-    /// Those of nodes.
+    /// The node ids in `revocations`.
     private(set) var removedNodes: [NodeID] = []
     private var containersOfNode: [NodeID: Set<TaskID>] = [:]
     private var changedTasks: Set<TaskID> = []
@@ -68,16 +69,16 @@ struct SharedView: Sendable {
             if before.overlayPeer != after.overlayPeer || before.attachments != after.attachments {
                 changedNodes.insert(after.id)
             }
-            // Its tasks may be called by it, and answer no more where it is lost.
+            // Task names may contain the hostname, and tasks on a down node stop serving.
             if before.hostname != after.hostname || before.isLost != after.isLost {
                 noteTasks(on: after.id, tables)
             }
         case (.node(let node), nil), (nil, .node(let node)):
             changedNodes.insert(node.id)
-            // Its tasks go with it, before anybody gives them up.
+            // The endpoints of its tasks are removed with the node, before the tasks are orphaned.
             noteTasks(on: node.id, tables)
         case (nil, nil):
-            // Changes were lost: what is here and what is there may both be new.
+            // Changes were lost: recheck everything in the view and everything in the tables.
             changedTasks.formUnion(endpoints.owners.subtracting(containersOfNode.values.joined()))
             changedServices.formUnion(services.owners)
             changedNodes.formUnion(peers.keys)
@@ -103,12 +104,12 @@ struct SharedView: Sendable {
         for service in Set(tasks.filter(\.isServer).map(\.serviceID)) { noteLeaving(service, tables) }
     }
 
-    /// Whether clients are led to tasks that are to stop depends on the others.
+    /// Whether clients are routed to a stopping task depends on the service's other tasks.
     private mutating func noteLeaving(_ service: ServiceID, _ tables: ClusterTables) {
         for task in tables.leavingTasks(of: service) { changedTasks.insert(task.id) }
     }
 
-    /// Takes over what was noted as it is in the tables now.
+    /// Updates the noted objects from the tables and returns the differences.
     mutating func advance(to tables: ClusterTables) -> Delta {
         var delta = Delta()
         for id in changedTasks.sorted() { replace(id, by: tables.endpoints(of: id), &delta) }
@@ -144,7 +145,7 @@ struct SharedView: Sendable {
         endpoints.replace(id, by: current.map { ($0.network, $0) }, &delta.endpoints)
     }
 
-    /// What brings a node up to date that was in `before` and is in `after`.
+    /// The updates and removals for a node whose networks change from `before` to `after`.
     func step(
         _ delta: Delta, from before: Set<NetworkID>, to after: Set<NetworkID>, node: NodeID, withServices: Bool
     ) -> (updates: [AssignmentItem], removals: [AssignmentKey]) {

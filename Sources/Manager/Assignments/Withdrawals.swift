@@ -2,34 +2,34 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Tasks that are to stop while clients are still led to them, and the nodes that may still do so.
+/// Delays the stop of serving tasks until no node routes clients to them any more.
 ///
-/// Names and ports stop leading to such a task first. Its own node hears that it is to stop once all nodes of its networks have answered
-/// that, itself included: a node whose daemon is away goes by the last tables that it had, and one that has to stop hundreds of tasks takes
-/// seconds to change them. Nobody waits for a node that is down, nor for one that has owed its answer for
-/// ``AssignmentLimits/answerSeconds``.
+/// Such a task is first removed from names and ports. Its node is told to stop it once all nodes of its networks,
+/// including its own, have acknowledged that: a node whose daemon is down keeps routing by its last tables, and one
+/// that has to stop hundreds of tasks takes seconds to update them. The leader does not wait for a node that is down,
+/// or whose answer is overdue by ``AssignmentLimits/answerSeconds``.
 ///
-/// Nothing of it is stored: a new leader waits until each node has found it and has its tables.
+/// None of this is persisted: a new leader waits until each node has connected and applied its tables.
 struct Withdrawals: Sendable {
     private struct Withdrawal: Sendable {
         var node: NodeID
         var service: ServiceID
         var networks: [NetworkID]
-        /// In which the nodes were told; nil: with the next one.
+        /// The round in which the nodes were notified; nil until the next round begins.
         var round: UInt64?
     }
 
-    /// A node whose tables may be older than what it was told.
+    /// A node that may not have applied everything sent to it.
     private struct Laggard: Sendable {
-        /// Where it may lead clients; nil: nobody here knows.
+        /// The networks in which it may route clients; nil if unknown.
         var networks: Set<NetworkID>?
-        /// Messages that it has not answered, and of which round; none while it has no session.
+        /// Unacknowledged messages with their rounds; empty while the node has no session.
         var unanswered: [(sequence: UInt64, round: UInt64)] = []
-        /// Since when it is waited for; from the next look at the clock on, where nil.
+        /// When the wait began; if nil, the next tick sets it.
         var since: Instant?
         var isGivenUp = false
 
-        /// It may not know of what was told in this round, or later.
+        /// The oldest round that the node may have missed.
         var round: UInt64 { unanswered.first?.round ?? 0 }
     }
 
@@ -38,17 +38,17 @@ struct Withdrawals: Sendable {
     private var tasksOfNode: [NodeID: Set<TaskID>] = [:]
     private var laggards: [NodeID: Laggard] = [:]
     private var round: UInt64 = 0
-    /// Those of tasks of which the nodes are being told.
+    /// The networks of the tasks withdrawn in the current round.
     private var networks: Set<NetworkID> = []
     /// Nodes with tasks that need not be held back any more.
     private var relieved: Set<NodeID> = []
     /// A task may have become free to stop.
     private var hasNews = false
 
-    /// Whether ``release()`` may have something to say.
+    /// Whether ``release()`` may return any nodes.
     var isDue: Bool { !relieved.isEmpty || hasNews && !tasks.isEmpty }
 
-    /// Those of a node that go on as if nobody wanted them to stop.
+    /// The node's tasks whose stop is being delayed.
     func held(on node: NodeID) -> Set<TaskID> { tasksOfNode[node] ?? [] }
 
     // MARK: Tasks
@@ -57,7 +57,7 @@ struct Withdrawals: Sendable {
         switch (change.before, change.after) {
         case (.task(let before), .task(let after)):
             if tables.isMissed(after) {
-                // One that comes to serve when it is to stop already has been told so.
+                // A task that starts serving when it should already stop has been told to stop, so it is not held.
                 if before.desiredState <= .running { hold(after) }
             } else if tasks[after.id] != nil {
                 letGo(after.id)
@@ -71,7 +71,7 @@ struct Withdrawals: Sendable {
         }
     }
 
-    /// Who was told what is not known: to be told again harms no task.
+    /// Holds all eligible tasks when it is unknown what the nodes have received. Repeating a withdrawal is harmless.
     mutating func noteAll(of tables: ClusterTables) {
         for id in Array(tasks.keys) where tables.tasks[id].map(tables.isMissed) != true { letGo(id) }
         for task in [TaskState.shutdown, .remove].flatMap({ tables.tasks(desiring: $0) })
@@ -96,7 +96,7 @@ struct Withdrawals: Sendable {
 
     // MARK: Nodes
 
-    /// All nodes are about to be told what has changed.
+    /// Call before sending changes to all nodes.
     mutating func beginRound() {
         round += 1
         networks = []
@@ -107,10 +107,10 @@ struct Withdrawals: Sendable {
         untold = []
     }
 
-    /// Whether a node of these networks is to answer what it is told in this round.
+    /// Whether a node in these networks must acknowledge this round's message.
     func concern(_ networks: Set<NetworkID>) -> Bool { !self.networks.isDisjoint(with: networks) }
 
-    /// A node was told all there is, or what has changed in this round.
+    /// Records that a node was sent its complete assignments, or this round's changes.
     mutating func onTold(_ node: NodeID, _ networks: Set<NetworkID>, _ kind: AssignmentMessage.Kind, sequence: UInt64) {
         var laggard = laggards[node] ?? Laggard()
         laggard.networks = networks.union(laggard.networks ?? [])
@@ -133,9 +133,9 @@ struct Withdrawals: Sendable {
         hasNews = true
     }
 
-    /// Nobody tells the node anything for now, and its tables stay as they are.
+    /// Records that the node has no session, so its tables stay as they are.
     ///
-    /// - Parameter networks: which it was told of; nil where that was another leader's work.
+    /// - Parameter networks: the networks sent to the node; nil if a previous leader sent them.
     mutating func onSilence(_ node: NodeID, _ networks: Set<NetworkID>?) {
         var laggard = laggards[node] ?? Laggard()
         laggard.networks = networks
@@ -143,7 +143,7 @@ struct Withdrawals: Sendable {
         laggards[node] = laggard
     }
 
-    /// The node is down, or never answers: nobody waits for it.
+    /// Stops waiting for a node that is down or never acknowledges.
     mutating func forget(_ node: NodeID) {
         if laggards.removeValue(forKey: node) != nil { hasNews = true }
     }
@@ -160,7 +160,7 @@ struct Withdrawals: Sendable {
         }
     }
 
-    /// Nodes with tasks that are held back no longer: they are to hear of it.
+    /// Releases the tasks that may stop now, and returns the nodes to notify.
     mutating func release() -> Set<NodeID> {
         networks = []
         if hasNews, !tasks.isEmpty {
@@ -179,10 +179,10 @@ struct Withdrawals: Sendable {
     }
 }
 
-/// The oldest round that a node of each network may not know of.
+/// For each network, the oldest round that one of its nodes may have missed.
 private struct SlowestNodes {
     private var rounds: [NetworkID: UInt64] = [:]
-    /// Of nodes that may be in any network.
+    /// The oldest such round among nodes whose networks are unknown.
     private var anywhere = UInt64.max
 
     init(_ laggards: [(round: UInt64, networks: Set<NetworkID>?)]) {
@@ -195,14 +195,14 @@ private struct SlowestNodes {
         }
     }
 
-    /// Whether a node of these networks may not know of what was told in a round.
+    /// Whether a node in these networks may have missed the round.
     func isBehind(_ round: UInt64, in networks: [NetworkID]) -> Bool {
         anywhere <= round || networks.contains { rounds[$0].map { $0 <= round } ?? false }
     }
 }
 
 extension ClusterTables {
-    /// Whether clients are led to a task that is to stop, and are to find others in its place.
+    /// Whether the task should stop but still receives clients, which other tasks will take over.
     fileprivate func isMissed(_ task: ClusterTask) -> Bool {
         task.desiredState > .running && task.status.isServing && !task.networks.isEmpty
             && hasSuccessors(task.serviceID) && !isLastServing(task)
