@@ -1,7 +1,7 @@
 public import ClusterModel
 public import Primitives
 
-/// A change of the state in people's terms: what happened to which object, and what of it is worth knowing.
+/// A state change as shown to users: the object, the action, and the relevant attributes.
 ///
 /// It holds names and states, never the content of a secret or a config.
 public struct ClusterEvent: Hashable, Sendable {
@@ -19,11 +19,11 @@ public struct ClusterEvent: Hashable, Sendable {
     private var name: String
     private var details: [String: String] = [:]
     public var labels: [String: String]
-    /// When it was applied, by the clock of the manager that tells of it.
+    /// When the change was applied, by the clock of the manager that reports it.
     public var time: Timestamp
 
-    /// - Parameter roster: as it is after the change.
-    /// - Returns: nil for what only the managers and agents have to know.
+    /// - Parameter roster: the roster after the change.
+    /// - Returns: nil for changes that matter only to managers and agents.
     public init?(_ change: StateChange, in roster: Roster, at time: Timestamp) {
         guard let object = change.after ?? change.before, let subject = Subject(object) else { return nil }
         (kind, self.object, name, labels) = (subject.kind, subject.id, subject.name, subject.labels)
@@ -31,30 +31,30 @@ public struct ClusterEvent: Hashable, Sendable {
         if case .task(let task) = object { details = ClusterEvent.place(of: task, in: roster) }
         switch (change.before, change.after) {
         case (nil, _): action = .create
-        // To people it was gone when it was removed; that nothing is in it any more is no news.
+        // Users saw the remove event when the network was marked as removed; its final deletion is no event.
         case (.network(let before), nil) where before.isRemoved: return nil
         case (.network(let before), .network(let after)) where after.isRemoved && !before.isRemoved: action = .remove
         case (_, nil): action = .remove
         case (let before?, let after?):
             action = .update
             let differences = ClusterEvent.differences(before, after)
-            // Observations and allocations that show in no attribute are no news.
+            // Observations and allocations that change no attribute are no events.
             if differences.isEmpty, before.meta.specVersion == after.meta.specVersion { return nil }
             details.merge(differences) { $1 }
         }
         if case .task(let task) = object, action != .update { details["state"] = task.status.state.name }
     }
 
-    /// Whether a task's change is an event: the same as whether one can be made of it, and much less work.
+    /// Whether a task change produces an event. Much cheaper than trying to create one.
     public static func isEvent(_ before: ClusterTask, _ after: ClusterTask) -> Bool {
         before.status.state != after.status.state || before.desiredState != after.desiredState
             || before.status.isServing != after.status.isServing || before.meta.specVersion != after.meta.specVersion
     }
 
-    // Written out for readers only: most events of a busy cluster have none.
+    // Formatted on demand: most events of a busy cluster are never read.
 
     public var id: String { Identifier<Never>(value: object).description }
-    /// `name`, and `X.old` with `X.new` of what an update changed.
+    /// `name`, plus `X.old` and `X.new` for each field that an update changed.
     public var attributes: [String: String] { details.merging(["name": name]) { $1 } }
 
     private struct Subject {

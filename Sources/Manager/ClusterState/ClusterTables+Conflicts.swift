@@ -1,11 +1,11 @@
 import ClusterModel
 import Primitives
 
-/// Published ports, subnets and addresses that only one object can have. The API looks for them, too, but two requests at the same moment
-/// do not see each other.
+/// Enforces that published ports, subnets and addresses have only one owner. The API checks this too, but cannot see
+/// concurrent requests.
 extension ClusterTables {
-    /// Looks at what the changes claim anew, on the state after all of them: in one transaction, services can swap their ports. What an
-    /// object had before does not count, since older programs stored conflicts.
+    /// Checks new claims against the state after all changes, so that services can swap ports in one transaction.
+    /// Claims that an object already had are not checked, since older versions stored conflicts.
     func refuseConflicts(of changes: [StateChange]) throws(TransactionRefusal) {
         for change in changes {
             switch (change.before, change.after) {
@@ -44,7 +44,7 @@ extension ClusterTables {
             "port '\(port.publishedPort)' is already in use by service '\(owner.spec.name)' (\(owner.id))")
     }
 
-    /// Addresses that services have of their own.
+    /// Checks the static addresses of services.
     private func refuseAddressConflicts(of service: Service, _ former: Service?) throws(TransactionRefusal) {
         let held = former?.spec.task.networks ?? []
         let new = service.spec.task.networks.filter { wanted in

@@ -1,6 +1,6 @@
 public import ClusterModel
 
-/// Stacks are no objects: labels make services part of one.
+/// A stack is not a stored object: services belong to it by label.
 extension ClusterTables {
     /// Ordered by name.
     public func services(ofStack name: String) -> [Service] {

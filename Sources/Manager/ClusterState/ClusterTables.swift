@@ -15,8 +15,8 @@ public struct ClusterTables: Sendable {
     public private(set) var index: UInt64 = 0
     /// The raft index at which an object other than a task was last removed.
     public private(set) var lastRemoval: UInt64 = 0
-    /// That of the newest ``StoredFeature`` that was ever applied, refused or not; 1 before. Programs that do not read it cannot
-    /// have the state, nor the log behind it.
+    /// The format of the newest ``StoredFeature`` in any applied transaction, refused ones included; initially 1.
+    /// Versions that cannot read this format can load neither the state nor the log after it.
     public private(set) var format: UInt8 = 1
 
     private(set) var taskIndexes = TaskIndexes()
@@ -25,7 +25,7 @@ public struct ClusterTables: Sendable {
     private var secretNames: TreeDictionary<String, SecretID> = [:]
     private var configNames: TreeDictionary<String, ConfigID> = [:]
     private var revisionIDs: TreeDictionary<Revision.Subject, [RevisionID]> = [:]
-    /// Of each service's last new task: the next one most often has the same, and then shares it.
+    /// The spec of each service's newest task. The next task usually has an equal spec and shares its memory.
     private var taskSpecs: TreeDictionary<ServiceID, Shared<TaskSpec>> = [:]
 
     public init() {}
@@ -49,7 +49,7 @@ public struct ClusterTables: Sendable {
     /// The service's tasks, ended ones included, ordered by id.
     public func tasks(of service: ServiceID) -> [ClusterTask] { resolved(taskIndexes.ids(of: service)) }
 
-    /// The service's tasks of which this is wanted, ordered by id.
+    /// The service's tasks with this desired state, ordered by id.
     public func tasks(of service: ServiceID, desiring state: TaskState) -> [ClusterTask] {
         resolved(taskIndexes.ids(of: service, desiring: state))
     }
@@ -58,7 +58,7 @@ public struct ClusterTables: Sendable {
         taskIndexes.count(of: service, desiring: state)
     }
 
-    /// All tasks of which this is wanted, ordered by id.
+    /// All tasks with this desired state, ordered by id.
     public func tasks(desiring state: TaskState) -> [ClusterTask] { resolved(taskIndexes.ids(desiring: state)) }
 
     /// The slot's tasks, ended ones included, ordered by id.
@@ -81,15 +81,15 @@ public struct ClusterTables: Sendable {
 
     public func service(named name: String) -> Service? { serviceNames[name].flatMap { services[$0] } }
 
-    /// The one that published ports go through; nil where it was removed.
+    /// The network that published ports use; nil if it was removed.
     public var ingressNetwork: Network? { networks.sorted.first { $0.spec.isIngress && !$0.isRemoved } }
 
-    /// None that was removed.
+    /// Ignores networks that are marked as removed.
     public func network(named name: String) -> Network? { networkNames[name].flatMap { networks[$0] } }
     public func secret(named name: String) -> Secret? { secretNames[name].flatMap { secrets[$0] } }
     public func config(named name: String) -> Config? { configNames[name].flatMap { configs[$0] } }
 
-    /// What is remembered of a service or stack, oldest first.
+    /// The stored revisions of a service or stack, oldest first.
     public func revisions(of subject: Revision.Subject) -> [Revision] {
         (revisionIDs[subject] ?? []).compactMap { revisions[$0] }.sorted { ($0.number, $0.id) < ($1.number, $1.id) }
     }
@@ -103,13 +103,13 @@ public struct ClusterTables: Sendable {
         restore(index: index, lastRemoval: lastRemoval, format: format)
     }
 
-    /// Puts in objects as a raft snapshot holds them, some of them at a time; ``restore(index:lastRemoval:format:)`` tells
-    /// the rest.
+    /// Inserts a batch of objects from a raft snapshot. ``restore(index:lastRemoval:format:)`` sets the remaining
+    /// fields.
     public mutating func restore(_ objects: some Sequence<ClusterObject>) {
         for object in objects { put(object) }
     }
 
-    /// What a raft snapshot says beside its objects.
+    /// Sets the fields that a raft snapshot stores besides its objects.
     public mutating func restore(index: UInt64, lastRemoval: UInt64, format: UInt8) {
         (self.index, self.lastRemoval, self.format) = (index, lastRemoval, format)
     }
@@ -117,7 +117,7 @@ public struct ClusterTables: Sendable {
     private func resolved(_ ids: [TaskID]) -> [ClusterTask] { ids.sorted().compactMap { tasks[$0] } }
 }
 
-/// One object before and after a transaction; a nil is: not there.
+/// One object before and after a transaction; nil means that it does not exist.
 public struct StateChange: Hashable, Sendable {
     public var before: ClusterObject?
     public var after: ClusterObject?
@@ -127,7 +127,7 @@ public struct StateChange: Hashable, Sendable {
         self.after = after
     }
 
-    /// Whether nothing in the state can refer to the object: a secret or a config that has only just been made.
+    /// Whether nothing in the state can refer to the object yet: a newly created secret or config.
     public var isUnused: Bool {
         switch (before, after) {
         case (nil, .secret), (nil, .config): true
@@ -135,7 +135,7 @@ public struct StateChange: Hashable, Sendable {
         }
     }
 
-    /// Whether the ``Roster`` may be another one behind it.
+    /// Whether the change may affect the ``Roster``.
     public var concernsRoster: Bool {
         switch after ?? before {
         case .cluster, .node, nil: true
@@ -145,7 +145,7 @@ public struct StateChange: Hashable, Sendable {
 }
 
 extension ClusterTables {
-    /// Applies a committed transaction: all of it, or nothing when a version or name does not fit.
+    /// Applies a committed transaction atomically: nothing is applied if a version or name conflicts.
     ///
     /// The outcome is a function of the state and the arguments alone, so it is the same on every manager.
     public mutating func apply(_ transaction: Transaction, at index: UInt64) -> Result<
@@ -154,7 +154,7 @@ extension ClusterTables {
         assert(index > self.index, "entry \(index) is applied to a state that has \(self.index)")
         defer { taskIndexes.assertSound(for: tasks, at: index) }
         for feature in transaction.features(above: format) { format = max(format, feature.format) }
-        // A single change is refused before anything is touched, but for conflicts.
+        // A single change is refused before anything is modified, except by the conflict check.
         let before = transaction.changes.count > 1 || transaction.refusesConflicts ? besidesTasks : nil
         let lastRemoval = lastRemoval
         var changes: [StateChange] = []
@@ -179,8 +179,8 @@ extension ClusterTables {
         return .success(changes)
     }
 
-    /// All but the tasks and what finds them. To keep something as it was has a price: whatever of it is touched afterwards must be copied,
-    /// and most transactions touch many tasks.
+    /// A copy without tasks and task indexes, for rollback. Keeping a copy forces copy-on-write of whatever changes
+    /// afterwards, and most transactions change many tasks.
     private var besidesTasks: ClusterTables {
         var copy = self
         copy.tasks = Table()
@@ -188,7 +188,7 @@ extension ClusterTables {
         return copy
     }
 
-    /// Goes back behind changes of a transaction that is refused: tasks one by one, all else at once.
+    /// Rolls back a refused transaction: tasks one by one, everything else at once.
     private mutating func undo(_ changes: [StateChange], to before: ClusterTables) {
         for change in changes.reversed() {
             if case .task(let task)? = change.after {
@@ -205,7 +205,7 @@ extension ClusterTables {
         (self.tasks, self.taskIndexes) = (tasks, taskIndexes)
     }
 
-    /// An entry without a transaction was applied.
+    /// Advances the index past an entry without a transaction.
     public mutating func skip(to index: UInt64) {
         assert(index >= self.index, "a state that has \(self.index) goes back to \(index)")
         self.index = index
@@ -246,7 +246,8 @@ extension ClusterTables {
             remove(current)
             if case .node(let node) = current { roster.revoke(from: node, to: nil) }
             if case .service(let service) = current {
-                // Here, and not by whoever removes it: an update that comes between would leave one behind.
+                // Revisions are deleted here rather than by the proposer, which would miss one added by a concurrent
+                // update.
                 for revision in revisions(of: .service(service.id)) { remove(.revision(revision)) }
             }
             return StateChange(before: current, after: nil)
@@ -264,8 +265,8 @@ extension ClusterTables {
         }
     }
 
-    /// For a transaction that was proposed before, with something removed since: what it makes may have been made and removed. Ids are
-    /// drawn at random, so that nobody else makes it.
+    /// Refuses a create in a retried transaction if anything was removed since the first attempt: the object may have
+    /// been created and removed. Ids are random, so no other transaction creates it.
     private func requireNew(_ change: Change) throws(TransactionRefusal) {
         #if !MUTANT_REMOVALS_FORGOTTEN
             guard case .create(let object) = change else { return }
@@ -273,7 +274,7 @@ extension ClusterTables {
         #endif
     }
 
-    /// An observation moves no version: it can make nobody's write stale.
+    /// Observations do not bump the version, so they never make another write stale.
     private mutating func observe(_ current: ClusterObject, as object: ClusterObject) -> StateChange {
         replace(current, by: object)
         return StateChange(before: current, after: object)
@@ -284,7 +285,8 @@ extension ClusterTables {
         if owner(ofNameOf: object) != nil { throw .nameTaken(kind: kind, name: name) }
     }
 
-    /// Who has the object's name among those of its kind; nil also where it has none that is its own.
+    /// The object of the same kind that holds this object's name; nil if there is none, or the object has no unique
+    /// name.
     private func owner(ofNameOf object: ClusterObject) -> ObjectKey? {
         guard let name = object.uniqueName?.name else { return nil }
         return switch object {
@@ -296,7 +298,7 @@ extension ClusterTables {
         }
     }
 
-    /// What is true behind every change. Assertions alone ask, so that every test does.
+    /// The invariants that hold after every change. Called only from assertions, so every test checks them.
     private func isSound(behind change: StateChange) -> Bool {
         guard let after = change.after else {
             return change.before.map { self[$0.key] == nil && owner(ofNameOf: $0) == nil } ?? false
@@ -304,7 +306,7 @@ extension ClusterTables {
         guard self[after.key]?.meta == after.meta else { return false }
         if after.uniqueName != nil, owner(ofNameOf: after) != after.key { return false }
         guard case .task(let task) = after else { return true }
-        // Whoever writes it, and whatever crosses on the way: a task goes forward.
+        // A task's state never goes backwards, regardless of the writer and the order of writes.
         if case .task(let before)? = change.before, task.status.state < before.status.state { return false }
         return taskIndexes.contains(task)
     }
@@ -377,7 +379,7 @@ extension ClusterTables {
 }
 
 extension ClusterTask {
-    /// Has the spec in the place of memory where `other` is; false where it is another one.
+    /// Shares the memory of `other` if the specs are equal; returns false otherwise.
     @discardableResult
     fileprivate mutating func share(_ other: Shared<TaskSpec>) -> Bool {
         if sharedSpec.place == other.place { return true }
@@ -394,7 +396,7 @@ extension ClusterObject {
         switch (self, current) {
         case (.task(var task), .task(let stored)):
             guard stored.status.state > .assigned || stored.status.state > task.status.state else { return }
-            // A manager may still end a task whose agent will never report again.
+            // A manager may still orphan a task whose agent will never report again.
             if task.status.state == .orphaned { return }
             task.status = stored.status
             self = .task(task)

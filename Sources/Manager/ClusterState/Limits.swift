@@ -1,14 +1,15 @@
 public enum StateLimits {
-    /// SwarmKit's limit: a larger transaction would hold up the log for everybody.
+    /// SwarmKit's limit: a larger transaction would stall the log for all writers.
     public static let changesPerTransaction = 200
     /// Encoded size above which a proposal is refused.
     public static let transactionBytes = 3 << 19
-    /// Estimated size at which a transaction is closed: half of what it may have, as it is an estimate.
+    /// Estimated size at which a transaction is closed: half the limit, to allow for estimation errors.
     public static let estimatedTransactionBytes = 3 << 18
-    /// Tasks that assertions look at after every transaction; with more of them all are looked at less often.
+    /// Up to about this many tasks, assertions check all of them after every transaction; with more, they check less
+    /// often.
     static let inspectedTasks = 32
-    /// Certificates and members of Raft that are remembered as revoked; the oldest certificate is forgotten for a further one.
-    /// A former worker that has it finds nothing that it may do, neither a session nor a new certificate; a former manager is
-    /// kept out of Raft by its member's entry as long as it does not claim to be a member that nobody has heard of.
+    /// Maximum number of revoked certificates and Raft members; a further one evicts the oldest certificate. A former
+    /// worker with that certificate still gets neither a session nor a new certificate. A former manager is kept out of
+    /// Raft by its member entry, unless it claims an unknown raft id.
     public static let revocations = 4_096
 }

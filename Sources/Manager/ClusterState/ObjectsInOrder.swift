@@ -2,8 +2,8 @@ public import ClusterModel
 
 /// Every object of a state, the cluster first, then each kind ordered by id.
 ///
-/// The state stays as it is, so another thread can go through it while the next transactions are applied. Beside it no more
-/// is in memory than the ids of one kind, and where their objects are.
+/// The state is immutable, so another thread can iterate while further transactions are applied. The only extra memory
+/// is the ids and object pointers of one kind.
 public struct ObjectsInOrder: Sequence, Sendable {
     private let tables: ClusterTables
 

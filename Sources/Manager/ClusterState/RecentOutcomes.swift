@@ -1,37 +1,37 @@
 public import ClusterModel
 
-/// What became of the last transactions that a manager has applied, for a proposer who did not hear it.
+/// The outcomes of the transactions that a manager applied last, for proposers that missed the reply.
 ///
-/// The state cannot tell: somebody else may have written the same, or have overwritten or removed it since. It is no part of the
-/// replicated state: what came before a manager's start, or with a snapshot, is not in it.
+/// The state cannot answer this: another client may have written the same thing, or overwritten or removed it since.
+/// The outcomes are not replicated, and do not cover entries from before the manager started or inside a snapshot.
 public struct RecentOutcomes: Sendable {
-    /// Those of some seconds under the heaviest load, 8 bytes each. A proposer asks once there is another leader.
+    /// Enough for a few seconds at peak load, at 8 bytes each. A proposer asks as soon as there is a new leader.
     static let capacity = 1 << 16
 
     public enum Outcome: Hashable, Sendable {
-        /// At this raft index.
+        /// Applied successfully at this raft index.
         case made(at: UInt64)
-        /// Each attempt was refused, or is lost.
+        /// Every attempt was refused or lost.
         case notMade
-        /// It may have been made before what is remembered here, or behind it.
+        /// It may have been applied before or after the recorded range.
         case unknown
     }
 
-    /// The raft index behind which everything was noted, as long as there was room.
+    /// Recording began after this raft index.
     private let start: UInt64
-    /// Behind ``start``, one for each index, and again from the first one on when all are in use: the transaction's id without its
-    /// lowest bit, which says whether it was made.
+    /// A ring buffer with one element per index after ``start``: the transaction id, with the lowest bit replaced by a
+    /// success flag.
     private var marks: [UInt64] = []
     private var last: UInt64
 
-    /// - Parameter index: what was applied before.
+    /// - Parameter index: the last index applied so far.
     public init(after index: UInt64) {
         (start, last) = (index, index)
     }
 
-    /// Every index is noted, in order.
+    /// Must be called for every index, in order.
     ///
-    /// - Parameter transaction: nil for an entry that has none.
+    /// - Parameter transaction: nil for an entry without a transaction.
     public mutating func note(_ transaction: Transaction?, isMade: Bool) {
         #if MUTANT_REFUSAL_TAKEN_FOR_MADE
             let isMade = true
@@ -41,9 +41,9 @@ public struct RecentOutcomes: Sendable {
         last += 1
     }
 
-    /// What became of all attempts at it that were applied.
+    /// The combined outcome of all applied attempts of the transaction.
     ///
-    /// - Parameter index: what the proposer had applied before the first attempt.
+    /// - Parameter index: the proposer's applied index before the first attempt.
     public func outcome(of transaction: Transaction, after index: UInt64) -> Outcome {
         guard index <= last else { return .unknown }
         let mark = transaction.id & ~1 | 1

@@ -2,8 +2,7 @@ public import ClusterModel
 internal import HashTreeCollections
 public import Primitives
 
-/// Who is in the cluster and what holds for all of it: the small part of the state, which rarely changes and which everybody
-/// asks for.
+/// The cluster object and the nodes: the small part of the state that rarely changes and is read everywhere.
 public struct Roster: Sendable {
     public internal(set) var cluster: Cluster?
     public private(set) var nodes = Table<NodeTag, Node>()
@@ -14,13 +13,13 @@ public struct Roster: Sendable {
     /// The manager with this raft id.
     public func node(ofMember raftID: UInt64) -> Node? { nodesByMember[raftID].flatMap { nodes[$0] } }
 
-    /// The nodes that take part in Raft, ordered by their raft ids: a look at them alone.
+    /// The Raft members, ordered by raft id. Does not scan the other nodes.
     public var managers: [Node] { nodesByMember.keys.sorted().compactMap { node(ofMember: $0) } }
 
-    /// Whether the node was removed: its certificate counts no more.
+    /// Whether the node was removed, so that its certificate is no longer accepted.
     public func isRevoked(_ node: NodeID) -> Bool { cluster?.revocations.contains(.node(node)) ?? false }
 
-    /// Whether the raft id's node takes part in Raft no more.
+    /// Whether this member was removed from Raft.
     public func isRevoked(member: UInt64) -> Bool { cluster?.revocations.contains(.member(member)) ?? false }
 
     mutating func put(_ node: Node) {
@@ -30,11 +29,12 @@ public struct Roster: Sendable {
 
     mutating func remove(_ node: Node) {
         nodes.set(nil, for: node.id)
-        // Another node's entry of the same raft id would be a newer one.
+        // If the raft id maps to another node, that entry is newer.
         if let member = node.manager?.raftID, nodesByMember[member] == node.id { nodesByMember[member] = nil }
     }
 
-    /// Notes whose certificate counts no more. It moves no version: it can make nobody's write stale.
+    /// Records the revocations that a node change implies. Does not bump the version, so it never makes another write
+    /// stale.
     mutating func revoke(from before: Node, to after: Node?) {
         if let member = before.manager?.raftID, after?.manager?.raftID != member { add(.member(member)) }
         if after == nil { add(.node(before.id)) }
@@ -44,7 +44,7 @@ public struct Roster: Sendable {
         guard cluster?.revocations.contains(revocation) == false else { return }
         cluster?.revocations.append(revocation)
         guard let known = cluster?.revocations, known.count > StateLimits.revocations else { return }
-        // A removed node's certificate lets nobody do anything but as a member of Raft: those are remembered the longest.
+        // Evict nodes before members: a removed node's certificate is of use only for acting as a Raft member.
         cluster?.revocations.remove(at: known.firstIndex { if case .node = $0 { true } else { false } } ?? 0)
     }
 }

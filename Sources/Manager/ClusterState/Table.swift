@@ -4,8 +4,9 @@ public import Primitives
 
 /// One kind of object by id: a persistent map, so a copy costs O(1) and is a consistent snapshot.
 ///
-/// Objects are boxed: a map of references takes changes twice as fast as one of inline structs. Other modules call what is `@specialized` for
-/// the kinds of which there are many: a look at a task by generic code takes several times as long.
+/// Objects are boxed: a map of references is updated twice as fast as one of inline structs. Accessors that other
+/// modules call are `@specialized` for the numerous kinds, since generic code takes several times as long to read a
+/// task.
 public struct Table<Tag: Sendable, Object: Sendable>: Sendable {
     final class Entry: Sendable {
         let object: Object
@@ -33,12 +34,13 @@ public struct Table<Tag: Sendable, Object: Sendable>: Sendable {
         get { entries.sorted { $0.key < $1.key }.map(\.value.object) }
     }
 
-    /// Every object, ordered by id, one after the other.
+    /// An iterator over all objects, ordered by id.
     var inOrder: InOrder { InOrder(self) }
 
-    /// Where each object is, is found in the map's own order: to look each one up again by its id would be a walk through all memory.
+    /// Collects pointers to the entries in the map's own order, since looking each one up by id would jump all over
+    /// memory.
     struct InOrder: IteratorProtocol {
-        /// Keeps all entries that `places` names: they are never changed.
+        /// Keeps the immutable entries alive that `places` points to.
         private let table: Table
         private let places: [(id: Identifier<Tag>, entry: Unmanaged<Entry>)]
         private var position = 0
@@ -59,7 +61,7 @@ public struct Table<Tag: Sendable, Object: Sendable>: Sendable {
         }
     }
 
-    /// Every object in an unspecified order; only for what does not depend on it (counts, sets, lookups).
+    /// Visits every object in an unspecified order. Use only where order does not matter (counts, sets, lookups).
     @specialized(where Tag == TaskTag, Object == ClusterTask)
     @specialized(where Tag == ServiceTag, Object == Service)
     @specialized(where Tag == NodeTag, Object == Node)

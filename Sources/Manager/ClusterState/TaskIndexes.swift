@@ -2,13 +2,13 @@ public import ClusterModel
 internal import HashTreeCollections
 public import Primitives
 
-/// What a service has one task of at a time: a number in a replicated service, a node in a global one. A task and those
-/// that took its place are of one slot.
+/// A position in which a service runs one task at a time: a number in a replicated service, a node in a global one. A
+/// task and its replacements share a slot.
 public struct TaskSlot: Hashable, Comparable, Sendable {
     public var service: ServiceID
     /// 0 in a global service.
     public var number: UInt64
-    /// In a global service.
+    /// Set only in a global service.
     public var node: NodeID?
 
     public init(of task: ClusterTask) {
@@ -28,10 +28,10 @@ public struct TaskSlot: Hashable, Comparable, Sendable {
     }
 }
 
-/// Tasks by what others ask for them by. Every change of a task goes through here.
+/// Secondary indexes of tasks. Every task change must update them.
 ///
-/// Values are changed through `[key, default:]`, never through `[key]?`: with assertions, swift-collections 1.6.0 then looks at a node that
-/// the last reader of an earlier copy may have freed meanwhile.
+/// Modify values through `[key, default:]`, never through `[key]?`: with assertions enabled, swift-collections 1.6.0
+/// then reads a node that the last reader of an earlier copy may have freed.
 struct TaskIndexes: Sendable {
     private struct WantedKey: Hashable {
         let service: ServiceID
@@ -57,7 +57,7 @@ struct TaskIndexes: Sendable {
         remove(task.id, in: TaskSlot(of: task))
     }
 
-    /// What is stored of a task in another form: most changes are no news here, and a task that gets its node is one of a single index.
+    /// Updates only the indexes whose key changed. Most changes affect none, and assigning a node affects one.
     mutating func replace(_ before: ClusterTask, by after: ClusterTask) {
         let (former, wish) = (WantedKey(of: before), WantedKey(of: after))
         if former != wish {
@@ -117,7 +117,7 @@ struct TaskIndexes: Sendable {
         byWish[WantedKey(service: service, desired: state)]?.count ?? 0
     }
 
-    /// A look at every service, not at every task.
+    /// Scans all services, but not all tasks.
     func ids(desiring state: TaskState) -> [TaskID] {
         byWish.lazy.filter { $0.key.desired == state }.flatMap(\.value)
     }
@@ -132,9 +132,10 @@ struct TaskIndexes: Sendable {
 }
 
 extension TaskIndexes {
-    /// Called after every transaction. Assertions alone look, at many tasks now and then.
+    /// Called after every transaction. Checks only if assertions are enabled, and only occasionally if there are many
+    /// tasks.
     ///
-    /// - Parameter index: of the transaction.
+    /// - Parameter index: the transaction's raft index.
     func assertSound(for tasks: Table<TaskTag, ClusterTask>, at index: UInt64) {
         assert(
             !index.isMultiple(of: UInt64(tasks.count / StateLimits.inspectedTasks + 1))
@@ -142,7 +143,7 @@ extension TaskIndexes {
             "the indexes of tasks contradict the tasks: \(contradiction(to: tasks) ?? "")")
     }
 
-    /// What the indexes say that the tasks do not, or the other way round; nil while they agree.
+    /// Describes a mismatch between the indexes and the tasks; nil if they agree.
     func contradiction(to tasks: Table<TaskTag, ClusterTask>) -> String? {
         var (missing, withNode): (TaskID?, Int) = (nil, 0)
         tasks.forEachUnordered { task in
@@ -150,7 +151,7 @@ extension TaskIndexes {
             if task.nodeID != nil { withNode += 1 }
         }
         if let missing { return "task \(missing) is not found by its state, node or slot" }
-        // All are found, so that others are in excess.
+        // All tasks are indexed, so a different count means extra entries.
         let counts = [
             ("state", byWish.reduce(0) { $0 + $1.value.count }, tasks.count),
             ("node", byNode.reduce(0) { $0 + $1.value.count }, withNode),
@@ -164,7 +165,7 @@ extension TaskIndexes {
     }
 }
 
-/// Most slots have one task: no set is made for it.
+/// Avoids allocating a set for the common slot with one task.
 private enum SlotTasks {
     case none
     case one(TaskID)

@@ -1,8 +1,8 @@
 public import ClusterModel
 public import Primitives
 
-/// Fills transactions up to their limits, for writers whose changes need not all be made at once: what is added together
-/// stays together, in the order in which it came.
+/// Packs changes into transactions up to the size limits, for writers that need no atomicity across all changes.
+/// Changes added together stay in one transaction, and order is preserved.
 public struct TransactionPacker: Sendable {
     private var changes: [Change] = []
     private var bytes = 0
@@ -13,9 +13,9 @@ public struct TransactionPacker: Sendable {
     public var isEmpty: Bool { changes.isEmpty }
     public var count: Int { changes.count }
 
-    /// Adds changes that are made all or none; false, and nothing is added, when they do not fit beside what is there.
+    /// Adds changes that must be applied atomically. Returns false and adds nothing if they do not fit.
     ///
-    /// Into an empty transaction everything goes: what is too large by itself is refused where it is proposed.
+    /// An empty transaction accepts anything: an oversized unit is refused when it is proposed.
     public mutating func add(_ unit: [Change]) -> Bool {
         let size = unit.reduce(0) { $0 + meter.estimatedBytes(of: $1) }
         let isTooMuch =
@@ -27,13 +27,13 @@ public struct TransactionPacker: Sendable {
         return true
     }
 
-    /// What was added since the last call.
+    /// Removes and returns the changes added since the last call.
     public mutating func take() -> [Change] {
         defer { self = TransactionPacker() }
         return changes
     }
 
-    /// As few transactions as hold the units in their order.
+    /// Packs the units, in order, into as few transactions as possible.
     public static func transactions(of units: some Sequence<[Change]>, at time: Timestamp) -> [Transaction] {
         var result: [Transaction] = []
         var packer = TransactionPacker()
