@@ -1,5 +1,6 @@
 extension Array {
-    /// Takes out what stands in front as long as it is meant: all at once, since with each one all behind it move.
+    /// Removes and returns the leading elements that match. Removes them in one step, since each removal shifts the
+    /// rest.
     mutating func takeFirst(while isMeant: (Element) -> Bool) -> [Element] {
         let end = firstIndex { !isMeant($0) } ?? endIndex
         if end == 0 { return [] }

@@ -1,8 +1,8 @@
-/// What the shell is to do. The rules for order and completion are those of ``RaftNode``.
+/// An effect for the shell to perform. ``RaftNode`` defines the rules for order and completion.
 public enum Directive: Hashable, Sendable {
     /// Role, term or leader have changed.
     case status(RaftStatus)
-    /// Send now, without waiting for anything; losing some is allowed.
+    /// Send immediately; messages may be lost.
     case send([Message])
     /// Make durable, in order; then `onPersisted(number)`.
     case persist(PersistRequest)
@@ -40,27 +40,27 @@ public struct RaftStatus: Hashable, Sendable {
 public struct PersistRequest: Hashable, Sendable {
     /// Counts up by one; names the request in `onPersisted`.
     public var number: UInt64
-    /// Forget the whole log first: it starts again behind this snapshot, whose bytes are durable already.
+    /// Discard the whole log first; it restarts after this snapshot, whose bytes are already durable.
     public var snapshot: SnapshotMetadata?
     /// Replaces the stored one; nil leaves it as it is.
     public var hardState: HardState?
-    /// Forget the stored entries from this index on before writing `entries`.
+    /// Discard the stored entries from this index on before writing `entries`.
     public var truncatesFrom: LogIndex?
-    /// Consecutive; they follow what is stored.
+    /// Consecutive entries that continue the stored log.
     public var entries: [LogEntry]
 }
 
-/// A snapshot on its way to a member that needs entries which are compacted away.
+/// A snapshot to send to a member that needs compacted entries.
 public struct SnapshotTransfer: Hashable, Sendable {
     /// To be delivered to the receiver's `step` after the bytes.
     public var message: Message
-    /// Which snapshot: the one last given to `compact`.
+    /// Identifies the snapshot last passed to `compact`.
     public var metadata: SnapshotMetadata
 }
 
-/// Why a proposal, a membership change, a read or a leader transfer was not accepted. Nothing has happened then.
+/// Why a proposal, membership change, read or leader transfer was rejected. A rejected request has no effect.
 public enum ProposalRefused: Error, Hashable, Sendable {
-    /// Ask that one, or try again when there is one.
+    /// Retry at `leader`, or once a leader is known.
     case notLeader(leader: RaftID?)
     /// The leader is handing over; try again in a moment.
     case transferring(to: RaftID)
@@ -72,19 +72,19 @@ public enum ProposalRefused: Error, Hashable, Sendable {
     /// The leader has not committed an entry of its term yet; try again in a moment.
     case termNotCommitted
     case membership(MembershipRefusal)
-    /// A leader transfer to somebody who does not vote, or to the leader itself.
+    /// A leader transfer to a non-voter, or to the leader itself.
     case invalidTransferee(RaftID)
 }
 
-/// A message that no correct member sends: a log was lost or damaged somewhere. The node must not go on.
+/// A message that no correct member sends: some member's log was lost or corrupted. The node must stop.
 public struct ProtocolViolation: Error, Hashable, Sendable, CustomStringConvertible {
-    /// What the message shows, beside that something is wrong.
+    /// Which log the message shows to be at fault.
     public enum Evidence: Hashable, Sendable {
         /// This member's log has lost entries that it had acknowledged.
         case lostHere
-        /// A leader was elected by members that lack what is committed here: this log may be the last to hold it.
+        /// A leader was elected by members that lack entries committed here: this log may hold the last copy.
         case overruled
-        /// It may be anybody's log.
+        /// Any member's log may be at fault.
         case nothing
     }
 

@@ -7,7 +7,7 @@ struct Ballot {
         self.isPreVote = isPreVote
     }
 
-    /// The first answer of a member counts.
+    /// Only a member's first answer counts.
     mutating func record(_ id: RaftID, isGranted: Bool) {
         if vote(of: id) == nil { votes.append((id, isGranted)) }
     }
@@ -15,11 +15,11 @@ struct Ballot {
     func vote(of id: RaftID) -> Bool? { votes.first { $0.id == id }?.isGranted }
 }
 
-/// What only a leader has, beside the members' progress.
+/// Leader-only state, apart from the members' progress.
 struct Leadership {
     /// No membership change is accepted until this index has been applied.
     var pendingMembershipIndex: LogIndex
-    /// Who is to take over.
+    /// The target of the leader transfer in progress.
     var transferee: RaftID?
     /// Cost of the entries that were proposed here and not handed to the state machine yet.
     var uncommittedBytes = 0
@@ -32,8 +32,8 @@ struct Leadership {
     }
 }
 
-/// The reads that a leader confirms: each round of heartbeats carries a number, and a majority that answers it proves that
-/// nobody else led when the round began (thesis §6.4). One round serves all reads that came before it.
+/// Reads waiting for confirmation. Each heartbeat round carries a number, and a majority that answers it proves that
+/// there was no other leader when the round began (thesis §6.4). One round confirms all reads that arrived before it.
 struct ReadQueue {
     struct Request {
         let from: RaftID

@@ -1,4 +1,4 @@
-/// Names a member of the Raft group. Never 0, never given to another node again.
+/// Identifies a member of the Raft group. Never 0, and never reused for another node.
 public typealias RaftID = UInt64
 
 /// A Raft term (paper §5.1).
@@ -12,16 +12,16 @@ public struct LogEntry: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
         /// The application's data.
         case normal
-        /// What a new leader appends so that it can commit the entries of earlier terms (paper §5.4.2, §8).
+        /// The no-op that a new leader appends so that it can commit entries of earlier terms (paper §5.4.2, §8).
         case empty
-        /// The membership from here on, complete: takes effect on a node when that node has applied the entry.
+        /// The complete new membership. Takes effect on a node when that node has applied the entry.
         indirect case membership(Membership)
     }
 
     public var index: LogIndex
     public var term: Term
     public var kind: Kind
-    /// The proposal; with a membership entry, what the proposer attached to it (an address, say).
+    /// The proposal, or in a membership entry the data that the proposer attached, such as an address.
     public var data: [UInt8]
 
     public init(index: LogIndex, term: Term, kind: Kind, data: [UInt8] = []) {
@@ -38,7 +38,7 @@ public struct LogEntry: Hashable, Sendable {
     }
 }
 
-/// What must survive a crash beside the log (paper figure 2), and a lower bound of the commit index.
+/// The state that must survive a crash besides the log (paper figure 2), and a lower bound of the commit index.
 public struct HardState: Hashable, Sendable {
     public var term: Term
     /// The candidate that got this node's vote in `term`.
@@ -52,7 +52,7 @@ public struct HardState: Hashable, Sendable {
     }
 }
 
-/// Which prefix of the log a snapshot stands for. Index and term name a snapshot: two with the same have the same content.
+/// The log prefix that a snapshot replaces. Snapshots with the same index and term have the same content.
 public struct SnapshotMetadata: Hashable, Sendable {
     public var index: LogIndex
     public var term: Term

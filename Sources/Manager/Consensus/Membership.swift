@@ -1,4 +1,4 @@
-/// Who votes and who only listens, in the form of joint consensus (paper §6).
+/// The voters and learners, in the form of joint consensus (paper §6).
 ///
 /// While `outgoingVoters` is not empty every decision needs a majority of both sets of voters. Changes of one voter never
 /// fill it: the majorities of the set before and after such a change always overlap (thesis §4.1).
@@ -7,11 +7,11 @@ public struct Membership: Hashable, Sendable {
     public let voters: [RaftID]
     /// The voters of the membership that a joint one is leaving. Ascending.
     public let outgoingVoters: [RaftID]
-    /// Members that receive the log and never count; in a joint membership perhaps one that still votes among the outgoing
-    /// and then no more. Ascending, disjoint from `voters`.
+    /// Members that receive the log but do not vote. In a joint membership, a learner may still be an outgoing voter.
+    /// Ascending, disjoint from `voters`.
     public let learners: [RaftID]
 
-    /// Sorts, drops doubles and zeros, and lets a voter win over a learner of the same id.
+    /// Sorts the ids and drops duplicates and zeros. An id in both `voters` and `learners` becomes a voter.
     public init(voters: [RaftID] = [], outgoingVoters: [RaftID] = [], learners: [RaftID] = []) {
         let incoming = Membership.ascending(voters)
         let outgoing = Membership.ascending(outgoingVoters)
@@ -20,7 +20,7 @@ public struct Membership: Hashable, Sendable {
         self.learners = Membership.ascending(learners.filter { !incoming.contains($0) })
     }
 
-    /// Everybody who receives the log, ascending.
+    /// All members that receive the log, ascending.
     public var members: [RaftID] { Membership.ascending(voters + outgoingVoters + learners) }
 
     public var isJoint: Bool { !outgoingVoters.isEmpty }
@@ -29,7 +29,7 @@ public struct Membership: Hashable, Sendable {
 
     public func contains(_ id: RaftID) -> Bool { isVoter(id) || learners.contains(id) }
 
-    /// What follows a joint membership.
+    /// The membership after leaving a joint one.
     var left: Membership { Membership(voters: voters, learners: learners) }
 
     private static func ascending(_ ids: [RaftID]) -> [RaftID] {
@@ -41,7 +41,7 @@ public struct Membership: Hashable, Sendable {
 
 /// One change of one member.
 public enum MembershipChange: Hashable, Sendable {
-    /// Adds a member that receives the log without voting; makes a learner of a voter.
+    /// Adds a member that receives the log without voting, or demotes a voter.
     case addLearner(RaftID)
     /// Promotes a learner, or adds a voter outright.
     case addVoter(RaftID)
@@ -54,15 +54,15 @@ public enum MembershipChange: Hashable, Sendable {
     }
 }
 
-/// Why a change does not fit the present membership.
+/// Why a change is invalid for the current membership.
 public enum MembershipRefusal: Hashable, Sendable {
-    /// 0 names nobody.
+    /// 0 is not a valid id.
     case invalidID
     /// The membership would be the same.
     case noEffect
     /// A leader does not remove or demote itself: transfer leadership first.
     case leaderItself
-    /// Nobody would be left to vote.
+    /// No voter would remain.
     case lastVoter
 }
 
@@ -72,7 +72,7 @@ extension Membership {
         case refused(MembershipRefusal)
     }
 
-    /// All changes at once; the result is joint where more than one voter comes or goes.
+    /// Applies all changes at once. The result is joint if more than one voter is added or removed.
     func changed(by changes: [MembershipChange]) -> Changed {
         var result = self
         for change in changes {

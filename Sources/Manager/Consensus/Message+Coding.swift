@@ -1,6 +1,6 @@
 public import Primitives
 
-// As raft.proto has it.
+// Field names and numbers follow raft.proto.
 
 extension Membership: StructMessage {
     public static let blank = Membership()

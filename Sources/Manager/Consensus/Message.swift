@@ -1,4 +1,4 @@
-/// What one member tells another. Loss, delay, reordering and duplication are all tolerated.
+/// A message between two members. Loss, delay, reordering and duplication are all tolerated.
 public struct Message: Hashable, Sendable {
     public enum Payload: Hashable, Sendable {
         case requestVote(RequestVote)
@@ -6,9 +6,10 @@ public struct Message: Hashable, Sendable {
         case append(Append)
         case appendResponse(AppendResponse)
         case heartbeat(Heartbeat)
-        /// Also the answer to a leader of an earlier term, which learns the present one from it.
+        /// Also sent to a leader of an earlier term, so that it learns the current one.
         case heartbeatResponse(HeartbeatResponse)
-        /// Given to `step` once all bytes of the snapshot are there and verified; durable by the `persist` that names it.
+        /// Passed to `step` once the whole snapshot is received and verified. It must be durable by the `persist` that
+        /// names it.
         case installSnapshot(SnapshotMetadata)
         /// The leader asks the receiver to campaign at once (thesis §3.10).
         case timeoutNow
@@ -19,7 +20,7 @@ public struct Message: Hashable, Sendable {
 
     public var from: RaftID
     public var to: RaftID
-    /// The sender's term; of a pre-vote and its grant, the term that the candidate would campaign in.
+    /// The sender's term; in a pre-vote request or grant, the term that the candidate would campaign in.
     public var term: Term
     public var payload: Payload
 
@@ -31,10 +32,10 @@ public struct Message: Hashable, Sendable {
     }
 }
 
-/// RequestVote (paper §5.2), and its rehearsal that changes no term (thesis §9.6).
+/// RequestVote (paper §5.2), and the pre-vote, which changes no term (thesis §9.6).
 public struct RequestVote: Hashable, Sendable {
     public var isPreVote: Bool
-    /// The leader asked for this campaign: voters answer although they hear that leader.
+    /// The leader requested this campaign, so voters answer even though they still hear from that leader.
     public var isTransfer: Bool
     public var lastIndex: LogIndex
     public var lastTerm: Term
@@ -51,9 +52,9 @@ public struct RequestVote: Hashable, Sendable {
 
 /// An entry that the sender of a vote message knows to be committed.
 ///
-/// A membership takes effect only where it is known to be committed. Without this the voters of a new membership could need
-/// the votes of the old one for ever: its removed member may have the longest log, so that it refuses its vote, and yet may
-/// not lead itself.
+/// A membership takes effect only on members that know it is committed. Without this hint, the voters of a new
+/// membership could depend on the old one's votes forever: the removed member may have the longest log, so it refuses
+/// its vote, yet it cannot lead itself.
 public struct KnownCommit: Hashable, Sendable {
     public var index: LogIndex
     public var term: Term
@@ -94,7 +95,8 @@ public struct Append: Hashable, Sendable {
 public enum AppendResponse: Hashable, Sendable {
     /// The sender's log is durable, and equal to the leader's, through `match`.
     case accepted(match: LogIndex)
-    /// Nothing fits at `at`; nothing above `hintIndex`, whose term here is `hintTerm`, can fit either (paper §5.3, end).
+    /// The log does not match at `at`, and cannot match above `hintIndex`, whose term here is `hintTerm` (paper §5.3,
+    /// end).
     case rejected(at: LogIndex, hintIndex: LogIndex, hintTerm: Term)
 }
 
@@ -121,7 +123,7 @@ public struct HeartbeatResponse: Hashable, Sendable {
 /// A read that may be served, linearizably, from a state machine that has applied `index`.
 public struct ReadState: Hashable, Sendable {
     public var index: LogIndex
-    /// What the reader passed to `readIndex`.
+    /// The value that the reader passed to `readIndex`.
     public var context: UInt64
 
     public init(index: LogIndex, context: UInt64) {

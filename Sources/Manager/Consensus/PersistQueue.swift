@@ -2,7 +2,8 @@
 struct PersistQueue {
     struct Ticket {
         let number: UInt64
-        /// What the log is durable through when this completes; lowered when the log is cut off meanwhile.
+        /// The log is durable through this index once the write completes. Lowered if the log is truncated in the
+        /// meantime.
         var lastIndex: LogIndex
         let hardState: HardState
     }
@@ -15,7 +16,7 @@ struct PersistQueue {
     private(set) var lastNumber: UInt64 = 0
     private(set) var completed: UInt64 = 0
     private var inFlight: [Ticket] = []
-    /// Said since the last write was issued: they wait for the next one.
+    /// Messages held since the last write was issued; they wait for the next one.
     private var fresh: [Message] = []
     private var held: [Held] = []
 
@@ -25,7 +26,7 @@ struct PersistQueue {
         return lastNumber
     }
 
-    /// Completes every write through `number`; nil if there is nothing new in that.
+    /// Completes every write through `number`; nil if all of them were already complete.
     mutating func complete(through number: UInt64) -> Ticket? {
         let done = inFlight.takeFirst { $0.number <= number }
         guard var last = done.last else { return nil }
@@ -34,16 +35,16 @@ struct PersistQueue {
         return last
     }
 
-    /// The log was cut off from `index` on: what is being written there says nothing about what follows.
+    /// Call when the log was truncated from `index` on: writes in flight do not make the replacing entries durable.
     mutating func clamp(below index: LogIndex) {
         for position in inFlight.indices where inFlight[position].lastIndex >= index {
             inFlight[position].lastIndex = index - 1
         }
     }
 
-    /// Holds a message until all that is in memory now is durable.
+    /// Holds a message until the current in-memory state is durable.
     mutating func hold(_ message: Message) {
-        // Of several acknowledgements to one leader the highest says it all.
+        // Only the highest of consecutive acknowledgements to one leader is needed.
         if case .appendResponse(.accepted(let match)) = message.payload, let last = fresh.last,
             case .appendResponse(.accepted(let previous)) = last.payload,
             last.to == message.to, last.term == message.term, previous <= match
@@ -54,7 +55,7 @@ struct PersistQueue {
         }
     }
 
-    /// The term has changed: what was to be said in the old one interests nobody.
+    /// Call when the term changes: held messages of the old term are obsolete.
     mutating func dropHeld() {
         fresh.removeAll()
         held.removeAll()
@@ -70,16 +71,16 @@ struct PersistQueue {
 }
 
 extension PersistQueue {
-    /// Called after every event. Assertions alone look.
+    /// Called after every event. Checks only if assertions are enabled.
     ///
-    /// - Parameter offered: how far the log was handed to storage.
+    /// - Parameter offered: the last index handed to storage.
     func assertSound(offered: LogIndex) {
         assert(
             contradiction(offered: offered) == nil,
             "the queue of writes contradicts itself: \(contradiction(offered: offered) ?? "")")
     }
 
-    /// What does not fit together among writes and waiting messages; nil while all does.
+    /// Describes an inconsistency among the writes and held messages; nil if there is none.
     func contradiction(offered: LogIndex) -> String? {
         if completed + UInt64(inFlight.count) != lastNumber {
             return "\(inFlight.count) writes under way, \(completed) of \(lastNumber) complete"
@@ -93,7 +94,7 @@ extension PersistQueue {
             last = next
         }
         if last.index > offered { return "a write through \(last.index), but handed to storage through \(offered)" }
-        // After a message that waits for a later write, one would never leave.
+        // A message queued after one that waits for a later write would never be sent.
         for (message, next) in zip(held, held.dropFirst()) where next.after < message.after {
             return "a message for write \(next.after) waits behind one for write \(message.after)"
         }

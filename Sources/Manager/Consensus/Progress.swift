@@ -1,11 +1,11 @@
-/// What the leader knows about one member, and how it sends to it.
+/// The leader's replication state for one member.
 struct Progress: Hashable {
     enum State: Hashable {
-        /// The position of the member's log is unknown: one append at a time until one fits.
+        /// The end of the member's log is unknown: one append at a time until one matches.
         case probe
         /// Appends are pipelined: `next` advances when they are sent.
         case replicate
-        /// The log was compacted beyond what the member has: nothing is sent until it has this snapshot.
+        /// The member needs compacted entries: nothing is sent until it has this snapshot.
         case snapshot(pending: LogIndex)
     }
 
@@ -15,13 +15,13 @@ struct Progress: Hashable {
     /// The index of the next entry to send; always above `match`.
     private(set) var next: LogIndex
     private(set) var state: State = .probe
-    /// Heard from since the last check of the quorum.
+    /// Whether the member responded since the last quorum check.
     var isRecentlyActive = false {
         didSet { if isRecentlyActive { silentTicks = 0 } }
     }
-    /// Ticks since the member was last heard; nil while it was not heard in this term.
+    /// Ticks since the member last responded; nil if it has not responded in this term.
     var silentTicks: Int?
-    /// A probe is on its way: wait for an answer to it or to a heartbeat.
+    /// A probe is in flight: wait for a response to it or to a heartbeat.
     var isProbePaused = false
     /// Send an append even if it carries no entries, to find out whether earlier ones arrived.
     var wantsAppend = false
@@ -30,9 +30,9 @@ struct Progress: Hashable {
     /// The highest read round that the member confirmed.
     var acknowledgedRead: UInt64 = 0
     private(set) var inflights = Inflights()
-    /// Transfers of a snapshot that failed in a row.
+    /// Number of consecutive failed snapshot transfers.
     private var failedSnapshots = 0
-    /// Ticks until the next one may begin.
+    /// Backoff: ticks until the next transfer may begin.
     private var snapshotRestTicks = 0
 
     init(id: RaftID, match: LogIndex = 0, next: LogIndex) {
@@ -42,7 +42,6 @@ struct Progress: Hashable {
         assertSound()
     }
 
-    /// Assertions alone look.
     private func assertSound() {
         assert(match < next, "member \(id) has \(match), and \(next) is sent next")
         assert(
@@ -51,14 +50,14 @@ struct Progress: Hashable {
         assert(!isProbePaused || state == .probe, "member \(id) is not probed (\(state)), and no probe is waited for")
     }
 
-    /// Of the leader's own log, which nobody sends it.
+    /// Advances the leader's progress for its own log, which is not sent to it.
     mutating func hold(through index: LogIndex) {
         match = max(match, index)
         next = max(next, match + 1)
         assertSound()
     }
 
-    /// An append with entries through `last` is on its way, and others may follow it.
+    /// Records a pipelined append with entries through `last`.
     mutating func onSent(through last: LogIndex, bytes: Int) {
         next = last + 1
         inflights.add(last: last, bytes: bytes)
@@ -91,7 +90,7 @@ struct Progress: Hashable {
         snapshotRestTicks = max(0, snapshotRestTicks - 1)
     }
 
-    /// The transfer failed: start again from what the member is known to have, later and later, as it is large.
+    /// Handles a failed transfer: probes again from `match`, and backs off exponentially because snapshots are large.
     mutating func abandonSnapshot() {
         snapshotRestTicks = Limits.snapshotRestTicks << min(failedSnapshots, Limits.snapshotRestShifts)
         failedSnapshots += 1
@@ -108,7 +107,7 @@ struct Progress: Hashable {
         assertSound()
     }
 
-    /// Takes note that the member's log is durable and equal to the leader's through `index`.
+    /// Records that the member's log is durable and matches the leader's through `index`.
     mutating func acknowledge(_ index: LogIndex, firstIndex: LogIndex) {
         let isNews = index > match
         match = max(match, index)
@@ -127,11 +126,11 @@ struct Progress: Hashable {
         assertSound()
     }
 
-    /// Takes note that the member has no entry that fits at `rejected`; false if that is old news.
+    /// Records that the member's log does not match at `rejected`. Returns false for a stale rejection.
     mutating func reject(at rejected: LogIndex, probe: LogIndex) -> Bool {
         switch state {
         case .replicate:
-            // Below `match` it is the answer to an append that was overtaken.
+            // At or below `match`, this answers an append that a later one overtook.
             guard rejected > match else { return false }
             becomeProbe()
             return true
@@ -161,7 +160,7 @@ struct Inflights: Hashable {
 
     var isFull: Bool { flights.count >= Limits.maximumInflightAppends || bytes >= Limits.maximumInflightBytes }
 
-    /// Whether the member may lack the last entry of each, and all were sent.
+    /// Whether every append in flight ends above `match` and below `next`.
     func isWithin(match: LogIndex, next: LogIndex) -> Bool {
         guard let first = flights.first, let last = flights.last else { return bytes == 0 }
         return match < first.last && first.last <= last.last && last.last < next

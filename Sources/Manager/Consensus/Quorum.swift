@@ -1,4 +1,3 @@
-/// How an election stands.
 enum VoteOutcome: Hashable {
     case pending
     case won
@@ -16,12 +15,12 @@ extension Membership {
         return outgoingVoters.isEmpty ? incoming : min(incoming, Membership.majorityReached(outgoingVoters, value))
     }
 
-    /// Whether those for whom `holds` is true are a majority (of both sets, when joint).
+    /// Whether the voters for which `holds` is true are a majority (of both sets, when joint).
     func isMajority(_ holds: (RaftID) -> Bool) -> Bool {
         majorityReached { holds($0) ? 1 : 0 } == 1
     }
 
-    /// The state of an election: nil is a voter that has not answered.
+    /// The state of an election. `vote` returns nil for a voter that has not answered.
     func outcome(_ vote: (RaftID) -> Bool?) -> VoteOutcome {
         if isMajority({ vote($0) == true }) { return .won }
         return isMajority { vote($0) != false } ? .pending : .lost

@@ -1,19 +1,20 @@
 /// The timing of a member, in ticks of 50 ms; the same on all members.
 public struct RaftConfiguration: Hashable, Sendable {
-    /// Ticks without a leader after which a member campaigns, at the least; the limit is drawn anew each time, uniformly
-    /// between this and twice this. Also how long a leader lasts without a majority.
+    /// Minimum ticks without a leader before a member campaigns. Each timeout is drawn uniformly between this and twice
+    /// this. Also how long a leader stays in office without hearing from a majority.
     public let electionTicks: Int
     /// Ticks between two heartbeats of a leader.
     public let heartbeatTicks: Int
-    /// Whether leaders may answer reads by a lease (``RaftNode/readByLease(context:clock:)``). For its sake a member votes
-    /// for nobody until it has not heard a leader for `electionTicks`, not even after a restart.
+    /// Whether leaders may serve reads from a lease (``RaftNode/readByLease(context:clock:)``). If so, a member grants
+    /// no vote until it has not heard from a leader for `electionTicks`, even after a restart.
     public let usesLeases: Bool
-    /// Entries of one append add up to at most this; one that is larger travels alone.
+    /// Maximum total size of the entries in one append; a larger entry is sent alone.
     public let maximumAppendBytes: Int
 
     public static let standard = RaftConfiguration(electionTicks: 10, heartbeatTicks: 2)
 
-    /// A heartbeat takes at least one tick, and an election more than two heartbeats: lower values are raised.
+    /// Raises the values if needed, so that a heartbeat interval is at least one tick and the election timeout exceeds
+    /// two intervals.
     public init(
         electionTicks: Int, heartbeatTicks: Int, usesLeases: Bool = false,
         maximumAppendBytes: Int = Limits.maximumAppendBytes
@@ -25,15 +26,15 @@ public struct RaftConfiguration: Hashable, Sendable {
     }
 }
 
-/// What a member finds in its stable storage when it starts.
+/// The state that a member reads from stable storage at startup.
 public struct RestoredState: Hashable, Sendable {
     public var hardState: HardState
-    /// The newest durable snapshot; of a cluster that is being founded, index 0 with the first voters. A member that is to
-    /// join has neither a snapshot nor voters, and waits for a leader to speak to it.
+    /// The newest durable snapshot; in a new cluster, index 0 with the initial voters. A joining member has neither a
+    /// snapshot nor voters, and waits for a leader to contact it.
     public var snapshot: SnapshotMetadata
-    /// Consecutive. They may begin before the snapshot ends (kept for slow followers).
+    /// Consecutive entries. They may begin below the snapshot's index (kept for slow followers).
     public var entries: [LogEntry]
-    /// What the state machine has applied; the snapshot's index unless it is durable by itself.
+    /// The state machine's applied index: the snapshot's index, unless the state machine is durable itself.
     public var applied: LogIndex
 
     public init(
@@ -52,7 +53,7 @@ public struct RestoredState: Hashable, Sendable {
     }
 }
 
-/// What storage returned cannot be the state of a member.
+/// Storage returned a state that no member can have.
 public struct InvalidRestoredState: Error, Hashable, Sendable, CustomStringConvertible {
     public var description: String
 
@@ -62,8 +63,8 @@ public struct InvalidRestoredState: Error, Hashable, Sendable, CustomStringConve
 }
 
 extension RestoredState {
-    /// Whether entries and snapshot contradict each other. Then the snapshot is newer: the crash came between its arrival
-    /// and the log's new beginning. Storage drops the entries and writes that beginning before it is used.
+    /// Whether the entries contradict the snapshot. Then the snapshot is newer: the member crashed after storing it and
+    /// before resetting the log. Storage must drop the entries and write the reset before it is used.
     public var isLogReplacedBySnapshot: Bool {
         guard let first = entries.first, let last = entries.last, first.index <= snapshot.index else { return false }
         return last.index < snapshot.index || entries[Int(snapshot.index - first.index)].term != snapshot.term
@@ -71,7 +72,7 @@ extension RestoredState {
 
     public func validate() throws(InvalidRestoredState) { _ = try log() }
 
-    /// The log in memory.
+    /// Builds and validates the in-memory log.
     func log() throws(InvalidRestoredState) -> RaftLog {
         for (entry, next) in zip(entries, entries.dropFirst()) {
             guard next.index == entry.index + 1, next.term >= entry.term else {

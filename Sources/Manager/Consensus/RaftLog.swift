@@ -1,22 +1,22 @@
-/// The log since the last compaction, in memory, with how far it is stored, committed and applied.
+/// The in-memory log since the last compaction, with its durable, committed and applied indexes.
 struct RaftLog {
     /// The last index that is not in `entries`, and its term.
     private(set) var compactedIndex: LogIndex
     private(set) var compactedTerm: Term
     private var entries: [LogEntry]
-    /// Known to be committed.
+    /// The last index known to be committed.
     private(set) var committed: LogIndex
-    /// Handed to the state machine.
+    /// The last index handed to the state machine.
     private(set) var handedOut: LogIndex
-    /// Applied by the state machine.
+    /// The last index that the state machine has applied.
     private(set) var applied: LogIndex
-    /// Handed to stable storage.
+    /// The last index handed to stable storage.
     private(set) var offered: LogIndex
-    /// Durable, of the log as it is now.
+    /// The last durable index of the current log; truncation lowers it.
     private(set) var durable: LogIndex
-    /// Where the membership entries that are not applied yet stand, ascending; hardly ever more than one.
+    /// Indexes of the unapplied membership entries, ascending; rarely more than one.
     private(set) var unappliedMemberships: [LogIndex] = []
-    /// The lowest offered index that was cut off since the last offer.
+    /// The lowest index that was handed to storage and has been truncated since the last write was issued.
     private var truncation: LogIndex?
 
     init(
@@ -38,7 +38,7 @@ struct RaftLog {
     var lastIndex: LogIndex { compactedIndex + LogIndex(entries.count) }
     var lastTerm: Term { entries.last?.term ?? compactedTerm }
 
-    /// The term of the entry at `index`; nil where it is compacted away or not there yet.
+    /// The term of the entry at `index`; nil if it is compacted or does not exist yet.
     func term(at index: LogIndex) -> Term? {
         if index == compactedIndex { return compactedTerm }
         return entry(at: index)?.term
@@ -51,7 +51,7 @@ struct RaftLog {
 
     func matches(index: LogIndex, term: Term) -> Bool { self.term(at: index) == term }
 
-    /// Whether a log that ends like this is at least as complete as ours (paper §5.4.1).
+    /// Whether a log with this last index and term is at least as up to date as ours (paper §5.4.1).
     func isUpToDate(lastIndex index: LogIndex, lastTerm term: Term) -> Bool {
         #if MUTANT_UP_TO_DATE_CHECK_DROPPED
             return true
@@ -74,7 +74,7 @@ struct RaftLog {
         return Array(entries[start..<stop])
     }
 
-    /// Whether the entries add up to more than that many bytes. `first` is above the compaction point.
+    /// Whether the entries add up to more than `bytes`. `first` is above the compaction point.
     func exceeds(_ bytes: Int, from first: LogIndex, through last: LogIndex) -> Bool {
         guard first > compactedIndex, first <= last else { return false }
         var left = bytes
@@ -85,8 +85,8 @@ struct RaftLog {
         return false
     }
 
-    /// The highest index up to `index` whose term is at most `term`, and its own term; `index` itself, with term 0, where it
-    /// is compacted away.
+    /// The highest index up to `index` whose term is at most `term`, and its term. Returns `index` with term 0 if it is
+    /// compacted.
     func lastIndex(upTo index: LogIndex, termAtMost term: Term) -> (index: LogIndex, term: Term) {
         if index < compactedIndex { return (index, 0) }
         // Terms never decrease along a log: binary search for the first entry above `term`.
@@ -102,7 +102,7 @@ struct RaftLog {
     /// Whether a membership is committed that has not taken effect here yet.
     var hasUnappliedCommittedMembership: Bool { unappliedMemberships.first.map { $0 <= committed } ?? false }
 
-    /// The highest committed index below which every membership entry that is not applied yet is at or below `known`.
+    /// The commit index, capped just below the first unapplied membership entry above `known`.
     func committed(membershipsKnownThrough known: LogIndex) -> LogIndex {
         guard let index = unappliedMemberships.first(where: { $0 > known }) else { return committed }
         return min(committed, index - 1)
@@ -111,7 +111,7 @@ struct RaftLog {
     private func offset(of index: LogIndex) -> Int { Int(index - compactedIndex) - 1 }
 }
 
-// MARK: Changing it
+// MARK: Mutation
 
 extension RaftLog {
     mutating func append(_ entry: LogEntry) {
@@ -125,7 +125,8 @@ extension RaftLog {
         }
     }
 
-    /// A leader holds all that is committed (paper §5.4.3), unless those who elected it have lost it.
+    /// Checks the append against the committed entries. A leader has all of them (paper §5.4.3), unless its voters lost
+    /// them.
     func requireCommitted(_ append: Append) throws(ProtocolViolation) {
         func require(_ term: Term, at index: LogIndex) throws(ProtocolViolation) {
             guard index <= committed, let own = self.term(at: index), own != term else { return }
@@ -137,7 +138,8 @@ extension RaftLog {
         for entry in append.entries { try require(entry.term, at: entry.index) }
     }
 
-    /// Adds what a leader sent behind an entry that matched. Returns the index from which entries were cut off, if any.
+    /// Merges a leader's entries that follow a matching one. Returns the index from which the log was truncated, if
+    /// any.
     mutating func merge(_ received: [LogEntry]) throws(ProtocolViolation) -> LogIndex? {
         var cut: LogIndex?
         #if MUTANT_MATCHING_SUFFIX_TRUNCATED
@@ -173,7 +175,7 @@ extension RaftLog {
         unappliedMemberships.removeAll { $0 >= index }
     }
 
-    /// Starts again behind a snapshot. Nothing of it counts as durable until storage says so.
+    /// Resets the log to start after a snapshot. Nothing counts as durable until storage confirms it.
     mutating func restore(_ snapshot: SnapshotMetadata) {
         entries.removeAll()
         unappliedMemberships.removeAll()
@@ -194,7 +196,7 @@ extension RaftLog {
         committed = index
     }
 
-    /// The entries that storage has not seen, and from where it must forget others first.
+    /// The entries not yet handed to storage, and the index from which storage must truncate first.
     mutating func takeUnoffered() -> (truncatesFrom: LogIndex?, entries: [LogEntry]) {
         defer {
             offered = lastIndex
@@ -207,7 +209,8 @@ extension RaftLog {
         durable = max(durable, min(index, lastIndex))
     }
 
-    /// The next entries for the state machine, through `index` at most: durable here, and none while some are with it.
+    /// The next locally durable entries for the state machine, through `index` at most. Empty while a batch is being
+    /// applied.
     mutating func takeCommitted(through index: LogIndex) -> [LogEntry] {
         guard handedOut == applied, durable >= compactedIndex else { return [] }
         let limit = min(index, committed, durable)
@@ -235,17 +238,17 @@ extension RaftLog {
     }
 }
 
-// MARK: Soundness
+// MARK: Invariants
 
 extension RaftLog {
-    /// Called after every event. Assertions alone look, at a long log now and then.
+    /// Called after every event. Checks only if assertions are enabled, and only occasionally if the log is long.
     func assertSound() {
         assert(!isInspected || contradiction == nil, "the log contradicts itself: \(contradiction ?? "")")
     }
 
     private var isInspected: Bool { lastIndex.isMultiple(of: LogIndex(entries.count / Limits.inspectedEntries + 1)) }
 
-    /// What does not fit together in the whole log; nil while all does.
+    /// Describes an inconsistency in the log; nil if there is none.
     var contradiction: String? {
         var (index, term) = (compactedIndex, compactedTerm)
         var memberships: [LogIndex] = []

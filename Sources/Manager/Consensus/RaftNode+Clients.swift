@@ -1,6 +1,6 @@
 import Primitives
 
-/// Where a proposal stands in the log: it is done when the entries of this term at these indices are applied.
+/// A proposal's position in the log. It is done when entries of this term are applied at these indices.
 public struct Proposed: Hashable, Sendable {
     public var term: Term
     public var indices: Range<LogIndex>
@@ -13,7 +13,7 @@ extension RaftNode {
         for data in batch where data.count > Limits.maximumEntryBytes {
             throw .entryTooLarge(bytes: data.count, maximum: Limits.maximumEntryBytes)
         }
-        // Something is always accepted when nothing is in flight, as in etcd.
+        // A batch of any size is accepted if nothing is in flight, as in etcd.
         let inFlight = leadership?.uncommittedBytes ?? 0
         let added = batch.reduce(0) { $0 + $1.count + Limits.entryOverheadBytes }
         guard inFlight == 0 || inFlight + added <= Limits.maximumUncommittedBytes else { throw .overloaded }
@@ -22,18 +22,18 @@ extension RaftNode {
         return Proposed(term: term, indices: first..<log.lastIndex + 1)
     }
 
-    /// Proposes to change one member. `data` travels with the entry.
+    /// Proposes to change one member. `data` is stored in the entry.
     public mutating func proposeMembership(
         _ change: MembershipChange, data: [UInt8] = []
     ) throws(ProposalRefused) -> Proposed {
         try proposeMembership([change], data: data)
     }
 
-    /// Proposes to change several members at once, by joint consensus where more than one voter comes or goes (paper §6).
-    /// The joint membership is left by itself, in an entry behind the one returned.
+    /// Proposes to change several members at once, by joint consensus if more than one voter is added or removed (paper
+    /// §6). The leader leaves the joint membership automatically, in an entry after the one returned.
     ///
-    /// One proposal is under way at a time: the last one must have been applied, and the leader must have committed an entry
-    /// of its own term (a change at the start of a term is not safe otherwise: raft-dev, July 2015).
+    /// Only one change is in flight at a time: the previous one must have been applied, and the leader must have
+    /// committed an entry of its own term (otherwise a change at the start of a term is unsafe: raft-dev, July 2015).
     public mutating func proposeMembership(
         _ changes: [MembershipChange], data: [UInt8] = []
     ) throws(ProposalRefused) -> Proposed {
@@ -80,7 +80,7 @@ extension RaftNode {
         guard let transferee = leadership?.transferee, let slot = slot(of: transferee),
             peers[slot].match == log.lastIndex
         else { return }
-        // Its campaign is answered by those who hear this leader: no lease holds from here on.
+        // Voters answer this campaign even though they hear from this leader, so no lease is valid from now on.
         leadership?.lease = nil
         send(.timeoutNow, to: transferee)
     }
@@ -104,7 +104,7 @@ extension RaftNode {
         leadership?.reads.add(request)
     }
 
-    /// Before its first commit a leader does not know what is committed: reads wait for that.
+    /// Reads wait for the leader's first commit in its term; until then it does not know the commit index.
     mutating func beginReadRound() {
         if leadership?.reads.hasUnsent == true, hasCommittedInTerm { broadcastHeartbeat() }
     }

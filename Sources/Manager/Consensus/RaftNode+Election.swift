@@ -3,7 +3,7 @@ import Primitives
 // Elections: paper §5.2 and §5.4.1, pre-vote and check-quorum: thesis §9.6 and §6.2.
 
 extension RaftNode {
-    /// Campaigns now instead of after the election timeout; does nothing on a leader and on who may not lead.
+    /// Campaigns now instead of after the election timeout. Does nothing on a leader or on a member that may not lead.
     public mutating func campaign() {
         if !isBoundByLease { campaign(isTransfer: false) }
     }
@@ -16,7 +16,7 @@ extension RaftNode {
         if isTransfer { startElection(isTransfer: true) } else { startPreElection() }
     }
 
-    /// Only voters whose state machine follows their log may lead.
+    /// Only voters that are not installing a snapshot may lead.
     var isPromotable: Bool { membership.isVoter(id) && pendingInstall == nil }
 
     mutating func drawElectionTimeout() -> Int {
@@ -49,7 +49,7 @@ extension RaftNode {
         ballot.record(id, isGranted: true)
         self.ballot = ballot
         let request = voteRequest(isPreVote: true, isTransfer: false)
-        // Nothing is promised by asking: no need to wait for storage.
+        // A pre-vote request promises nothing, so it need not wait for storage.
         for voter in otherVoters { send(.requestVote(request), to: voter, term: term + 1) }
         concludeBallot()
     }
@@ -57,8 +57,8 @@ extension RaftNode {
     private mutating func startElection(isTransfer: Bool) {
         enter(term: term + 1)
         vote = id
-        // Its own vote counts when it is durable, and the others are asked then: were they asked earlier, a crash could
-        // make it campaign in the same term again, with a shorter log and the votes given for the longer one.
+        // The candidate counts its own vote and asks the others only once that vote is durable. Otherwise it could
+        // crash and campaign again in the same term with a shorter log, using votes granted for the longer one.
         ballot = Ballot(isPreVote: false)
         let request = voteRequest(isPreVote: false, isTransfer: isTransfer)
         for voter in otherVoters { hold(.requestVote(request), to: voter, term: term) }
@@ -77,15 +77,15 @@ extension RaftNode {
         return KnownCommit(index: index, term: log.term(at: index) ?? 0)
     }
 
-    /// Takes note of an entry that somebody knows to be committed. What is committed anywhere is committed.
+    /// Advances the commit index to an entry that a peer knows to be committed, if this log has it.
     mutating func learn(_ known: KnownCommit) throws(ProtocolViolation) {
         guard leadership == nil, log.matches(index: known.index, term: known.term) else { return }
         try log.commit(to: known.index)
-        // The campaign counts by a membership that has passed: another one follows when the new one is applied.
+        // This campaign uses an outdated membership. Campaign again after the new one is applied.
         if ballot != nil, log.hasUnappliedCommittedMembership { becomeFollower(term: term, leader: nil) }
     }
 
-    /// Learners answer too: the candidate may know better who votes.
+    /// Learners answer too: the candidate may know a newer membership.
     mutating func answerVote(_ request: RequestVote, from: RaftID, term requested: Term) {
         if isBoundByLease, !request.isTransfer { return }
         let isFree = vote == from || (vote == nil && leader == nil) || (request.isPreVote && requested > term)
@@ -100,14 +100,14 @@ extension RaftNode {
 
     mutating func countVote(_ response: VoteResponse, from: RaftID, term answered: Term) {
         guard ballot?.isPreVote == response.isPreVote else { return }
-        // A granted pre-vote bears the term to come; any other one is left over from an earlier campaign.
+        // A granted pre-vote carries the next term. A response with an unexpected term is from an earlier campaign.
         let expected = response.isPreVote && response.isGranted ? term + 1 : term
         guard answered == expected else { return }
         ballot?.record(from, isGranted: response.isGranted)
         concludeBallot()
     }
 
-    /// The candidate's own vote is durable.
+    /// Counts the candidate's own vote once it is durable.
     mutating func countOwnVote() {
         guard let ballot, !ballot.isPreVote, durableHardState.term == term, durableHardState.vote == id else { return }
         self.ballot?.record(id, isGranted: true)
@@ -127,12 +127,13 @@ extension RaftNode {
         enter(term: term)
         leader = id
         rebuildPeers(isNewLeader: true)
-        // As in etcd: whatever the log holds may be a membership change, so none is accepted until all is applied.
+        // As in etcd: any entry in the log may be a membership change, so none is accepted until the whole log is
+        // applied.
         leadership = Leadership(pendingMembershipIndex: log.lastIndex)
         appendToLog(.empty, data: [])
     }
 
-    /// Whether a majority was heard since the last call (thesis §6.2).
+    /// Whether a majority responded since the last call (thesis §6.2).
     mutating func hasQuorumContact() -> Bool {
         let active = peers.filter { $0.id == id || $0.isRecentlyActive }.map(\.id)
         for slot in peers.indices { peers[slot].isRecentlyActive = false }

@@ -24,7 +24,7 @@ extension RaftNode {
             return respond(.accepted(match: log.committed), to: from)
         }
         guard log.matches(index: append.previousIndex, term: append.previousTerm) else {
-            // Above the returned index all terms are higher than the leader's at that place: nothing there can match.
+            // Above the returned index, all terms are higher than the leader's, so nothing can match there.
             let upTo = min(append.previousIndex, log.lastIndex)
             let hint = log.lastIndex(upTo: upTo, termAtMost: append.previousTerm)
             return respond(
@@ -41,7 +41,7 @@ extension RaftNode {
             return respond(.accepted(match: log.committed), to: from)
         }
         if log.matches(index: snapshot.index, term: snapshot.term) {
-            // The log has all of it: only the commit index was behind.
+            // The log already has these entries; only the commit index was behind.
             try log.commit(to: snapshot.index)
             return respond(.accepted(match: snapshot.index), to: from)
         }

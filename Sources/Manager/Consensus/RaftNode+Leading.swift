@@ -9,7 +9,7 @@ extension RaftNode {
         log.append(entry)
     }
 
-    /// Lays out the progress of all members, keeping what is known of those that stay.
+    /// Rebuilds `peers` for the current membership, keeping the progress of remaining members.
     mutating func rebuildPeers(isNewLeader: Bool) {
         let known = peers
         peers = membership.members.map { member in
@@ -22,8 +22,8 @@ extension RaftNode {
         }
     }
 
-    /// Commits what a majority holds, if it is of the present term: older entries are only committed by way of a newer one
-    /// (paper §5.4.2, figure 8).
+    /// Commits the highest entry that a majority has stored, if it is from the current term. Older entries are
+    /// committed only through a newer one (paper §5.4.2, figure 8).
     mutating func advanceCommit() throws(ProtocolViolation) {
         let reached = membership.majorityReached { member in slot(of: member).map { peers[$0].match } ?? 0 }
         #if MUTANT_OLD_TERM_COMMITTED_BY_COUNT
@@ -33,14 +33,15 @@ extension RaftNode {
         try log.commit(to: reached)
     }
 
-    /// The commit index as others and the state machine may know it. It stops short of a membership entry until the
-    /// knowledge that it is committed is durable here: a member that forgot a membership others act upon could need the
-    /// vote of a member that is gone.
+    /// The commit index as revealed to peers and the state machine. It stops before a membership entry until the stored
+    /// commit index covers that entry: a member that forgot a membership which others already use could need the vote
+    /// of a removed member.
     var announcedCommit: LogIndex { log.committed(membershipsKnownThrough: durableHardState.commit) }
 
     var hasCommittedInTerm: Bool { log.term(at: log.committed) == term }
 
-    /// Whether this leader has applied all that was committed before it led. Behind a restart it may know little until then.
+    /// Whether this leader has applied everything committed before its term. After a restart, its state may be far
+    /// behind until then.
     public var leadsUpToDate: Bool { leadership != nil && log.term(at: log.applied) == term }
 
     mutating func takeAppendResponse(_ response: AppendResponse, from: RaftID) throws(ProtocolViolation) {
@@ -56,7 +57,7 @@ extension RaftNode {
             handOverIfReady()
         case .rejected(let rejected, let hintIndex, let hintTerm):
             guard rejected <= log.lastIndex else { return }
-            // Where our terms are above the follower's, nothing can match either: skip them in one round trip.
+            // Our entries with terms above the follower's cannot match either: skip them in one round trip.
             let probe = log.lastIndex(upTo: min(hintIndex, rejected), termAtMost: hintTerm).index
             _ = peers[slot].reject(at: rejected, probe: probe)
         }
@@ -109,13 +110,13 @@ extension RaftNode {
         while isOpen, peers[slot].next <= log.lastIndex, !peers[slot].inflights.isFull {
             isOpen = sendAppend(to: slot, withEntries: true)
         }
-        // The commit index travels alone where no entries carry it; what is lost of it comes with the heartbeats.
+        // Send the commit index in an empty append if no entries carried it. If that is lost, heartbeats deliver it.
         if isOpen, peers[slot].wantsAppend || peers[slot].sentCommit < announcedCommit {
             _ = sendAppend(to: slot, withEntries: false)
         }
     }
 
-    /// One append from `next` on; false if the peer needs a snapshot instead.
+    /// Sends one append starting at `next`. Returns false if the peer needs a snapshot instead.
     private mutating func sendAppend(to slot: Int, withEntries: Bool) -> Bool {
         let previous = peers[slot].next - 1
         guard let previousTerm = log.term(at: previous) else {
@@ -137,7 +138,7 @@ extension RaftNode {
     }
 
     private mutating func requestSnapshot(for slot: Int) {
-        // To a silent peer it would be bytes for nothing: it is asked again when it answers a heartbeat.
+        // Do not waste a snapshot on an unresponsive peer; this is retried when it answers a heartbeat.
         guard peers[slot].isRecentlyActive, peers[slot].mayTakeSnapshot, latestSnapshot.index >= log.compactedIndex
         else { return }
         peers[slot].becomeSnapshot(pending: latestSnapshot.index)
@@ -146,15 +147,15 @@ extension RaftNode {
         transfers.append(SnapshotTransfer(message: message, metadata: latestSnapshot))
     }
 
-    /// The transfer of a snapshot is over. Success means that the receiver's shell has stepped the message.
+    /// Reports the end of a snapshot transfer. Success means that the receiver's shell has stepped the message.
     public mutating func onSnapshotSent(to peer: RaftID, succeeded: Bool) {
         guard leadership != nil, let slot = slot(of: peer), case .snapshot = peers[slot].state else { return }
         if succeeded { peers[slot].becomeProbe() } else { peers[slot].abandonSnapshot() }
-        // The next append waits for a sign of life: the answer to the snapshot, or to a heartbeat.
+        // The next append waits for a response to the snapshot or to a heartbeat.
         peers[slot].isProbePaused = true
     }
 
-    /// A message to `peer` was probably lost: stop sending ahead of its answers.
+    /// Reports that a message to `peer` was probably lost, which stops pipelining to it.
     public mutating func onUnreachable(_ peer: RaftID) {
         guard leadership != nil, let slot = slot(of: peer), peers[slot].state == .replicate else { return }
         peers[slot].becomeProbe()

@@ -1,6 +1,7 @@
 public import Primitives
 
-/// Two clocks of one machine, read together. They agree unless the machine stood still: then `boottime` went on.
+/// Two clocks of one machine, read together. They advance equally unless the machine is suspended; then only `boottime`
+/// advances.
 public struct ClockReading: Hashable, Sendable {
     /// `CLOCK_MONOTONIC`
     public var monotonic: Instant
@@ -13,11 +14,11 @@ public struct ClockReading: Hashable, Sendable {
     }
 }
 
-/// What a leader knows of the time for which nobody else can lead: a majority that answered a round of heartbeats votes for
-/// nobody for an election timeout from when it got them, and it got them after they were sent (thesis §6.4.1).
+/// The time during which a leader knows that there is no other leader. A majority that answered a heartbeat round
+/// grants no vote for an election timeout after receiving it, which was after it was sent (thesis §6.4.1).
 struct Lease {
     private var rounds: [(number: UInt64, begun: ClockReading)] = []
-    /// When the last round began that a majority answered.
+    /// The start of the last round that a majority answered.
     private var start: ClockReading?
 
     mutating func begin(round: UInt64, at clock: ClockReading) {
@@ -34,7 +35,7 @@ struct Lease {
         rounds.removeAll()
     }
 
-    /// Whether it holds now. Clocks that disagree about the time since then, or that went back, end it until the next
+    /// Whether the lease is valid now. Clocks that diverged or went backwards since `start` void it until the next
     /// round is answered.
     mutating func holds(at now: ClockReading, for duration: Duration) -> Bool {
         guard let start else { return false }
@@ -53,7 +54,7 @@ struct Lease {
 }
 
 extension RaftNode {
-    /// 50 ms have passed, and this is the time.
+    /// Like `tick()`, and records the current clock reading.
     public mutating func tick(_ clock: ClockReading) {
         self.clock = clock
         tick()
@@ -68,16 +69,16 @@ extension RaftNode {
         #endif
     }
 
-    /// How long a lease holds: of the election timeout one tick may have passed when the heartbeat came, and the clocks of
-    /// two members may run by a quarter apart.
+    /// The election timeout minus one tick, which may have almost elapsed when the heartbeat arrived, and minus a
+    /// quarter for clock drift between members.
     private var leaseDuration: Duration {
         Limits.tick * (configuration.electionTicks - 1) * 3 / 4
     }
 
-    /// Asks as ``readIndex(context:)`` does. A leader whose lease holds answers at once, without a round of messages.
+    /// Like ``readIndex(context:)``, but a leader with a valid lease answers immediately, without a heartbeat round.
     ///
-    /// - Parameter clock: read after the question came.
-    /// - Returns: whether the lease answered.
+    /// - Parameter clock: must be read after the request arrived.
+    /// - Returns: whether the read was served from the lease.
     @discardableResult
     public mutating func readByLease(context: UInt64, clock: ClockReading) throws(ProposalRefused) -> Bool {
         let duration = leaseDuration

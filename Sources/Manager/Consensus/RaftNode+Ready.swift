@@ -1,7 +1,7 @@
 import Primitives
 
 extension RaftNode {
-    /// What is to be done now; empty if nothing is. See the contract of ``RaftNode``.
+    /// Returns the directives to perform now, if any. See the contract of ``RaftNode``.
     public mutating func ready() -> [Directive] {
         if leadership != nil {
             beginReadRound()
@@ -98,7 +98,7 @@ extension RaftNode {
         leaveJointMembership()
     }
 
-    /// A joint membership is left as soon as it is in force, by whoever leads then.
+    /// The current leader leaves a joint membership as soon as it is in effect.
     private mutating func leaveJointMembership() {
         guard let pending = leadership?.pendingMembershipIndex, membership.isJoint, pending <= log.applied,
             hasCommittedInTerm
@@ -116,25 +116,25 @@ extension RaftNode {
         }
         guard new.isVoter(id) else { return becomeFollower(term: term, leader: nil) }
         rebuildPeers(isNewLeader: false)
-        // What the former voters promised binds the new ones only in part.
+        // The old voters' promises do not bind all of the new voters.
         leadership?.lease?.drop()
         if let transferee = leadership?.transferee, !new.isVoter(transferee) { leadership?.transferee = nil }
         commitWhatIsReached()
         confirmReads()
     }
 
-    /// The own log holds what the own commit index can reach: nothing to violate.
+    /// Cannot throw: the leader's commit index never exceeds its own log.
     private mutating func commitWhatIsReached() {
         do { try advanceCommit() } catch { assertionFailure(error.description) }
     }
 
-    /// Forgets entries through `index` (at most the snapshot's). `snapshot` is durable, at most what is applied, and is what
-    /// `sendSnapshot` asks for from now on.
+    /// Drops entries through `index`, at most through the snapshot's index. `snapshot` must be durable and not ahead of
+    /// the applied index; `sendSnapshot` asks for it from now on.
     ///
-    /// What follows a snapshot that is on its way to a member stays, or the member would need the next one as soon as it
-    /// has this one; unless that is more than ``Limits/maximumHeldBytes``: a slow receiver must not fill memory and disk.
+    /// Entries after a snapshot that is being sent are kept, or the receiver would need the next snapshot right away.
+    /// They are dropped if they exceed ``Limits/maximumHeldBytes``: a slow receiver must not fill memory and disk.
     ///
-    /// - Returns: the index through which entries are gone: storage may forget as much.
+    /// - Returns: the last dropped index; storage may compact through it.
     public mutating func compact(through index: LogIndex, snapshot: SnapshotMetadata) -> LogIndex {
         guard snapshot.index <= log.applied, snapshot.index >= latestSnapshot.index, pendingInstall == nil else {
             return log.compactedIndex
