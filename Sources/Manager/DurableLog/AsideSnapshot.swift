@@ -1,15 +1,15 @@
 public import Primitives
 import Sealing
 
-/// A snapshot that is written beside the log, possibly on another thread; ``SegmentedLog/adoptSnapshot(index:term:)`` gives
-/// it its name.
+/// A snapshot that is written to a temporary file, possibly on another thread.
+/// ``SegmentedLog/adoptSnapshot(index:term:)`` renames it into place.
 public struct AsideSnapshot<Files: LogFiles> {
     private var files: Files
     private let header: SnapshotHeader
     private let key: SecretBytes
     private let metadata: [UInt8]
 
-    /// - Parameter files: the log's folder, by a handle of the writer's own.
+    /// - Parameter files: a separate handle on the log's directory.
     init(_ files: consuming Files, header: SnapshotHeader, key: SecretBytes, metadata: [UInt8]) {
         self.files = files
         self.header = header
@@ -21,12 +21,11 @@ public struct AsideSnapshot<Files: LogFiles> {
         SnapshotHeader.name(index: index, term: term) + ".aside.tmp"
     }
 
-    /// Writes the pieces one behind the other, and returns once they are durable. Once only: other pieces would be sealed
-    /// with the same nonces.
+    /// Writes the pieces in order and returns once they are durable. Call only once: a second call would reuse nonces.
     ///
-    /// No more is in memory than a piece and a chunk.
+    /// Holds at most one piece and one chunk in memory.
     ///
-    /// - Returns: the bytes of all pieces.
+    /// - Returns: the total size of the pieces.
     @discardableResult
     public mutating func write(_ pieces: some Sequence<[UInt8]>) throws(Failure) -> Int {
         let name = AsideSnapshot.name(index: header.index, term: header.term)
@@ -44,7 +43,7 @@ public struct AsideSnapshot<Files: LogFiles> {
             if sealed.isEmpty { continue }
             try files.write(name, sealed, at: offset)
             offset += sealed.count
-            // All at once at the end would keep the disk from the log for as long.
+            // A single large sync at the end would block the log's writes for its whole duration.
             if offset - synced >= LogLimits.snapshotSyncBytes {
                 try files.sync(name)
                 synced = offset

@@ -1,6 +1,6 @@
-/// CRC-32C (Castagnoli, RFC 3720 appendix B.4), eight bytes at a step.
+/// CRC-32C (Castagnoli, RFC 3720 appendix B.4), computed eight bytes at a time.
 public enum CRC32C {
-    /// Eight tables of 256, one behind the other: nested arrays would cost a retain a byte.
+    /// Eight tables of 256 entries in one flat array: nested arrays would cost a retain per byte.
     private static let tables: [UInt32] = {
         var tables = [UInt32](repeating: 0, count: 8 * 256)
         for value in 0..<256 {
@@ -17,7 +17,7 @@ public enum CRC32C {
 
     public static func checksum(_ bytes: some Collection<UInt8>) -> UInt32 { checksum(bytes, after: 0) }
 
-    /// The checksum of what has the checksum `previous`, followed by `bytes`.
+    /// Continues the checksum `previous` over `bytes`.
     public static func checksum(_ bytes: some Collection<UInt8>, after previous: UInt32) -> UInt32 {
         bytes.withContiguousStorageIfAvailable { checksum(UnsafeRawBufferPointer($0), after: previous) }
             ?? Array(bytes).withUnsafeBytes { checksum($0, after: previous) }

@@ -1,25 +1,25 @@
 public import Primitives
 
-/// The log of a Raft member on disk: segments of sealed batches, and the last snapshot beside them, sealed too.
+/// The on-disk log of a Raft member: segments of sealed batches, and the latest snapshot, also sealed.
 ///
 /// Every change is durable when its call returns. It knows nothing of Raft: entries are bytes with an index.
 public struct SegmentedLog<Files: LogFiles> {
-    /// What was there when the log was opened.
+    /// The contents found when the log was opened.
     public struct Recovered {
         public var hardState: StoredHardState?
-        /// Consecutive. They may begin below the snapshot.
+        /// Consecutive entries. They may begin below the snapshot's index.
         public var entries: [StoredEntry]
-        /// Only its beginning has been read.
+        /// Only the snapshot's header and metadata have been read.
         public var snapshot: SnapshotReader<Files>?
     }
 
     private var files: Files
     private var sealer: LogSealer
-    /// The last one is written to.
+    /// Writes go to the last segment.
     private var segments: [Segment]
     private var offset: Int
     private var batchNumber: UInt64
-    /// What was written last, as it was found.
+    /// The last write found during recovery, for `rewriteEnd(of:)`.
     private var end: (bytes: ArraySlice<UInt8>, offset: Int) = ([], 0)
     private var hardState: StoredHardState?
     private var snapshotName: String?
@@ -27,13 +27,13 @@ public struct SegmentedLog<Files: LogFiles> {
 
     // MARK: Opening
 
-    /// Reads what is there, or begins an empty log.
+    /// Recovers the existing log, or creates an empty one.
     ///
-    /// A write that was under way when the machine stopped is cut off, as a whole. What is found is made durable: after
-    /// a process that was killed it may be in memory alone.
+    /// A write that was in progress when the machine stopped is discarded as a whole. The recovered data is made
+    /// durable, since after a killed process it may be only in the page cache.
     ///
-    /// - Throws: ``Failure`` `dataLoss` for damage anywhere else, naming file and offset; `failedPrecondition` for files
-    ///   of another format version or sealed with another key.
+    /// - Throws: ``Failure`` `dataLoss` for corruption anywhere else, naming file and offset; `failedPrecondition` for
+    ///   files of another format version or sealed with another key.
     static func open(
         _ files: consuming Files, sealing: LogSealing, sizes: LogSizes
     ) throws(Failure) -> (log: SegmentedLog, recovered: Recovered) {
@@ -45,7 +45,7 @@ public struct SegmentedLog<Files: LogFiles> {
         if let last = log.segments.last {
             try log.rewriteEnd(of: last)
         } else if let name = log.snapshotName {
-            // The first segment is older than any snapshot, and one always stays.
+            // The first segment is created before any snapshot, and the last one is never removed.
             throw noSegments(beside: log.files.path(of: name))
         } else {
             try log.beginSegment(number: 1)
@@ -62,7 +62,7 @@ public struct SegmentedLog<Files: LogFiles> {
         batchNumber = 0
     }
 
-    /// Files that were not finished.
+    /// Removes unfinished temporary files.
     private mutating func sweep() throws(Failure) {
         for name in try files.list() where name.hasSuffix(".tmp") { try files.remove(name) }
     }
@@ -78,7 +78,7 @@ public struct SegmentedLog<Files: LogFiles> {
             let opened = try Segment(number: number, of: bytes, fingerprint: sealer.fingerprint, path: path)
             guard var segment = opened else {
                 guard isLast else { throw damage(path, 0) }
-                // Nothing was acknowledged from it: the log goes on in the segment before.
+                // Nothing in this segment was acknowledged; the log continues in the previous one.
                 try files.remove(name)
                 try files.syncFolder()
                 break
@@ -103,7 +103,7 @@ public struct SegmentedLog<Files: LogFiles> {
             case .foreign: throw notSealedHere(path, start)
             case .damaged(let isTorn):
                 guard isLast, isTorn else { throw damage(path, start) }
-                // What is cut off is overwritten with zeros, so that no old byte is taken for a record later.
+                // Overwrite the torn tail with zeros, so that stale bytes are never mistaken for a record.
                 let count = reader.bytes.count
                 try files.truncate(segment.name, to: start)
                 try files.write(segment.name, [UInt8](repeating: 0, count: count - start), at: start)
@@ -120,7 +120,7 @@ public struct SegmentedLog<Files: LogFiles> {
         }
     }
 
-    /// False for a record that cannot stand there.
+    /// Returns false for a record that is invalid at this position.
     private mutating func replay(
         _ record: LogRecord, of segment: inout Segment, into entries: inout [StoredEntry]
     ) -> Bool {
@@ -141,8 +141,9 @@ public struct SegmentedLog<Files: LogFiles> {
         return true
     }
 
-    /// The last batch, or the segment's header, is what a sync may have failed for that ended this log. What is read then is
-    /// what the kernel still has in memory and takes for written: a sync alone would write nothing (fsync(2); "fsyncgate").
+    /// Rewrites the last batch or segment header, whose sync may have failed before the log was closed. In that case
+    /// reads return pages that the kernel has marked clean, so a sync alone would write nothing (fsync(2);
+    /// "fsyncgate").
     private mutating func rewriteEnd(of segment: Segment) throws(Failure) {
         try files.write(segment.name, Array(end.bytes), at: end.offset)
         try files.sync(segment.name)
@@ -153,7 +154,7 @@ public struct SegmentedLog<Files: LogFiles> {
 
     /// Writes a batch with one fdatasync.
     ///
-    /// - Throws: ``Failure`` when the disk does not take it; the log must not be used any more then.
+    /// - Throws: ``Failure`` if the write fails; the log must not be used after that.
     public mutating func append(_ batch: LogBatch) throws(Failure) {
         if let state = batch.hardState { hardState = state }
         var sealed = try SealedBatch(batch)
@@ -161,7 +162,8 @@ public struct SegmentedLog<Files: LogFiles> {
             try beginSegment(number: (segments.last?.number ?? 0) + 1)
         }
         if offset == Segment.headerBytes, batch.hardState == nil {
-            // A segment must tell the hard state by itself once the ones before it are gone; also one that was begun before a crash.
+            // Every segment must contain the hard state, since earlier segments get removed. This includes a segment
+            // created just before a crash.
             var withState = batch
             withState.hardState = hardState
             sealed = try SealedBatch(withState)
@@ -189,11 +191,11 @@ public struct SegmentedLog<Files: LogFiles> {
         offset = Segment.headerBytes
     }
 
-    /// Removes segments whose entries all lie at or below `index`; a snapshot must hold them by now.
+    /// Removes segments whose entries are all at or below `index`. A durable snapshot must already cover them.
     public mutating func compact(through index: UInt64) throws(Failure) {
         while segments.count > 1, let first = segments.first, first.lastIndex <= index {
             try files.remove(first.name)
-            // Each by itself: a gap between two segments would be damage.
+            // Sync after each removal: a gap between segments would count as corruption.
             try files.syncFolder()
             segments.removeFirst()
         }
@@ -201,10 +203,10 @@ public struct SegmentedLog<Files: LogFiles> {
 
     // MARK: Snapshots
 
-    /// Keeps a snapshot beside the log, in the place of the one before.
+    /// Stores a snapshot, replacing the previous one.
     ///
-    /// - Parameter pieces: its bytes, one piece behind the other.
-    /// - Returns: how many bytes it has.
+    /// - Parameter pieces: the snapshot's bytes, in order.
+    /// - Returns: the snapshot's size in bytes.
     @discardableResult
     public mutating func saveSnapshot(
         index: UInt64, term: UInt64, metadata: [UInt8], _ pieces: some Sequence<[UInt8]>
@@ -224,7 +226,7 @@ public struct SegmentedLog<Files: LogFiles> {
         return AsideSnapshot(files.another(), header: header, key: header.key(of: sealer.key), metadata: metadata)
     }
 
-    /// Gives a snapshot that was written aside its name, durably; then the one before it goes.
+    /// Durably renames an ``AsideSnapshot`` into place, then removes the previous snapshot.
     public mutating func adoptSnapshot(index: UInt64, term: UInt64) throws(Failure) {
         let name = SnapshotHeader.name(index: index, term: term)
         try files.rename(AsideSnapshot<Files>.name(index: index, term: term), to: name)
@@ -233,15 +235,15 @@ public struct SegmentedLog<Files: LogFiles> {
         snapshotName = name
     }
 
-    /// Removes what was written aside of a snapshot, if anything was.
+    /// Removes the temporary file of an ``AsideSnapshot``, if it exists.
     public mutating func discardSnapshot(index: UInt64, term: UInt64) throws(Failure) {
         let name = AsideSnapshot<Files>.name(index: index, term: term)
         if try files.list().contains(name) { try files.remove(name) }
     }
 
-    /// The last snapshot, chunk by chunk, also on another thread.
+    /// A reader for the latest snapshot, which may be used on another thread.
     ///
-    /// - Throws: ``Failure`` naming the file, when its beginning is damaged, of another version or sealed with another key.
+    /// - Throws: ``Failure`` naming the file, if its header is corrupt, of another version or sealed with another key.
     public func snapshotReader() throws(Failure) -> SnapshotReader<Files>? {
         guard let snapshotName else { return nil }
         return try SnapshotReader(
@@ -251,17 +253,16 @@ public struct SegmentedLog<Files: LogFiles> {
     private mutating func openSnapshot() throws(Failure) -> SnapshotReader<Files>? {
         let names = try files.list().filter { $0.hasPrefix("snapshot-") }.sorted()
         snapshotName = names.last
-        // Nothing is removed from a folder that is refused.
+        // Validate first: nothing is removed from a directory that is rejected.
         let snapshot = try snapshotReader()
         for name in names.dropLast() { try files.remove(name) }
         return snapshot
     }
 
-    /// Lets go of the files.
     public mutating func close() { files.close() }
 }
 
-/// How large files and what is in memory of them become.
+/// The sizes of segment files and snapshot chunks.
 package struct LogSizes: Sendable {
     package var segmentBytes: Int
     package var snapshotChunkBytes: Int

@@ -1,7 +1,7 @@
 import CSodium
 import Sealing
 
-/// The key that a node's log and its snapshots are sealed with; wiped with the last copy.
+/// The key that seals a node's log and snapshots. It is wiped when the last copy is released.
 public struct LogKey: Sendable {
     public static let byteCount = 32
 
@@ -13,17 +13,17 @@ public struct LogKey: Sendable {
         secret = SecretBytes(copying: bytes)
     }
 
-    /// A fresh key; `random` must be fit for keys (`SystemRandomNumberGenerator`) outside of tests.
+    /// Generates a key. Outside of tests, `random` must be cryptographically secure (`SystemRandomNumberGenerator`).
     public init(using random: inout some RandomNumberGenerator) {
         secret = SecretBytes(using: &random)
     }
 
-    /// A key for one purpose; keys of different purposes tell nothing of each other.
+    /// Derives a key for one purpose. Keys for different purposes reveal nothing about each other.
     func derived(for purpose: String, _ context: [UInt8] = []) -> SecretBytes {
         SecretBytes { hash(Array(purpose.utf8) + context, to: $0, count: Self.byteCount) }
     }
 
-    /// Tells keys apart, and nothing else of them.
+    /// Identifies the key without revealing anything about it.
     var fingerprint: [UInt8] {
         [UInt8](unsafeUninitializedCapacity: LogLimits.fingerprintBytes) { buffer, count in
             if let memory = buffer.baseAddress {
@@ -36,7 +36,7 @@ public struct LogKey: Sendable {
     /// Keyed BLAKE2b.
     private func hash(_ input: [UInt8], to output: UnsafeMutablePointer<UInt8>, count: Int) {
         secret.withBytes { key in
-            // It fails for lengths out of range only, and these are constants.
+            // Fails only for lengths out of range, and these are constants.
             _ = crypto_generichash(output, count, input, UInt64(input.count), key, Self.byteCount)
         }
     }

@@ -1,6 +1,6 @@
 import Primitives
 
-/// What the log keeps of an entry; the content is the caller's business.
+/// A log entry as stored. Its content is opaque to the log.
 public struct StoredEntry: Hashable, Sendable {
     public var index: UInt64
     public var term: UInt64
@@ -28,12 +28,12 @@ public struct StoredHardState: Hashable, Sendable {
     }
 }
 
-/// One write, durable as a whole.
+/// One atomic write.
 public struct LogBatch: Hashable, Sendable {
-    /// Forget the whole log first: it starts again behind this index.
+    /// Discard the whole log first; it restarts after this index.
     public var resetsBehind: UInt64?
     public var hardState: StoredHardState?
-    /// Forget the entries from this index on before the new ones.
+    /// Discard the entries from this index on before appending the new ones.
     public var truncatesFrom: UInt64?
     public var entries: [StoredEntry]
 
@@ -49,7 +49,7 @@ public struct LogBatch: Hashable, Sendable {
 }
 
 extension LogBatch {
-    /// In the order in which they are read again.
+    /// The records in replay order.
     var records: [LogRecord] {
         var records: [LogRecord] = []
         if let index = resetsBehind { records.append(.reset(index)) }
@@ -60,7 +60,8 @@ extension LogBatch {
     }
 }
 
-/// A record of a batch: the payload's length, then the payload. The batch around it is checked as a whole.
+/// A record of a batch: the payload's length, then the payload. It has no checksum, since the batch is verified as a
+/// whole.
 enum LogRecord: Hashable {
     case entry(StoredEntry)
     case hardState(StoredHardState)
@@ -77,7 +78,7 @@ enum LogRecord: Hashable {
         }
     }
 
-    /// With its header.
+    /// Includes the header.
     var encodedBytes: Int { LogRecord.headerBytes + payloadBytes }
 
     func encode(into writer: inout ByteWriter) {
@@ -103,9 +104,9 @@ enum LogRecord: Hashable {
         }
     }
 
-    /// All that a batch holds.
+    /// Decodes all records of a batch.
     ///
-    /// - Throws: what is wrong with them, although they were written so.
+    /// - Throws: if a record was written malformed.
     static func all(in content: ArraySlice<UInt8>) throws(DecodeError) -> [LogRecord] {
         var reader = ByteReader(content)
         var records: [LogRecord] = []

@@ -1,22 +1,22 @@
 import Primitives
 import Sealing
 
-/// With what one opening of a log seals what it writes.
+/// The key and salt that seal all writes from one opening of the log.
 ///
-/// Nonces begin with the salt and count up, so two openings with one salt would use nonces twice: a torn tail is cut, and
-/// another batch of the same number takes its place.
+/// Nonces are the salt plus a counter, so two openings with the same salt would reuse nonces: a torn tail is discarded,
+/// and another batch with the same number replaces it.
 public struct LogSealing: Sendable {
     let key: LogKey
     let salt: UInt128
 
-    /// - Parameter salt: random bits that no other opening has had; need not be secret.
+    /// - Parameter salt: random and unique to this opening; need not be secret.
     public init(key: LogKey, salt: UInt128) {
         self.key = key
         self.salt = salt
     }
 }
 
-/// The keys of one opening, and the count of what they have sealed.
+/// The keys of one opening, and counters of the batches and snapshots sealed with them.
 struct LogSealer: Sendable {
     let key: LogKey
     let salt: UInt128
@@ -36,7 +36,7 @@ struct LogSealer: Sendable {
         batchKey = key.derived(for: "swarm log batches")
     }
 
-    /// Of the next batch. Never the same again, whatever becomes of the batch.
+    /// The nonce for the next batch. Never reused, even if the write fails.
     mutating func nextNonce() -> [UInt8] {
         batches += 1
         var writer = ByteWriter(reserving: Seal.nonceBytes)
@@ -45,7 +45,7 @@ struct LogSealer: Sendable {
         return writer.bytes
     }
 
-    /// Of the next snapshot, whose key follows from it.
+    /// The number of the next snapshot, from which its key is derived.
     mutating func nextSnapshotNumber() -> UInt64 {
         snapshots += 1
         return snapshots

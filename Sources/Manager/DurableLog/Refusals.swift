@@ -1,6 +1,6 @@
 import Primitives
 
-/// What can be done about files that are not to be read: a cluster with a quorum has all that they held.
+/// Recovery advice for unreadable files. A cluster with a quorum still has all their data.
 let remedy =
     "`swarmctl join --renew TOKEN`, with the token of `swarmctl token manager`, makes this node a manager again with its "
     + "containers while the other managers have a majority; if it was the only one, `swarmctl leave --force`, then "
@@ -16,7 +16,7 @@ func noSegments(beside snapshot: String) -> Failure {
         "\(snapshot) has no log beside it: its segments are gone, and with them what this member promised; \(remedy)")
 }
 
-/// Checksums are right, so no disk did that.
+/// For data that fails authentication although its checksums are correct, which rules out a disk fault.
 func notSealedHere(_ path: String, _ offset: Int) -> Failure {
     Failure(
         .dataLoss,

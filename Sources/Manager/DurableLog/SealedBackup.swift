@@ -1,7 +1,7 @@
 public import Primitives
 import Sealing
 
-/// What a backup begins with, in the clear. Its key follows from all of it.
+/// The unencrypted header of a backup. The backup's key is derived from the whole header.
 private struct BackupHeader {
     private static let magic: [UInt8] = Array("SWRMBKP\n".utf8)
     private static let version: UInt16 = 1
@@ -27,7 +27,8 @@ private struct BackupHeader {
         fingerprint = sealing.key.fingerprint
     }
 
-    /// - Throws: ``Failure``: `invalidArgument` for what is no backup, `unauthenticated` for another key's.
+    /// - Throws: ``Failure``: `invalidArgument` if this is not a backup, `unauthenticated` if it is sealed with another
+    ///   key.
     init(_ bytes: ArraySlice<UInt8>, key: LogKey) throws(Failure) {
         do throws(DecodeError) {
             var reader = ByteReader(bytes)
@@ -56,7 +57,7 @@ private struct BackupHeader {
     func key(of key: LogKey) -> SecretBytes { key.derived(for: "swarm backup", encoded) }
 }
 
-/// Seals a state for keeping elsewhere, in chunks, as it comes: none of it can be left out, moved or cut off.
+/// Seals a backup as a stream of chunks, so that missing, reordered or truncated data is detected.
 public struct BackupSealer: Sendable {
     private let header: BackupHeader
     private var sealer: ChunkSealer
@@ -70,7 +71,7 @@ public struct BackupSealer: Sendable {
             stream: SnapshotStream(key: header.key(of: sealing.key)), chunkBytes: header.chunkBytes)
     }
 
-    /// The bytes of the file that follow from `piece`; possibly none.
+    /// Returns the next bytes of the file; possibly none.
     public mutating func append(_ piece: [UInt8]) -> [UInt8] { begin() + sealer.append(piece) }
 
     public mutating func finish() -> [UInt8] { begin() + sealer.finish() }
@@ -81,7 +82,7 @@ public struct BackupSealer: Sendable {
     }
 }
 
-/// Opens what ``BackupSealer`` sealed, from pieces of any size.
+/// Decrypts the output of ``BackupSealer``, from pieces of any size.
 public struct BackupOpener: Sendable {
     private let key: LogKey
     private var opened: (header: BackupHeader, stream: SnapshotStream)?
@@ -93,10 +94,10 @@ public struct BackupOpener: Sendable {
         self.key = key
     }
 
-    /// What is known of the state after these bytes; that nothing is missing is known at the end only.
+    /// Returns the plaintext that these bytes complete. Truncation is detected only at the end.
     ///
-    /// - Throws: ``Failure``: `invalidArgument` for what is no backup, `unauthenticated` for a wrong key, `dataLoss` for
-    ///   damage.
+    /// - Throws: ``Failure``: `invalidArgument` if this is not a backup, `unauthenticated` for a wrong key, `dataLoss`
+    ///   for corruption.
     public mutating func append(_ bytes: some Sequence<UInt8>) throws(Failure) -> [UInt8] {
         pending += bytes
         if opened == nil {

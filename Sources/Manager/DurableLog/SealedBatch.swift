@@ -1,16 +1,17 @@
 import Primitives
 import Sealing
 
-/// What stands before a batch on disk, readable without the key: so that a torn tail is told from damage.
+/// The header of a batch on disk. It is readable without the key, so that a torn tail can be distinguished from
+/// corruption.
 ///
-/// Mark, number, size of what follows, its CRC-32C, and the CRC-32C of the header itself; then nonce, ciphertext and tag. The
-/// number counts up by one from write to write, over all segments.
+/// Layout: mark, number, size and CRC-32C of the sealed data, CRC-32C of the header itself. Nonce, ciphertext and tag
+/// follow. The number increases by one with each write, across all segments.
 struct BatchHeader: Hashable {
     static let bytes = 24
     private static let mark: [UInt8] = Array("BTCH".utf8)
 
     var number: UInt64
-    /// Of nonce, ciphertext and tag.
+    /// The total size of nonce, ciphertext and tag.
     var sealedBytes: Int
     var checksum: UInt32 = 0
 
@@ -19,7 +20,7 @@ struct BatchHeader: Hashable {
         self.sealedBytes = sealedBytes
     }
 
-    /// Nil unless a whole header stands there.
+    /// Nil unless there is a valid header at `offset`.
     init?(_ bytes: [UInt8], at offset: Int) {
         guard offset + BatchHeader.bytes <= bytes.count, bytes[offset] == BatchHeader.mark[0],
             bytes[offset..<offset + 4].elementsEqual(BatchHeader.mark)
@@ -34,7 +35,8 @@ struct BatchHeader: Hashable {
         self.checksum = checksum
     }
 
-    /// What the seal vouches for beside the content: the segment with its number, the batch's number and size.
+    /// The associated data that the seal authenticates: the segment header with its number, and the batch's number and
+    /// size.
     fileprivate func authenticated(in segment: Segment) -> [UInt8] {
         var writer = ByteWriter(reserving: Segment.headerBytes + 12)
         writer.write(bytes: segment.header)
@@ -54,12 +56,12 @@ struct BatchHeader: Hashable {
     }
 }
 
-/// A batch as it stands on disk, in one array: header, nonce, content, tag.
+/// A batch in its on-disk layout, in one array: header, nonce, content, tag.
 struct SealedBatch {
     private static let contentOffset = BatchHeader.bytes + Seal.nonceBytes
     private static let overhead = contentOffset + Seal.tagBytes
 
-    /// Plain until ``seal(number:in:with:)``.
+    /// Plaintext until ``seal(number:in:with:)`` is called.
     private(set) var bytes: [UInt8]
 
     /// - Throws: ``Failure`` for a batch above the limit.
@@ -92,7 +94,7 @@ struct SealedBatch {
         bytes.replaceSubrange(..<BatchHeader.bytes, with: header.encoded)
     }
 
-    /// The records of a batch whose checksums are right, or nil where the node's key did not seal it for this place.
+    /// Decrypts a batch whose checksums are correct. Returns nil if it was not sealed with this key for this position.
     static func open(
         _ sealed: ArraySlice<UInt8>, _ header: BatchHeader, in segment: Segment, with key: SecretBytes
     ) -> [LogRecord]? {

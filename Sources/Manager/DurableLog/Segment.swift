@@ -3,9 +3,9 @@ import Sealing
 
 /// One file of the log: a header, then sealed batches.
 struct Segment: Hashable {
-    /// Counts up; the order in which segments are read.
+    /// Segments are read in ascending order of this number.
     let number: UInt64
-    /// Magic, format version, number, a salt of its own, the key's fingerprint, CRC-32C. Batches are sealed for it.
+    /// Magic, format version, number, salt, key fingerprint, CRC-32C. Each batch's seal authenticates this header.
     let header: [UInt8]
     /// The highest index of an entry that was written here; 0: none.
     var lastIndex: UInt64 = 0
@@ -23,7 +23,7 @@ struct Segment: Hashable {
         return UInt64(name.dropFirst(4), radix: 16)
     }
 
-    /// A new one.
+    /// A new segment.
     init(number: UInt64, salt: UInt128, fingerprint: [UInt8]) {
         self.number = number
         var writer = ByteWriter(reserving: Segment.headerBytes)
@@ -34,9 +34,11 @@ struct Segment: Hashable {
         header = writer.bytes
     }
 
-    /// The one whose file begins so; nil if the power went while it was made: it holds nothing then.
+    /// Parses an existing segment's header. Returns nil if power was lost while the segment was created; it is empty
+    /// then.
     ///
-    /// - Throws: ``Failure`` for another format's version, for another key, and for a header that was whole once.
+    /// - Throws: ``Failure`` for another format version, another key, or a header that was corrupted after it was
+    ///   written.
     init?(number: UInt64, of bytes: [UInt8], fingerprint: [UInt8], path: String) throws(Failure) {
         let header = Array(bytes.prefix(Segment.headerBytes))
         let fixed = Segment.fixed(number)
@@ -69,7 +71,7 @@ func hasOwnChecksum(_ bytes: [UInt8]) -> Bool {
     return (try? reader.readUInt32()) == CRC32C.checksum(bytes.dropLast(4))
 }
 
-/// Eight bytes at a step: what a segment has not been filled with yet is megabytes, read at each start.
+/// Compares eight bytes at a time: the unused part of a segment is megabytes long and is checked at every start.
 func isZero(_ bytes: [UInt8], from start: Int) -> Bool {
     bytes.withUnsafeBytes { raw in
         var position = start
@@ -90,7 +92,7 @@ func hex(_ number: UInt64) -> String {
     return String(repeating: "0", count: 16 - digits.count) + digits
 }
 
-/// Reads one segment's batches up to its end or the first one that is not whole.
+/// Reads one segment's batches up to its end or the first invalid one.
 struct SegmentReader {
     let bytes: [UInt8]
     private let segment: Segment
@@ -109,9 +111,9 @@ struct SegmentReader {
     enum Next {
         case batch(number: UInt64, records: [LogRecord])
         case end
-        /// Not a whole batch: a write that never ended where `isTorn`, else one that did, and was acknowledged.
+        /// An invalid batch: an unfinished write if `isTorn`, otherwise corruption of an acknowledged one.
         case damaged(isTorn: Bool)
-        /// Whole, but not what this node's key sealed for this place.
+        /// An intact batch that was not sealed with this node's key for this position.
         case foreign
     }
 
@@ -136,8 +138,8 @@ struct SegmentReader {
         return .batch(number: header.number, records: records)
     }
 
-    /// Whether part of a write has not reached the disk. That takes a sector whole or not at all, and what has not been written holds
-    /// zeros, which nothing that is sealed does for long.
+    /// Whether part of a write did not reach the disk. Sectors are written atomically and unwritten space is zero,
+    /// while sealed data has no long runs of zeros.
     private func lacksSector(of write: Range<Int>) -> Bool {
         var start = write.lowerBound
         while start < write.upperBound {
@@ -148,7 +150,8 @@ struct SegmentReader {
         return false
     }
 
-    /// A write is begun only after the one before it is durable: if one follows, what is broken before it once was whole.
+    /// A write starts only after the previous one is durable, so a later batch proves that the damaged one was
+    /// complete.
     private func hasBatch(after last: UInt64, from start: Int) -> Bool {
         var position = start
         while position + BatchHeader.bytes <= bytes.count {

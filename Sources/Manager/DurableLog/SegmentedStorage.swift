@@ -5,14 +5,14 @@ public import Primitives
 public struct SegmentedStorage<Files: LogFiles> {
     private var log: SegmentedLog<Files>
 
-    /// Opens the log, or begins one.
+    /// Opens the log, or creates it.
     ///
-    /// Where the power went between a received snapshot and the log's new beginning behind it, that beginning is written
-    /// now: what is appended next would otherwise stand behind entries that it does not follow.
+    /// If power was lost between storing a received snapshot and resetting the log, the reset is written now. Otherwise
+    /// the next append would follow entries that it does not continue.
     ///
-    /// Of a snapshot only the beginning is read; the caller reads the rest before it uses the log.
+    /// Only the snapshot's header and metadata are read; the caller must read the rest before it uses the log.
     ///
-    /// - Parameter founders: the voters of a cluster that begins here; ignored where there is a log already.
+    /// - Parameter founders: the initial voters of a new cluster; ignored if a log already exists.
     public static func open(
         _ files: consuming Files, founders: [RaftID], sealing: LogSealing
     ) throws(Failure) -> (storage: SegmentedStorage, restored: RestoredState, snapshot: SnapshotReader<Files>?) {
@@ -34,7 +34,7 @@ public struct SegmentedStorage<Files: LogFiles> {
             #if !MUTANT_APPLIED_INDEX_NOT_RESTORED
                 restored.applied = snapshot.index
             #endif
-            // The snapshot is durable before the hard state that goes with it.
+            // A snapshot becomes durable before its hard state does.
             if restored.hardState.term < snapshot.term {
                 restored.hardState = HardState(term: snapshot.term, vote: nil, commit: snapshot.index)
             }
@@ -69,10 +69,10 @@ public struct SegmentedStorage<Files: LogFiles> {
         }
     }
 
-    /// Keeps a snapshot beside the log; the log goes on as it was.
+    /// Stores a snapshot without changing the log.
     ///
-    /// - Parameter pieces: its bytes, one piece behind the other.
-    /// - Returns: how many bytes it has.
+    /// - Parameter pieces: the snapshot's bytes, in order.
+    /// - Returns: the snapshot's size in bytes.
     @discardableResult
     public mutating func saveSnapshot(
         _ metadata: SnapshotMetadata, _ pieces: some Sequence<[UInt8]>
@@ -81,8 +81,8 @@ public struct SegmentedStorage<Files: LogFiles> {
             index: metadata.index, term: metadata.term, metadata: metadata.membershipOfSnapshot, pieces)
     }
 
-    /// Puts a snapshot in the place of the whole log: a member begins anew from it. It must be newer than all that was
-    /// stored; then it counts as soon as it is there, whatever becomes of the rest.
+    /// Replaces the whole log with a snapshot, from which the member restarts. The snapshot must be newer than
+    /// everything stored; it then takes effect as soon as it is durable, even if the log reset is not.
     public mutating func replaceLog(
         with metadata: SnapshotMetadata, _ pieces: some Sequence<[UInt8]>
     ) throws(Failure) {
@@ -91,23 +91,22 @@ public struct SegmentedStorage<Files: LogFiles> {
         try log.append(LogBatch(resetsBehind: metadata.index, hardState: state.stored))
     }
 
-    /// Gives a snapshot that was written aside its name; then the one before it goes.
+    /// Renames an ``AsideSnapshot`` into place, then removes the previous snapshot.
     public mutating func adoptSnapshot(_ metadata: SnapshotMetadata) throws(Failure) {
         try log.adoptSnapshot(index: metadata.index, term: metadata.term)
     }
 
-    /// Removes a snapshot that was written aside and came too late, or what there is of one that failed.
+    /// Removes an ``AsideSnapshot`` that is outdated or failed.
     public mutating func discardSnapshot(_ metadata: SnapshotMetadata) throws(Failure) {
         try log.discardSnapshot(index: metadata.index, term: metadata.term)
     }
 
-    /// The last snapshot that was saved, chunk by chunk, also on another thread.
+    /// A reader for the latest snapshot, which may be used on another thread.
     public func snapshotReader() throws(Failure) -> SnapshotReader<Files>? { try log.snapshotReader() }
 
-    /// Lets go of the files.
     public mutating func close() { log.close() }
 
-    /// Entries through `index` are not needed any more.
+    /// Allows entries through `index` to be removed.
     public mutating func compact(through index: LogIndex) throws(Failure) { try log.compact(through: index) }
 }
 
@@ -128,7 +127,7 @@ extension HardState {
 }
 
 extension LogEntry {
-    /// A membership stands before the data that goes with it.
+    /// In a membership entry, the encoded membership precedes the data.
     fileprivate var stored: StoredEntry {
         switch kind {
         case .normal: StoredEntry(index: index, term: term, kind: 0, data: data)
@@ -165,7 +164,7 @@ extension SnapshotMetadata {
     }
 }
 
-/// Voters, outgoing voters and learners, each counted by 32 bits.
+/// Encoded as voters, outgoing voters and learners, each list prefixed with a 32-bit count.
 extension Membership {
     fileprivate var encoded: [UInt8] {
         var writer = ByteWriter()

@@ -1,18 +1,19 @@
 import Primitives
 import Sealing
 
-/// What a snapshot's file begins with, in the clear. Its key follows from all of it: whatever is changed in it makes the
-/// file unreadable.
+/// The unencrypted header of a snapshot file. The file's key is derived from the whole header, so any change to it
+/// makes the file unreadable.
 struct SnapshotHeader: Hashable {
     private static let magic: [UInt8] = Array("SWRMSNP\n".utf8)
     static let bytes = 10 + 8 + 8 + 16 + 8 + 4 + 4 + LogLimits.fingerprintBytes + 4
 
-    /// Sorts by index.
+    /// File names sort by index.
     static func name(index: UInt64, term: UInt64) -> String { "snapshot-\(hex(index))-\(hex(term))" }
 
     var index: UInt64
     var term: UInt64
-    /// Of the opening that wrote it, and which one of its snapshots it is: no two files have the same key.
+    /// The salt of the log opening that wrote the file, and the snapshot's number within it. They make each file's key
+    /// unique.
     var salt: UInt128
     var number: UInt64
     var metadataBytes: Int
@@ -47,7 +48,7 @@ struct SnapshotHeader: Hashable {
         self.fingerprint = fingerprint
     }
 
-    /// - Throws: ``Failure`` naming the file, when it is damaged, of another version or sealed with another key.
+    /// - Throws: ``Failure`` naming the file, if it is corrupt, of another version or sealed with another key.
     init(_ bytes: [UInt8], fingerprint: [UInt8], path: String) throws(Failure) {
         if bytes.count >= 10, bytes.starts(with: SnapshotHeader.magic) {
             try requireVersion(UInt16(bytes[8]) << 8 | UInt16(bytes[9]), path: path)
@@ -75,8 +76,8 @@ struct SnapshotHeader: Hashable {
     func key(of key: LogKey) -> SecretBytes { key.derived(for: "swarm log snapshot", encoded) }
 }
 
-/// The chunks of one snapshot, each sealed with its number and whether it is the last (STREAM): none can be left out, moved
-/// or cut off. A chunk is its ciphertext, its tag, and the CRC-32C of both.
+/// The chunks of one snapshot, each sealed with its number and a last-chunk flag (STREAM), so that missing, reordered
+/// or truncated chunks are detected. A chunk is its ciphertext, its tag, and the CRC-32C of both.
 struct SnapshotStream {
     static let overhead = Seal.tagBytes + 4
 
@@ -96,7 +97,7 @@ struct SnapshotStream {
         return writer.bytes
     }
 
-    /// In place: behind a chunk there should be room for ``overhead``.
+    /// Seals in place; `chunk` should have spare capacity for ``overhead``.
     mutating func seal(_ chunk: consuming [UInt8], isLast: Bool) -> [UInt8] {
         let text = 0..<chunk.count
         chunk += repeatElement(0, count: SnapshotStream.overhead - 4)
@@ -124,7 +125,7 @@ struct SnapshotStream {
     }
 }
 
-/// Makes sealed chunks of pieces of any size. No more is in memory than a piece and a chunk.
+/// Turns pieces of any size into sealed chunks. Holds at most one piece and one chunk in memory.
 struct ChunkSealer {
     private var stream: SnapshotStream
     private let chunkBytes: Int
@@ -142,11 +143,11 @@ struct ChunkSealer {
         return chunk
     }
 
-    /// The sealed bytes that follow from `piece`; possibly none.
+    /// Returns the sealed chunks that `piece` completes; possibly none.
     mutating func append(_ piece: [UInt8]) -> [UInt8] {
         var sealed: [UInt8] = []
         var rest = piece[...]
-        // The last chunk is sealed as such, so a full one waits for what follows it.
+        // The last chunk is sealed with a flag, so a full chunk waits until more data follows.
         while pending.count + rest.count > chunkBytes {
             let room = chunkBytes - pending.count
             pending += rest.prefix(room)

@@ -1,10 +1,11 @@
 public import Primitives
 
-/// Reads a snapshot chunk by chunk, by a handle of its own: it goes on when a newer one takes its place.
+/// Reads a snapshot chunk by chunk through its own handle, so it keeps working after a newer snapshot replaces the
+/// file.
 public struct SnapshotReader<Files: LogFiles> {
     public let index: UInt64
     public let term: UInt64
-    /// What its writer said of it.
+    /// The metadata that the writer stored with the snapshot.
     public let metadata: [UInt8]
 
     private var files: Files
@@ -16,7 +17,7 @@ public struct SnapshotReader<Files: LogFiles> {
 
     private var path: String { files.path(of: name) }
 
-    /// - Throws: ``Failure`` naming the file, when its beginning is damaged, of another version or sealed with another key.
+    /// - Throws: ``Failure`` naming the file, if its header is corrupt, of another version or sealed with another key.
     init(_ files: consuming Files, name: String, key: LogKey, fingerprint: [UInt8]) throws(Failure) {
         self.files = files
         self.name = name
@@ -34,13 +35,13 @@ public struct SnapshotReader<Files: LogFiles> {
         offset = SnapshotHeader.bytes + sealed.count
     }
 
-    /// The next bytes, nil behind the last. They may be used at once, but that nothing is missing is known at the end only.
+    /// The next chunk; nil after the last. A chunk may be used immediately, but truncation is detected only at the end.
     ///
-    /// - Throws: ``Failure`` naming file and offset, when a chunk is damaged or not the one that was written there.
+    /// - Throws: ``Failure`` naming file and offset, if a chunk is corrupt or not the one that was written there.
     public mutating func next() throws(Failure) -> [UInt8]? {
         if isAtEnd { return nil }
         let whole = chunkBytes + SnapshotStream.overhead
-        // One byte more tells whether another chunk follows.
+        // Read one extra byte to learn whether another chunk follows.
         var sealed = try files.read(name, at: offset, count: whole + 1)
         isAtEnd = sealed.count <= whole
         if !isAtEnd { sealed.removeLast() }
@@ -50,7 +51,7 @@ public struct SnapshotReader<Files: LogFiles> {
         return chunk
     }
 
-    /// All that is left of it in one array.
+    /// Reads all remaining chunks into one array.
     public mutating func readAll() throws(Failure) -> [UInt8] {
         var bytes: [UInt8] = []
         while let chunk = try next() { bytes += chunk }
