@@ -1,42 +1,43 @@
 public enum LeaderLimits {
-    /// Between two looks at clocks: heartbeats that stay away, loops that asked to run again.
+    /// Interval of the checks for missed heartbeats and for loops that asked to run again.
     public static let tick = Duration.milliseconds(100)
-    /// Changes waiting for the control loops, a pass of which may take a second where there are many tasks; above it they look at everything
-    /// instead, which takes longer.
+    /// Maximum changes queued for the control loops, whose pass may take a second with many tasks. Above it the loops
+    /// rescan everything, which takes longer.
     static let pendingChanges = 100_000
-    /// Assignments wait this long for others to go with them.
+    /// Batching delay for assignments.
     static let assignmentBatch = Duration.milliseconds(50)
-    /// That a task is being prepared is written after one to two of these, unless it has been started by then.
+    /// A report that a task is being prepared is delayed by one to two times this, unless the task starts first.
     static let preparationRest = Duration.milliseconds(100)
-    /// Between two attempts to write what agents have reported.
+    /// Delay before retrying a write of agent reports.
     static let reportRetry = Duration.milliseconds(50)
-    /// So many refusals in a row are worth a warning, and as many again are the next one.
+    /// A warning is logged after each run of this many consecutive refusals.
     public static let refusalsToReport = 20
-    /// For the nodes to tell a new leader what their underlay carries, before new networks get their MTU: a leader that is gone without a
-    /// word is missed after some seconds.
+    /// How long a new leader waits for the nodes' underlay MTUs before it assigns MTUs to new networks. Agents take a
+    /// few seconds to notice that the old leader has failed.
     static let underlaySurvey = Duration.seconds(10)
 }
 
 public enum MemberLimits {
     /// Raft's tick; the election timeout is 10 to 20 of them.
     public static let tick = Duration.milliseconds(50)
-    /// A turn of Raft's thread that takes longer is taken for a disk that hangs: twice the longest election timeout.
+    /// A longer iteration of the Raft thread is treated as a hung disk. Twice the longest election timeout.
     public static let longestTurn = Duration.seconds(2)
-    /// How long a read waits for the leader's confirmation before it is asked for again.
+    /// How long a read waits for the leader's confirmation before it is retried.
     static let readTimeout = Duration.seconds(1)
-    /// Before a manager goes, those that stay must have answered one of so many heartbeats: who died a moment ago does not count.
+    /// Before a manager is removed, the remaining ones must have answered one of this many recent heartbeats, so that
+    /// one that just died does not count.
     public static let heartbeatsOfLife = 3
-    /// Applied entries between two snapshots, at the least, unless they have ``logBytesBetweenSnapshots``.
+    /// Minimum number of applied entries between two snapshots, unless their size reaches ``logBytesBetweenSnapshots``.
     public static let entriesBetweenSnapshots: UInt64 = 10_000
-    /// Bytes of entries that are due for a snapshot however many they are, where the last one was no larger: the log is in
-    /// memory, too.
+    /// Log size that triggers a snapshot regardless of the entry count, unless the last snapshot was larger. The log is
+    /// also held in memory.
     static let logBytesBetweenSnapshots = 256 << 20
-    /// Entries kept behind a snapshot for slow followers.
+    /// Entries kept below a snapshot's index for slow followers.
     public static let entriesKeptBehindSnapshot: UInt64 = 500
-    /// Their bytes, by the mean of the last ones.
+    /// Limit on the size of those entries, estimated from the mean of recent entries.
     static let bytesKeptBehindSnapshot: UInt64 = 32 << 20
-    /// Behind a snapshot that could not be written; twice as long each further time.
+    /// Initial backoff after a failed snapshot write; doubles with each further failure.
     static let failedSnapshotRest = Duration.seconds(30)
-    /// The rest is doubled so often at most: 16 minutes.
+    /// Maximum number of doublings, which caps the backoff at 16 minutes.
     static let failedSnapshotShifts = 5
 }

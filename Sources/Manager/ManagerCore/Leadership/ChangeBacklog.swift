@@ -1,16 +1,16 @@
 public import ClusterState
 
-/// What was applied, on its way to the leader's loops.
+/// Applied changes that the leader's control loops have not processed yet.
 public struct ChangeBacklog: Sendable {
-    /// nil: more than fits, look at everything.
+    /// Nil after an overflow or a snapshot install: the loops must rescan everything.
     private var changes: [StateChange]? = []
 
     public init() {}
 
-    /// Those that a leader has to look at.
+    /// The changes that a leader has to process.
     public static func relevant(_ changes: [StateChange]) -> [StateChange] { changes.filter { !$0.isUnused } }
 
-    /// - Parameter new: ``relevant(_:)`` ones.
+    /// - Parameter new: changes filtered by ``relevant(_:)``.
     public mutating func add(_ new: [StateChange]) {
         let isInstalled = new.contains { $0.before == nil && $0.after == nil }
         let count = (changes?.count ?? 0) + new.count
@@ -21,7 +21,7 @@ public struct ChangeBacklog: Sendable {
         }
     }
 
-    /// nil: look at everything.
+    /// Removes and returns the changes; nil if the loops must rescan everything.
     public mutating func take() -> [StateChange]? {
         defer { changes = [] }
         return changes

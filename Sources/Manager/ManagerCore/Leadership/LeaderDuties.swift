@@ -4,22 +4,23 @@ public import ClusterState
 public import Orchestration
 public import Primitives
 
-/// What a manager does while it leads: runs the control loops and talks to the agents.
+/// The leader's work: runs the control loops and the agent sessions.
 ///
-/// An Instance, made anew for each term: everything that must outlast it is in the log. Events return the directives that the shell
-/// performs, in order. What takes time the shell asks for, one piece after the other: ``work(_:now:wallClock:random:)``, ``takeReports(at:)``.
+/// An Instance, recreated for each term; everything that must outlast it is in the log. Events return the directives
+/// that the shell performs, in order. The shell pulls slow work one piece at a time: ``work(_:now:wallClock:random:)``,
+/// ``takeReports(at:)``.
 public struct LeaderDuties: Sendable {
     public enum Directive: Sendable {
         case send(SessionID, AssignmentMessage)
-        /// The session is over; the agent connects again.
+        /// Close the session; the agent reconnects.
         case end(SessionID, reason: String)
-        /// The session is refused: another machine with its node's identity is alive.
+        /// Reject the session: another machine with the same node identity is alive.
         case fence(SessionID, reason: String)
-        /// All sessions are over; the agents look for another leader.
+        /// Close all sessions; the agents look for another leader.
         case endAll(reason: String)
-        /// ``flush(_:)`` after so long.
+        /// Call ``flush(_:)`` after this delay.
         case flush(after: Duration)
-        /// ``takeReports(at:)``, until there are none.
+        /// Call ``takeReports(at:)`` until it returns nil.
         case writeReports
     }
 
@@ -29,44 +30,44 @@ public struct LeaderDuties: Sendable {
     private var isFlushDue = false
     private var observations = ObservationQueue()
     private var isWritingObservations = false
-    /// Of which there is no outcome yet.
+    /// The batch of reports whose proposal is in flight.
     private var underWay: [Change] = []
     private var underlays: UnderlaySurvey
     private var withheld = WithheldFacts()
-    /// What nodes have said of their tasks since the last pass.
+    /// Task resource usage that nodes have reported since the last pass.
     private var usage: [NodeID: [TaskUsage]] = [:]
     public private(set) var hasEnded = false
 
     /// - Parameters:
-    ///   - mtu: what this manager's underlay leaves for a network.
-    ///   - zones: for jobs with a schedule.
+    ///   - mtu: the network MTU that this manager's underlay allows.
+    ///   - zones: time zones for scheduled jobs.
     public init(hostRoutes: [IPv4Network], mtu: UInt16, zones: @escaping TimeZones = { _ in .utc }) {
         schedule = LoopSchedule(hostRoutes: hostRoutes, mtu: mtu, zones: zones)
         underlays = UnderlaySurvey(own: mtu)
     }
 
-    /// - Parameter tables: every change behind them is told.
+    /// - Parameter tables: the initial state; the caller must report every later change.
     public mutating func begin(_ tables: ClusterTables, now: Instant) -> [Directive] {
         follow(dispatcher.onLeadership(tables, now: now))
     }
 
-    /// Nothing is written any more.
+    /// Ends the leadership; nothing is written afterwards.
     public mutating func end() -> [Directive] {
         hasEnded = true
         return [.endAll(reason: "this manager no longer leads")]
     }
 
-    /// Raft hangs in the disk, and others may lead by now. Whoever does would call nodes down that this one keeps, though nothing is
-    /// wrong with them. It may lead on, once the disk is back.
+    /// Drops all sessions because Raft is blocked on disk I/O and another manager may lead by now. That leader would
+    /// mark healthy nodes down if they stayed connected here. This manager may continue to lead once the disk recovers.
     public mutating func onStuck(_ tables: ClusterTables, now: Instant) -> [Directive] {
         follow(dispatcher.onLeadership(tables, now: now)) + [.endAll(reason: "the disk of this manager hangs")]
     }
 
     // MARK: Control loops
 
-    /// Something has changed, or it is time to look at the clocks. What the loops want written follows from ``work(_:now:wallClock:random:)``.
+    /// Starts a pass after a change or a timer tick. ``work(_:now:wallClock:random:)`` then returns the loops' writes.
     ///
-    /// - Parameter changes: since the last ones; nil: too many to tell.
+    /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func beginPass(
         _ changes: [StateChange]?, _ tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
@@ -74,7 +75,7 @@ public struct LeaderDuties: Sendable {
         observations.turn(at: now)
         directives += follow(dispatcher.onTick(tables: tables, now: now, wallClock: wallClock))
         for id in withheld.takeDue(tables) {
-            // These agents connect again at once, and tell all of their nodes.
+            // These agents reconnect immediately and send their full node description.
             directives.append(.end(id, reason: "all nodes read now what this one could not tell before"))
             dispatcher.onDisconnect(id)
         }
@@ -88,14 +89,15 @@ public struct LeaderDuties: Sendable {
         return directives
     }
 
-    /// - Parameter changes: since the last ones; nil: too many to tell.
+    /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func onChanges(_ changes: [StateChange]?, _ tables: ClusterTables) -> [Directive] {
         schedule.onChanges(changes)
         let changes = changes ?? [StateChange(before: nil, after: nil)]
         return follow(dispatcher.onChanges(changes, tables: tables)) + flushLater()
     }
 
-    /// What is to be proposed next, all at once; then ``onOutcomes(of:refused:at:)``, and ``onChanges(_:_:)`` with what has come of it.
+    /// The next transactions, to be proposed together. Afterwards call ``onOutcomes(of:refused:at:)``, and
+    /// ``onChanges(_:_:)`` with the resulting changes.
     ///
     /// - Returns: nil at the end of the pass.
     public mutating func work(
@@ -104,10 +106,11 @@ public struct LeaderDuties: Sendable {
         schedule.work(tables, now: wallClock, instant: now, random: &random)
     }
 
-    /// Whether there is ``work(_:now:wallClock:random:)`` without an outcome: until then there is no more, and no other pass.
+    /// Whether a result of ``work(_:now:wallClock:random:)`` awaits its outcome. Until then there is no further work
+    /// and no new pass.
     public var isWaiting: Bool { schedule.isUnderWay }
 
-    /// - Returns: how many runs of the loop in a row had a refused transaction.
+    /// - Returns: the number of consecutive runs of this loop that had a refused transaction.
     @discardableResult
     public mutating func onOutcomes(of work: LoopSchedule.Work, refused: Int, at now: Instant) -> Int {
         schedule.onOutcomes(of: work, refused: refused, at: now)
@@ -120,11 +123,11 @@ public struct LeaderDuties: Sendable {
         return SessionID(value: lastSession)
     }
 
-    /// An agent says hello.
+    /// Registers an agent's session.
     ///
     /// - Parameters:
-    ///   - id: a ``newSession()``.
-    ///   - answers: whether it answers where it is asked to.
+    ///   - id: a result of ``newSession()``.
+    ///   - answers: whether the agent acknowledges messages on request.
     public mutating func onRegister(
         _ id: SessionID, node: NodeID, marks: SessionMarks, answers: Bool, description: NodeDescription,
         address: String, _ tables: ClusterTables, now: Instant, wallClock: Timestamp
@@ -136,18 +139,18 @@ public struct LeaderDuties: Sendable {
                 now: now, wallClock: wallClock))
     }
 
-    /// A node tells the largest packet between it and others, bytes; 0 where it does not know.
+    /// Records a node's underlay MTU in bytes; 0 if the node does not know it.
     public mutating func take(underlay: UInt32, of node: NodeID, _ tables: ClusterTables) {
         underlays.onTold(underlay, by: node, tables)
     }
 
-    /// - Parameter used: what the node has to say of its tasks; nothing most of the time.
+    /// - Parameter used: the resource usage of the node's tasks; usually empty.
     public mutating func onHeartbeat(_ id: SessionID, _ used: [TaskUsage], now: Instant) {
         dispatcher.onHeartbeat(id, now: now)
         if !used.isEmpty, let node = dispatcher.node(of: id) { usage[node] = used }
     }
 
-    /// A node has other volumes than before, or they have been used.
+    /// Records that a node's volumes were changed or used.
     public mutating func onVolumes(_ id: SessionID, _ volumes: [NodeVolume], _ tables: ClusterTables) -> [Directive] {
         guard let node = dispatcher.node(of: id), let volumes = withheld.readable(volumes, of: node, tables) else {
             return []
@@ -155,7 +158,7 @@ public struct LeaderDuties: Sendable {
         return follow(dispatcher.onVolumes(volumes, of: node, tables: tables))
     }
 
-    /// The node leads its clients as these assignments say.
+    /// Records that the node now routes clients according to all messages up to `sequence`.
     public mutating func onAnswer(_ id: SessionID, sequence: UInt64) -> [Directive] {
         dispatcher.onAnswer(id, sequence: sequence)
         return flushLater()
@@ -173,23 +176,23 @@ public struct LeaderDuties: Sendable {
 
     public mutating func onDisconnect(_ id: SessionID) { dispatcher.onDisconnect(id) }
 
-    /// Whether an agent that wants to leave is a copy of its node; nil when that is not known yet.
+    /// Whether an agent that asks to leave is a clone of its node; nil if that is not known yet.
     public mutating func isCopy(_ node: NodeID, _ marks: SessionMarks, now: Instant) -> Bool? {
         dispatcher.isCopy(node, marks, now: now)
     }
 
-    /// A node leaves on purpose.
+    /// Handles a node that leaves the cluster.
     public mutating func onLeave(_ node: NodeID, _ tables: ClusterTables, wallClock: Timestamp) -> [Directive] {
         follow(dispatcher.onLeave(node, tables: tables, wallClock: wallClock))
     }
 
-    /// The machine of an agent goes down.
+    /// Handles an agent whose machine shuts down.
     public mutating func onShutdown(_ id: SessionID, _ tables: ClusterTables, wallClock: Timestamp) -> [Directive] {
         guard let node = dispatcher.node(of: id) else { return [] }
         return follow(dispatcher.onLeave(node, .shutsDown, tables: tables, wallClock: wallClock))
     }
 
-    // MARK: What follows
+    // MARK: Dispatcher directives
 
     private mutating func follow(
         _ asked: [Dispatcher.Directive], isAwaited: (TaskID) -> Bool = { _ in false }
@@ -208,14 +211,14 @@ public struct LeaderDuties: Sendable {
         return directives + [.writeReports]
     }
 
-    /// What changes meanwhile goes with it.
+    /// Schedules a flush, which also covers changes made during the delay.
     private mutating func flushLater() -> [Directive] {
         guard dispatcher.hasUnsentChanges, !isFlushDue else { return [] }
         isFlushDue = true
         return [.flush(after: LeaderLimits.assignmentBatch)]
     }
 
-    /// Tells the agents what has changed.
+    /// Sends the changed assignments to the agents.
     public mutating func flush(_ tables: ClusterTables) -> [Directive] {
         isFlushDue = false
         return follow(dispatcher.flush(tables: tables))
@@ -223,21 +226,21 @@ public struct LeaderDuties: Sendable {
 
     // MARK: Reports
 
-    /// What becomes of reports that were not written. ``takeReports(at:)`` goes on with the next ones.
+    /// How a refused batch of reports is handled. ``takeReports(at:)`` continues with the next batch.
     public enum RefusedReports: Sendable {
-        /// They are tried in smaller batches.
+        /// The reports are retried in smaller batches.
         case nothingLost
-        /// It can never be written.
+        /// This report can never be written and is dropped.
         case givenUp(Change)
-        /// They come again with what was heard meanwhile, after so long.
+        /// The reports are retried after this delay, merged with newer ones.
         case comesAgain(after: Duration)
     }
 
-    /// What agents have reported, to be proposed; then ``onReportsWritten()`` or ``onReportsRefused(_:)``. One batch at a time: what
-    /// arrives meanwhile goes with the next.
+    /// The next batch of agent reports to propose; follow with ``onReportsWritten()`` or ``onReportsRefused(_:)``. Only
+    /// one batch is in flight; reports that arrive in the meantime go into the next.
     ///
     /// - Parameter now: wall time.
-    /// - Returns: nil when all is written, until ``Directive/writeReports`` comes again.
+    /// - Returns: nil if everything is written; then wait for the next ``Directive/writeReports``.
     public mutating func takeReports(at now: Timestamp) -> Transaction? {
         guard !observations.isEmpty, !hasEnded else {
             isWritingObservations = false

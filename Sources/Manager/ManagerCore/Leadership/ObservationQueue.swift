@@ -3,11 +3,10 @@ import ClusterState
 import DequeModule
 import Primitives
 
-/// What agents reported and what is not in the log yet: the newest of each task and node, in the order in which they
-/// were first heard of.
+/// Agent reports that are not in the log yet: the newest per task and node, in order of first arrival.
 ///
-/// That a task is being prepared rests for a moment: most have been started by then, and nobody acts on it, unless another one runs until
-/// it is ready.
+/// Reports that a task is being prepared are delayed briefly. Most tasks have started by then, and nothing acts on such
+/// a report unless another task runs until this one is ready.
 struct ObservationQueue {
     private enum Subject: Hashable {
         case task(TaskID)
@@ -16,14 +15,14 @@ struct ObservationQueue {
 
     private var order: Deque<Subject> = []
     private var newest: [Subject: Change] = [:]
-    /// Taken, and without an outcome.
+    /// Subjects of the batch in flight.
     private var underWay: Set<Subject> = []
-    /// In `newest` and not in `order`.
+    /// Subjects whose report is delayed: in `newest` but not in `order`.
     private var resting: Set<Subject> = []
-    /// Those that began to rest since the last turn, and between the last two.
+    /// Subjects delayed since the last turn, and between the last two turns.
     private var restingSince: (thisTurn: [Subject], lastTurn: [Subject]) = ([], [])
     private var nextTurn = Instant(nanoseconds: 0)
-    /// Fewer after a batch that was too large.
+    /// Reduced after a batch that was too large.
     private var batchLimit = StateLimits.changesPerTransaction
 
     /// Whether there is nothing to write now.
@@ -46,7 +45,7 @@ struct ObservationQueue {
         }
     }
 
-    /// Time has passed: what has rested for a whole turn is to be written.
+    /// Queues the reports that have been delayed for a whole turn.
     mutating func turn(at now: Instant) {
         guard now >= nextTurn else { return }
         nextTurn = now + LeaderLimits.preparationRest
@@ -54,15 +53,15 @@ struct ObservationQueue {
         restingSince = ([], restingSince.thisTurn)
     }
 
-    /// Whether a change says more than what is stored. Agents begin their sessions with where each task stands, and a new leader hears that
-    /// of all tasks at once.
+    /// Whether a change differs from the stored state. Agents begin a session by reporting every task's status, so a
+    /// new leader receives all statuses at once.
     func isNews(_ change: Change, _ tables: ClusterTables) -> Bool {
         guard case .observeTask(let id, let status) = change, tables.tasks[id]?.status == status else { return true }
-        // Something else may be on its way there.
+        // A different status may be queued or in flight.
         return newest[.task(id)] != nil || underWay.contains(.task(id))
     }
 
-    /// Takes the next batch out; ``putBack(_:)`` when it was not written.
+    /// Removes and returns the next batch. Call ``putBack(_:)`` if it is not written.
     mutating func takeBatch() -> [Change] {
         var packer = TransactionPacker()
         while let subject = order.first, packer.count < batchLimit, let change = newest[subject], packer.add([change]) {
@@ -73,7 +72,7 @@ struct ObservationQueue {
         return packer.take()
     }
 
-    /// What was heard meanwhile of the same tasks and nodes is newer.
+    /// Requeues a batch. Reports received in the meantime for the same tasks and nodes take precedence.
     mutating func putBack(_ batch: [Change]) {
         underWay = []
         for change in batch.reversed() {
@@ -92,9 +91,10 @@ struct ObservationQueue {
         batchLimit = StateLimits.changesPerTransaction
     }
 
-    /// The batch can never be written as it is: it is tried in halves, and what cannot be written alone is given up.
+    /// Handles a batch that can never be written as it is: retries it in halves, and drops a report that fails on its
+    /// own.
     ///
-    /// - Returns: the one that was given up.
+    /// - Returns: the dropped report, if any.
     mutating func onRefused(_ batch: [Change]) -> Change? {
         guard batch.count > 1 else {
             underWay = []
@@ -114,7 +114,7 @@ struct ObservationQueue {
         }
     }
 
-    /// Nothing of the task has run yet, and nothing is wrong.
+    /// Whether the report is about a task that has not started yet, has no error, and is not awaited.
     private static func isOfPreparation(_ change: Change, isAwaited: (TaskID) -> Bool) -> Bool {
         guard case .observeTask(let id, let status) = change else { return false }
         return status.state < .starting && status.error.isEmpty && !(status.state == .ready && isAwaited(id))

@@ -2,33 +2,34 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// The MTU of new networks: what the least underlay of all nodes carries.
+/// Determines the MTU of new networks from the smallest underlay MTU of all nodes.
 ///
-/// It is no part of the state: each node tells it when its session begins. So a new leader gives none before all nodes that are there have
-/// told, since a network keeps what it got.
+/// The values are not replicated: each node reports its own when its session begins. A network keeps its MTU, so a new
+/// leader assigns none until all ready nodes have reported.
 struct UnderlaySurvey {
-    /// The largest packet between each node and others, bytes; nil where it does not know.
+    /// Each node's underlay MTU in bytes; nil if the node does not know it.
     private var told: [NodeID: UInt16?] = [:]
     private let own: UInt16
     private var least: UInt16
     private var endsAt: Instant?
     private var isOver = false
 
-    /// - Parameter own: what this manager's underlay leaves for a network.
+    /// - Parameter own: the network MTU that this manager's underlay allows.
     init(own: UInt16) {
         self.own = own
         least = own
     }
 
-    /// - Parameter underlay: bytes; 0 where the node does not know.
+    /// - Parameter underlay: in bytes; 0 if the node does not know it.
     mutating func onTold(_ underlay: UInt32, by node: NodeID, _ tables: ClusterTables) {
         told[node] = .some(underlay == 0 ? nil : UInt16(exactly: underlay))
-        // Some have been removed. All nodes may come at once: none of them is to cost a look at the others in the state.
+        // Prune only if nodes were removed. All nodes may connect at once, so a report must not cost a lookup of every
+        // node.
         if told.count > tables.nodes.count { told = told.filter { tables.nodes[$0.key] != nil } }
         least = told.values.compactMap { $0 }.map(NetworkAllocation.mtu(underlay:)).reduce(own, min)
     }
 
-    /// Nil: not yet. The first call is the beginning of the term.
+    /// Nil while reports are still awaited. The first call, at the start of the term, starts the timeout.
     mutating func mtu(_ tables: ClusterTables, now: Instant) -> UInt16? {
         if isOver { return least }
         let end = endsAt ?? now + LeaderLimits.underlaySurvey

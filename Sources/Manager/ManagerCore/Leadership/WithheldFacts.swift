@@ -3,21 +3,21 @@ import ClusterModel
 import ClusterState
 import Orchestration
 
-/// What agents tell of their nodes while not every node reads it: it is left out, and told once all do.
+/// Keeps fields of node descriptions out of the state until every node's version can read them, and stores them then.
 struct WithheldFacts {
     private static let features: [StoredFeature] = [.genericResource, .agentPort]
 
-    /// Those whose agents are asked again.
+    /// Sessions whose agents must register again.
     private var sessions: Set<SessionID> = []
-    /// What nodes have said of their volumes last.
+    /// The volumes that each node last reported.
     private var volumes: [NodeID: [NodeVolume]] = [:]
 
-    /// What may be stored of a node that begins a session.
+    /// The part of a registering node's description that may be stored.
     mutating func readable(
         _ description: NodeDescription, of node: NodeID, in session: SessionID, _ tables: ClusterTables
     ) -> NodeDescription {
         var description = description
-        // Known with the next session after that.
+        // The digest is stored with the first session after all nodes can read it.
         if StoredFeature.refusal(of: [.nodeKey], in: tables) != nil { description.certificate?.keyDigest = [] }
         description.volumes = description.volumes.flatMap { readable($0, of: node, tables) }
         guard !description.resources.generic.isEmpty || description.agentPort != nil,
@@ -29,21 +29,21 @@ struct WithheldFacts {
         return description
     }
 
-    /// - Returns: nil where they are kept here for now.
+    /// - Returns: nil if the volumes are withheld for now.
     mutating func readable(_ volumes: [NodeVolume], of node: NodeID, _ tables: ClusterTables) -> [NodeVolume]? {
         guard StoredFeature.refusal(of: [.nodeVolume], in: tables) != nil else { return volumes.bounded }
         self.volumes[node] = volumes.bounded
         return nil
     }
 
-    /// Sessions that are to begin anew, each told once.
+    /// The sessions to restart now. Each is returned only once.
     mutating func takeDue(_ tables: ClusterTables) -> [SessionID] {
         guard !sessions.isEmpty, StoredFeature.refusal(of: WithheldFacts.features, in: tables) == nil else { return [] }
         defer { sessions = [] }
         return sessions.sorted()
     }
 
-    /// What is to be stored now of nodes' volumes.
+    /// The withheld volumes that can be stored now.
     mutating func takeVolumes(_ tables: ClusterTables) -> [(node: NodeID, volumes: [NodeVolume])] {
         guard !volumes.isEmpty, StoredFeature.refusal(of: [.nodeVolume], in: tables) == nil else { return [] }
         defer { volumes = [:] }

@@ -4,7 +4,7 @@ public import ClusterState
 import Consensus
 import Primitives
 
-/// Whoever waits for a proposal.
+/// A proposal whose caller is waiting for the outcome.
 struct PendingProposal: Sendable {
     let term: Term
     let transaction: Transaction
@@ -12,27 +12,28 @@ struct PendingProposal: Sendable {
     let completion: RaftCompletion<LogIndex>
 }
 
-/// Entries on their way into the state: ``apply(changes:to:)`` until ``areApplied``, then ``note(in:)``, then ``RaftMember/onApplied(_:)``.
+/// A batch of entries to apply. Call ``apply(changes:to:)`` until ``areApplied``, then ``note(in:)``, then
+/// ``RaftMember/onApplied(_:)``.
 public struct CommittedEntries: Sendable {
     struct Committed: Sendable {
         let entry: LogEntry
         let proposal: PendingProposal?
-        /// nil where the entry has none.
+        /// Nil if the entry has no transaction.
         let transaction: Transaction?
     }
 
     let all: [Committed]
     private(set) var outcomes: [Result<LogIndex, Failure>] = []
-    /// What the applied ones have changed.
+    /// The changes made by the entries applied so far.
     public private(set) var changes: [StateChange] = []
 
     init(_ all: [Committed]) { self.all = all }
 
     public var areApplied: Bool { outcomes.count == all.count }
 
-    /// Applies the next ones, each as a whole.
+    /// Applies the next entries, each as a whole.
     ///
-    /// - Parameter limit: of changes, from which on the rest waits.
+    /// - Parameter limit: the call returns once this many changes have been applied.
     public mutating func apply(changes limit: Int, to tables: inout ClusterTables) {
         var count = 0
         for committed in all[outcomes.count...] {
@@ -53,7 +54,7 @@ public struct CommittedEntries: Sendable {
         }
     }
 
-    /// For proposers who do not hear what became of theirs.
+    /// Records the outcomes for proposers that miss the reply.
     public func note(in recent: inout RecentOutcomes) {
         for (committed, outcome) in zip(all, outcomes) {
             let isMade = if case .success = outcome { true } else { false }

@@ -1,7 +1,7 @@
 public import ClusterModel
 public import Primitives
 
-/// A transaction, and the bytes that stand for it in the log.
+/// A transaction and its encoding for the log.
 public struct Proposal: Sendable {
     public let transaction: Transaction
     public let data: [UInt8]
@@ -14,5 +14,5 @@ public struct Proposal: Sendable {
     }
 }
 
-/// Called once, by whoever owns the member, in the midst of its work.
+/// Called once, synchronously, by the member's owner in the middle of its work.
 public typealias RaftCompletion<Value> = @Sendable (Result<Value, Failure>) -> Void

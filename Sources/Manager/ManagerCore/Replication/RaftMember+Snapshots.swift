@@ -2,25 +2,25 @@ public import ClusterState
 public import Consensus
 public import Primitives
 
-/// A snapshot that another member has sent, and that is written beside the log.
+/// A snapshot received from another member, which is being written to a temporary file.
 struct ReceivedSnapshot: Sendable {
     let metadata: SnapshotMetadata
     let tables: ClusterTables
     let message: Message
-    /// Told once it is durable, or of no use.
+    /// Called once the snapshot is durable or turns out to be unneeded.
     let completion: RaftCompletion<Void>
-    /// Its bytes, once it is durable.
+    /// The result of the write: the snapshot's size once it is durable.
     var outcome: Result<Int, any Error>?
-    /// The member begins anew from it.
+    /// Whether Raft has accepted the snapshot and restarts from it.
     var isWanted = false
     var isInstalled = false
 }
 
 extension RaftMember {
-    // MARK: Its own
+    // MARK: Local snapshots
 
-    /// A snapshot that is to be written now, beside the log, of the state as it is applied; then ``onSnapshotEnd(_:at:in:warn:)``, or
-    /// ``onSnapshotFailed(_:at:warn:)`` where that cannot begin.
+    /// Returns the metadata for a snapshot of the applied state, if one is due. Follow with
+    /// ``onSnapshotEnd(_:at:in:warn:)``, or with ``onSnapshotFailed(_:at:warn:)`` if the write cannot start.
     public mutating func dueSnapshot(at now: Instant) -> SnapshotMetadata? {
         guard writing == nil, received == nil, let metadata = node.appliedMetadata, metadata.index > snapshotIndex,
             pace.isDue(
@@ -31,11 +31,11 @@ extension RaftMember {
         return metadata
     }
 
-    /// The one that was due is durable, or has failed to be.
+    /// Call when the due snapshot is durable or its write has failed.
     ///
     /// - Parameters:
-    ///   - outcome: its bytes.
-    ///   - warn: hears, for people, of what did not succeed and is tried again.
+    ///   - outcome: the snapshot's size in bytes, or the error.
+    ///   - warn: receives messages for the operator about failures that will be retried.
     public mutating func onSnapshotEnd(
         _ outcome: Result<Int, any Error>, at now: Instant, in storage: inout some MemberStorage,
         warn: (String) -> Void
@@ -43,7 +43,7 @@ extension RaftMember {
         guard let (metadata, logBytes) = writing else { return }
         writing = nil
         guard case .success(let bytes) = outcome, isNewest(metadata) else {
-            // What was written of this one is of no use.
+            // The temporary file is useless now.
             do {
                 try storage.discardSnapshot(metadata)
             } catch { warn("what was written of a snapshot stays until the next start: \(error)") }
@@ -60,34 +60,34 @@ extension RaftMember {
         try storage.compact(through: node.compact(through: through, snapshot: metadata))
     }
 
-    /// One that was received meanwhile may be newer: stored, or about to be.
+    /// A snapshot received in the meantime, already stored or about to be, may be newer.
     private func isNewest(_ metadata: SnapshotMetadata) -> Bool {
         metadata.index > snapshotIndex && !wantsReceived
     }
 
-    /// The log goes on, and grows: a disk that has no room for a snapshot may have room for many entries.
+    /// Backs off and lets the log keep growing: a disk with no room for a snapshot may still fit many entries.
     public mutating func onSnapshotFailed(_ failure: any Error, at now: Instant, warn: (String) -> Void) {
         writing = nil
         let rest = pace.onFailure(now)
         warn("no snapshot of the state, and so no end of the log's growth, for \(rest): \(failure)")
     }
 
-    // MARK: Received ones
+    // MARK: Received snapshots
 
-    /// Until it has ended, another one is refused.
+    /// Whether a received snapshot is being handled. Further ones are rejected until then.
     public var isReceiving: Bool { received != nil }
-    /// Whether the member begins anew from the one that was received.
+    /// Whether Raft has accepted the received snapshot and restarts from it.
     public var wantsReceived: Bool { received?.isWanted == true }
 
-    /// Another member has sent a snapshot, whole. This one hears of it when it is durable: to write it takes seconds, in which others
-    /// need answers.
+    /// Takes a complete snapshot from another member. Raft sees it only once it is durable: writing takes seconds,
+    /// during which peers need answers.
     ///
-    /// - Returns: what is to be written beside the log; then ``onReceived(_:)``.
+    /// - Returns: the metadata of the snapshot to write, if any; follow with ``onReceived(_:)``.
     public mutating func receive(
         _ tables: ClusterTables, _ message: Message, _ completion: @escaping RaftCompletion<Void>
     ) throws -> SnapshotMetadata? {
         guard case .installSnapshot(let metadata) = message.payload, metadata.index > node.commitIndex else {
-            // The sender is to learn how far this log is.
+            // Step the message anyway, so that the sender learns this log's position.
             try node.step(message)
             completion(.success(()))
             return nil
@@ -100,21 +100,21 @@ extension RaftMember {
         return metadata
     }
 
-    /// It is durable, or has failed to be. The shell performs what follows at once, before the next one takes the place of this one:
-    /// then ``endReceived(in:warn:)``.
+    /// Call when the received snapshot is durable or its write has failed. The shell must perform the resulting
+    /// directives immediately, before another snapshot replaces this one, and then call ``endReceived(in:warn:)``.
     ///
-    /// - Parameter outcome: its bytes.
+    /// - Parameter outcome: the snapshot's size in bytes, or the error.
     public mutating func onReceived(_ outcome: Result<Int, any Error>) throws(ProtocolViolation) {
         received?.outcome = outcome
         if case .success = outcome, let message = received?.message { try node.step(message) }
     }
 
-    /// Tells the sender, once the member has begun anew from it or it was of no use.
+    /// Answers the sender once the snapshot is installed or turns out to be unneeded.
     public mutating func endReceived(in storage: inout some MemberStorage, warn: (String) -> Void) throws {
         guard let snapshot = received, let outcome = snapshot.outcome, snapshot.isInstalled || !snapshot.isWanted else {
             return
         }
-        // It may have come too late.
+        // The snapshot may be outdated by now.
         if !snapshot.isWanted { try storage.discardSnapshot(snapshot.metadata) }
         received = nil
         if case .failure(let problem) = outcome { warn("a snapshot of the leader's could not be kept: \(problem)") }
@@ -122,13 +122,13 @@ extension RaftMember {
             outcome.map { _ in }.mapError { Failure(.unavailable, "the snapshot was not kept", cause: $0) })
     }
 
-    /// It cannot be written, or the member ends.
+    /// Call if the snapshot cannot be written or the member stops.
     public mutating func failReceived(_ failure: Failure) {
         received?.completion(.failure(failure))
         received = nil
     }
 
-    /// Never a log that begins behind a snapshot without the snapshot.
+    /// Throws if the snapshot is missing: the log must never be reset without the snapshot that replaces it.
     private func snapshotReceived(_ metadata: SnapshotMetadata) throws(Failure) -> ReceivedSnapshot {
         guard let received, received.metadata == metadata else {
             throw Failure(.internal, "the snapshot at index \(metadata.index) that is to be installed is not here")
@@ -136,7 +136,7 @@ extension RaftMember {
         return received
     }
 
-    /// Before a request is persisted: the log may begin anew behind a snapshot.
+    /// Call before persisting a request: if it resets the log, its snapshot must be in place first.
     public mutating func adoptReceived(for request: PersistRequest, in storage: inout some MemberStorage) throws {
         guard let metadata = request.snapshot else { return }
         let snapshot = try snapshotReceived(metadata)
@@ -144,7 +144,7 @@ extension RaftMember {
         snapshotBytes = try snapshot.outcome?.get() ?? 0
     }
 
-    /// The state that takes the place of the present one; then ``onInstalled(_:)``.
+    /// The state that replaces the current one; follow with ``onInstalled(_:)``.
     public func tables(of metadata: SnapshotMetadata) throws(Failure) -> ClusterTables {
         try snapshotReceived(metadata).tables
     }

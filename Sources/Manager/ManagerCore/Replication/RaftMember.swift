@@ -5,29 +5,30 @@ public import Consensus
 import Orchestration
 public import Primitives
 
-/// A manager's member of Raft, with who waits for what becomes of it, and with the snapshots of its state.
+/// A manager's Raft member, with its pending proposals and reads and the snapshots of its state.
 ///
-/// An Instance. The shell performs what ``ready()`` asks for, as the contract of ``RaftNode`` says, and tells what has come of it here.
+/// An Instance. The shell performs the directives of ``ready()`` according to the contract of ``RaftNode``, and reports
+/// the results here.
 public struct RaftMember: Sendable {
-    // Those without `private` are also for RaftMember+Snapshots.swift.
+    // Members that are not `private` are also used by RaftMember+Snapshots.swift.
     public internal(set) var node: RaftNode
     private var proposals: [LogIndex: PendingProposal] = [:]
     private var membershipChanges: [LogIndex: (term: Term, completion: RaftCompletion<LogIndex>)] = [:]
     private var reads: [UInt64: (deadline: Instant, completion: RaftCompletion<LogIndex>)] = [:]
     private var lastRead: UInt64
-    /// Of the last snapshot that was kept.
+    /// The index of the latest stored snapshot.
     public internal(set) var snapshotIndex: LogIndex
     var snapshotBytes: Int
     var bytesSinceSnapshot = 0
     var pace: SnapshotPace
-    /// Its own that is being written, and the log's bytes that it stands for.
+    /// The local snapshot being written, and the size of the log entries that it covers.
     var writing: (metadata: SnapshotMetadata, logBytes: Int)?
     var received: ReceivedSnapshot?
 
     /// - Parameters:
-    ///   - snapshotIndex: of the snapshot that the state is of.
-    ///   - snapshotBytes: its size.
-    ///   - firstRead: drawn at random: an answer to a read of before a restart must not complete another one now.
+    ///   - snapshotIndex: the index of the snapshot that the state was loaded from.
+    ///   - snapshotBytes: that snapshot's size.
+    ///   - firstRead: random, so that the answer to a read from before a restart cannot complete a new read.
     public init(
         _ node: RaftNode, snapshotIndex: LogIndex, snapshotBytes: Int, firstRead: UInt64,
         pace: SnapshotPace = SnapshotPace()
@@ -39,10 +40,10 @@ public struct RaftMember: Sendable {
         lastRead = firstRead
     }
 
-    /// Proposals of which there is no outcome yet.
+    /// The number of proposals without an outcome.
     public var proposalsUnderWay: Int { proposals.count }
 
-    /// What a leader knows of the other members; on others nothing.
+    /// The leader's view of the members; empty on a non-leader.
     public var peers: KnownPeers {
         let members = node.membership.members
         let beats = MemberLimits.heartbeatsOfLife
@@ -64,7 +65,8 @@ public struct RaftMember: Sendable {
         } catch { completion(.failure(error.failure)) }
     }
 
-    /// - Parameter base: the membership that the changes were judged on. On another one they are to be judged again.
+    /// - Parameter base: the membership that the changes were validated against. If it is outdated, the caller must
+    ///   validate again.
     public mutating func change(
         _ changes: [MembershipChange], from base: Membership, _ completion: @escaping RaftCompletion<LogIndex>
     ) {
@@ -77,10 +79,10 @@ public struct RaftMember: Sendable {
         } catch { completion(.failure(error.failure)) }
     }
 
-    /// Asks which index a read needs that sees everything that was committed before.
+    /// Requests the read index for a linearizable read.
     ///
-    /// - Parameter clock: where a lease may answer; read after the question came.
-    /// - Returns: whether a lease answers.
+    /// - Parameter clock: allows a lease read; must be read after the request arrived.
+    /// - Returns: whether the read is served from the lease.
     @discardableResult
     public mutating func read(
         at now: Instant, clock: ClockReading? = nil, _ completion: @escaping RaftCompletion<LogIndex>
@@ -107,12 +109,12 @@ public struct RaftMember: Sendable {
         node.onSnapshotSent(to: peer, succeeded: succeeded)
     }
 
-    /// ``MemberLimits/tick`` has passed.
+    /// Call once per ``MemberLimits/tick``.
     ///
     /// - Parameter clock: for leases.
     public mutating func tick(at now: Instant, clock: ClockReading? = nil) {
         if let clock { node.tick(clock) } else { node.tick() }
-        // A question, or its answer, may be lost on the way to the leader and back; then nobody answers.
+        // A read request or its response may be lost between here and the leader, so reads need a timeout.
         for (context, read) in reads.filter({ $0.value.deadline <= now }).sorted(by: { $0.key < $1.key }) {
             reads[context] = nil
             read.completion(.failure(Failure(.unavailable, "the leader did not confirm the read in time")))
@@ -121,7 +123,7 @@ public struct RaftMember: Sendable {
 
     // MARK: Directives
 
-    /// What is to be done now, in this order, as the contract of ``RaftNode`` says; empty where nothing is.
+    /// Returns the directives to perform now, in order, according to the contract of ``RaftNode``.
     public mutating func ready() -> [Directive] {
         let directives = node.ready()
         for case .persist(let request) in directives where request.snapshot != nil { received?.isWanted = true }
@@ -132,7 +134,7 @@ public struct RaftMember: Sendable {
         if status.role != .leader { failPending(.lostToNewLeader, others: .noLongerLeading) }
     }
 
-    /// All that was to be persisted through `number` is durable.
+    /// Call when all `persist` requests through `number` are durable.
     public mutating func onPersisted(_ number: UInt64) { node.onPersisted(number) }
 
     public mutating func serve(_ states: [ReadState]) {
@@ -143,7 +145,7 @@ public struct RaftMember: Sendable {
     public mutating func commit(_ entries: [LogEntry]) throws -> CommittedEntries {
         let committed = try entries.map { entry in
             let proposal = proposals[entry.index]
-            // The proposer's own value saves reading it from its bytes.
+            // Reuse the proposer's value to avoid decoding it.
             let own = proposal.flatMap { $0.term == entry.term ? $0.transaction : nil }
             return CommittedEntries.Committed(
                 entry: entry, proposal: proposal,
@@ -153,16 +155,16 @@ public struct RaftMember: Sendable {
         return CommittedEntries(committed)
     }
 
-    /// They are in the state; ``answer(_:onAnswer:)`` once others can see that.
+    /// Call once the entries are applied. Call ``answer(_:onAnswer:)`` after the new state is visible to readers.
     public mutating func onApplied(_ entries: CommittedEntries) {
         guard let last = entries.all.last else { return }
         bytesSinceSnapshot += entries.all.reduce(0) { $0 + $1.entry.data.count }
         node.onApplied(through: last.entry.index)
     }
 
-    /// Tells those who wait for them.
+    /// Completes the proposals and membership changes that wait for these entries.
     ///
-    /// - Parameter onAnswer: hears when each proposal began.
+    /// - Parameter onAnswer: receives each proposal's start time.
     public mutating func answer(_ entries: CommittedEntries, onAnswer: (Instant) -> Void = { _ in }) {
         for (committed, outcome) in zip(entries.all, entries.outcomes) {
             guard let proposal = committed.proposal else { continue }
@@ -176,9 +178,9 @@ public struct RaftMember: Sendable {
         }
     }
 
-    // MARK: The end
+    // MARK: Failing pending requests
 
-    /// Outcomes that this member will not learn in time: the entry may still be committed by the next leader.
+    /// Fails requests whose outcome this member will not learn in time. The next leader may still commit their entries.
     public mutating func failPending(_ failure: Failure, others: Failure) {
         let lost = proposals.sorted { $0.key < $1.key }.map(\.value.completion)
         let lostChanges = membershipChanges.sorted { $0.key < $1.key }.map(\.value.completion)
@@ -189,13 +191,13 @@ public struct RaftMember: Sendable {
     }
 }
 
-/// What a leader knows of the other members; on others nothing.
+/// The leader's view of the members; empty on a non-leader.
 public struct KnownPeers: Equatable, Sendable {
-    /// Members that it has heard from lately, itself among them.
+    /// Members that responded recently, including the leader.
     public var active: Set<RaftID> = []
-    /// Those that have answered one of the last ``MemberLimits/heartbeatsOfLife``.
+    /// Members that answered one of the last ``MemberLimits/heartbeatsOfLife`` heartbeats.
     public var answering: Set<RaftID> = []
-    /// Those that have caught up: learners that may vote, voters that may lead.
+    /// Members that have caught up: learners that can be promoted, and voters that can take over leadership.
     public var ready: Set<RaftID> = []
 
     public init(active: Set<RaftID> = [], answering: Set<RaftID> = [], ready: Set<RaftID> = []) {

@@ -5,7 +5,8 @@ extension Failure {
     package static let lostToNewLeader = Failure(
         .unknown,
         "leadership was lost while the change was under way; it may or may not have been made: look, then retry")
-    /// `dataLoss` where this manager's log must not speak for it any more: the node goes on without, and keeps it.
+    /// Uses `dataLoss` if this manager must no longer use its log; the node then continues without the log, but keeps
+    /// the files.
     package init(_ violation: ProtocolViolation) {
         switch violation.evidence {
         case .lostHere:
@@ -29,7 +30,7 @@ extension Failure {
 
     package static let noLongerLeading = Failure(.unavailable, "leadership was lost meanwhile: try again in a moment")
 
-    /// Not `unavailable`: to try again here is of no use.
+    /// Never `unavailable`, since retrying on this manager is pointless.
     package static func stopped(_ cause: Failure) -> Failure {
         Failure(
             cause.code == .unavailable ? .internal : cause.code,

@@ -3,9 +3,9 @@ import ClusterModel
 public import ClusterState
 public import Consensus
 
-/// The store as bytes, for the log's beginning and for members that lag far behind.
+/// Encodes and decodes the state, for log compaction and for members that lag far behind.
 public enum Snapshot {
-    /// Each is encoded when it is asked for: beside the tables no more is in memory than one.
+    /// Pieces are encoded lazily, so only one is in memory besides the tables.
     public static func pieces(_ tables: ClusterTables, _ metadata: SnapshotMetadata) -> SnapshotPieces<ObjectsInOrder> {
         let header = SnapshotHeader(
             formatVersion: UInt32(tables.format), index: metadata.index, term: metadata.term,
@@ -13,16 +13,16 @@ public enum Snapshot {
         return SnapshotPieces(header, objects: tables.objects)
     }
 
-    /// Makes tables of a snapshot's pieces, of any size, as they come.
+    /// Builds the tables incrementally from snapshot pieces of any size.
     public struct Loader: Sendable {
         private var tables = ClusterTables()
         private var decoder = SnapshotDecoder()
-        /// Of all pieces until now.
+        /// The total size of the pieces so far.
         public private(set) var bytes = 0
 
         public init() {}
 
-        /// - Throws: `MessageError` when the bytes are damaged or of a newer version.
+        /// - Throws: `MessageError` if the bytes are corrupt or from a newer version.
         public mutating func append(_ piece: [UInt8]) throws {
             bytes += piece.count
             for element in try decoder.append(piece) {
@@ -36,7 +36,7 @@ public enum Snapshot {
             }
         }
 
-        /// - Throws: `MessageError` when the snapshot is cut short.
+        /// - Throws: `MessageError` if the snapshot is truncated.
         public func finish() throws -> ClusterTables {
             try decoder.finish()
             return tables

@@ -1,19 +1,20 @@
 import Primitives
 
-/// When there is a new snapshot, and when one is tried again that could not be written.
+/// Decides when to take a snapshot, and when to retry a failed one.
 public struct SnapshotPace: Sendable {
-    /// Applied entries between two snapshots, at the least, unless they have ``MemberLimits/logBytesBetweenSnapshots``.
+    /// Minimum number of applied entries between two snapshots, unless their size reaches
+    /// ``MemberLimits/logBytesBetweenSnapshots``.
     private let entries: UInt64
-    /// So many times the last snapshot's bytes they must have, too.
+    /// Their size must also reach this multiple of the last snapshot's size.
     private let growth: Int
-    /// Entries that stay behind a snapshot for slow followers.
+    /// Entries kept below a snapshot's index for slow followers.
     private let entriesKept: UInt64
     private var failures = 0
     private var restsUntil = Instant(nanoseconds: 0)
 
-    /// The log may become twice as large as the last snapshot before there is a new one: what is written for snapshots is then
-    /// at most half of what is written for the log. Beyond a limit that costs more memory than it saves writes, and the log
-    /// becomes as large as the snapshot at the most.
+    /// By default the log may grow to twice the last snapshot's size before a new snapshot is taken, so snapshots write
+    /// at most half as much as the log. Above a size limit this costs more memory than it saves in writes, and the log
+    /// grows only to the snapshot's size.
     public init(
         entries: UInt64 = MemberLimits.entriesBetweenSnapshots, growth: Int = 2,
         entriesKept: UInt64 = MemberLimits.entriesKeptBehindSnapshot
@@ -25,18 +26,18 @@ public struct SnapshotPace: Sendable {
 
     /// - Parameters:
     ///   - entries: applied since the last snapshot.
-    ///   - bytes: of the log since then.
-    ///   - lastSnapshot: its bytes.
+    ///   - bytes: the size of those entries.
+    ///   - lastSnapshot: the size of the last snapshot.
     func isDue(entries: UInt64, bytes: Int, lastSnapshot: Int) -> Bool {
         bytes >= max(MemberLimits.logBytesBetweenSnapshots, lastSnapshot)
             || entries >= self.entries && bytes >= growth * lastSnapshot
     }
 
-    /// How many entries stay behind a snapshot for slow followers: of large ones fewer.
+    /// How many entries to keep below a snapshot's index for slow followers; fewer if they are large.
     ///
     /// - Parameters:
-    ///   - entries: since the snapshot before.
-    ///   - bytes: of these.
+    ///   - entries: applied since the previous snapshot.
+    ///   - bytes: the size of those entries.
     func kept(entries: UInt64, bytes: Int) -> UInt64 {
         let mean = max(1, UInt64(bytes) / max(1, entries))
         return min(entriesKept, MemberLimits.bytesKeptBehindSnapshot / mean)
@@ -46,7 +47,7 @@ public struct SnapshotPace: Sendable {
 
     mutating func onSuccess() { failures = 0 }
 
-    /// - Returns: how long it rests.
+    /// - Returns: the backoff before the next attempt.
     mutating func onFailure(_ now: Instant) -> Duration {
         let rest = MemberLimits.failedSnapshotRest * (1 << min(failures, MemberLimits.failedSnapshotShifts))
         failures += 1
