@@ -1,4 +1,4 @@
-/// Wakes one reader: rings that come before it looks are one.
+/// Wakes a single reader. Rings that arrive before it wakes are coalesced.
 struct Bell: Sendable {
     let rings: AsyncStream<Void>
     private let continuation: AsyncStream<Void>.Continuation
@@ -8,6 +8,6 @@ struct Bell: Sendable {
     }
 
     func ring() { continuation.yield() }
-    /// There will be no more.
+    /// Ends the stream of rings.
     func finish() { continuation.finish() }
 }

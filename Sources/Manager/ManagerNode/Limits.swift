@@ -2,81 +2,85 @@ import Consensus
 import ManagerCore
 
 public enum ManagerLimits {
-    /// How long the next proposals wait for company at the most, for each that the Raft thread has just taken.
+    /// Batching delay per proposal in the current batch, and its upper limit.
     static let companyPerProposal = Duration.milliseconds(1)
     static let longestCompany = Duration.milliseconds(8)
-    /// Writes under way at once, in the mean of a tick, from which on the threads are scheduled as ``SchedulingPolicy/batch``.
+    /// Concurrent writes, averaged over a tick, at which the threads switch to ``SchedulingPolicy/batch``.
     static let smallestCrowd = 8
-    /// Readers of the state wait for so many at most: a millisecond.
+    /// Changes applied per acquisition of the state lock. Readers wait about a millisecond at most.
     static let changesAppliedAtOnce = 256
-    /// Inputs waiting for the Raft thread; proposals above it are refused, messages dropped (Raft sends them again).
+    /// Maximum inputs queued for the Raft thread. Further proposals are rejected and messages dropped (Raft resends
+    /// them).
     static let inputs = 100_000
-    /// Bytes of the proposals among them, and of those on their way to a leader.
+    /// Maximum total size of the proposals queued for the Raft thread, and of those queued for forwarding to the
+    /// leader.
     static let proposalBytes = 128 << 20
-    /// Bytes of entries, proposals or refusals in one frame of a link; what is larger alone travels alone.
+    /// Maximum size of the entries, proposals or refusals in one link frame; a larger item is sent alone.
     static let frameBytes = 1 << 20
     /// Messages waiting for one peer; more are dropped.
     static let peerMessages = 4_096
-    /// Behind each piece of a snapshot that is written: the processor is for whoever waits for it.
+    /// Pause after each snapshot piece, so that other threads get the CPU.
     static let snapshotRest = Duration.microseconds(500)
-    /// For a manager's log to be written no more: a disk may hang.
+    /// Timeout and polling interval for the Raft thread to stop writing at shutdown; the disk may hang.
     static let endWait = Duration.seconds(60)
     static let endLook = Duration.milliseconds(5)
-    /// Between two looks at who waits too long for Raft.
+    /// Interval of the check for overdue requests to the Raft thread.
     static let lateLook = Duration.seconds(1)
-    /// Of the zeros that a log's next segment is filled with, at once.
+    /// Size of each write of zeros that prefills the next log segment.
     static let spareWriteBytes = 1 << 20
-    /// For the blocks of removed files, where a new segment finds no room.
+    /// How long to wait for removed files' blocks to be freed when a new segment finds no space.
     static let removalWait = Duration.seconds(10)
-    /// For a process that has just been started to let go of such a file; and between two looks.
+    /// Timeout and polling interval for a newly forked process to close its copy of a removed file.
     static let closedElsewhere = Duration.seconds(1)
     static let closedElsewhereLook = Duration.milliseconds(10)
-    /// For a snapshot that was received to be durable; the whole call has ``snapshotCall``.
+    /// Timeout for a received snapshot to become durable. The whole call is limited by ``snapshotCall``.
     static let installTimeout = Duration.seconds(300)
     static let snapshotCall = Duration.seconds(600)
     /// A snapshot larger than this is refused by the receiver.
     static let snapshotBytes = 4 << 30
-    /// How long a write or a read waits for a leader and Raft, all attempts together; a leader that was asked last may have as long.
+    /// Timeout of a write or read for finding a leader and for Raft, over all attempts. The last leader asked may take
+    /// as long again.
     static let proposeTimeout = Duration.seconds(20)
-    /// For the leader to give a plain container its address, beside the time that the write takes.
+    /// Timeout for the leader to allocate a plain container's address, in addition to the write itself.
     static let attachTimeout = Duration.seconds(10)
-    /// Of plain containers in the cluster's networks, of one node.
+    /// Maximum attachments of plain containers to cluster networks, per node.
     static let attachmentsOfNode = 2_000
-    /// For a change that is made to be applied on the manager that was asked, at the least.
+    /// Minimum time to wait for a committed change to be applied on the manager that received the request.
     static let applyTimeout = Duration.seconds(5)
-    /// Proposals on their way to the leader or with it; more are refused.
+    /// Maximum forwarded proposals without an outcome; further ones are rejected.
     static let forwardedProposals = 10_000
-    /// Between two attempts of a write that found no leader.
+    /// Delay before retrying a write that found no leader.
     static let proposeRetry = Duration.milliseconds(50)
-    /// A manager that its leader has not heard for so long does not count when another one is to go.
+    /// How long the leader waits to hear from a manager before it counts it as unreachable when another is to be
+    /// removed.
     static let signOfLife = Duration.milliseconds(1500)
-    /// For the leader to say whom it hears, which lists of nodes can do without.
+    /// Timeout for asking the leader which managers are reachable; node lists work without the answer.
     static let healthAnswer = Duration.seconds(1)
-    /// Longer than ``MemberLimits/heartbeatsOfLife`` take, by as much as ticks may be late.
+    /// The duration of ``MemberLimits/heartbeatsOfLife`` heartbeats, plus a margin for late ticks.
     static let heartbeatsOfLifeTime =
         MemberLimits.tick * (MemberLimits.heartbeatsOfLife * RaftConfiguration.standard.heartbeatTicks + 4)
-    /// Events that are kept for who asks for the past.
+    /// Events kept for clients that ask for past events.
     static let recentEvents = 1_000
-    /// Events that wait for one reader; one that is further behind is sent away.
+    /// Events buffered per reader; a reader that falls further behind is disconnected.
     static let followedEvents = 10_000
-    /// For a leader to be there, of an agent that begins a session; and between two looks.
+    /// Timeout and polling interval for a leader to be elected when an agent opens a session.
     static let electionWait = Duration.seconds(1)
     static let electionLook = Duration.milliseconds(50)
-    /// Of a session's mark, and marks of sessions before it, that are looked at.
+    /// Maximum length of a session mark, and maximum number of earlier marks; the excess is ignored.
     static let markBytes = 64
     static let earlierMarks = 16
-    /// Messages waiting for one agent; a session that cannot keep up is ended and starts anew.
+    /// Messages buffered per agent; a session that cannot keep up is closed and starts again.
     static let sessionMessages = 10_000
-    /// Certificates renewed at once, and then each second: the rest of the nodes asks again.
+    /// Burst size and rate of certificate renewals; rejected nodes retry.
     static let renewalsAtOnce = 100
     static let renewalsPerSecond = 50
-    /// Between two looks at whether a new root is in use everywhere.
+    /// Interval of the check whether all nodes use a new root.
     static let rootLook = Duration.milliseconds(500)
-    /// Nodes that run an image, of which another one is told that needs it.
+    /// Maximum number of nodes running an image that are offered as sources to a node that needs it.
     static let imageUsers = 5
-    /// Between two calls on a manager that was named at the start.
+    /// Interval between attempts to contact a manager named at startup.
     static let introductionPeriod = Duration.seconds(1)
-    /// Before the next attempt to reach a peer, doubling as long as it does not let this manager in.
+    /// Initial and maximum backoff for reconnecting to a peer; it doubles until the peer accepts the link.
     static let peerBackoff = Duration.milliseconds(100)
     static let longestPeerBackoff = Duration.seconds(1)
 }

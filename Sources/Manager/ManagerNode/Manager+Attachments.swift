@@ -5,8 +5,8 @@ import Primitives
 
 /// Plain containers in the cluster's attachable networks.
 extension Manager {
-    /// - Parameter text: a name, an id or the beginning of one.
-    /// - Throws: ``Failure`` `notFound`, or `permissionDenied` for one that containers may not be in.
+    /// - Parameter text: a name, an id or an id prefix.
+    /// - Throws: ``Failure`` `notFound`, or `permissionDenied` for a network that plain containers may not join.
     func attachableNetwork(_ text: String) async throws -> Network {
         let tables = try await freshTables()
         func isThere(_ network: Network) -> Bool { !network.isRemoved }
@@ -21,7 +21,7 @@ extension Manager {
         return try await allocated(network)
     }
 
-    /// With its subnet, which one that was made a moment ago lacks.
+    /// Waits until the network has its subnet, which a newly created one lacks.
     private func allocated(_ network: Network) async throws -> Network {
         let deadline = Clock.now + ManagerLimits.attachTimeout
         while true {
@@ -35,7 +35,8 @@ extension Manager {
         }
     }
 
-    /// Writes down which places a node wants for its plain containers, and waits until the leader has decided on each.
+    /// Stores the attachments that a node requests for its plain containers, and waits until the leader has granted or
+    /// refused each.
     func attach(_ wanted: [ContainerAttachment], on id: NodeID) async throws -> [ContainerAttachment] {
         guard wanted.count <= ManagerLimits.attachmentsOfNode else {
             throw Failure(

@@ -5,13 +5,14 @@ import ClusterWire
 import Orchestration
 import Primitives
 
-/// Images that nodes take from each other.
+/// Image distribution between nodes.
 extension Manager {
-    /// Where a node finds an image that it lacks; in no order, so that the first one to be asked is not the same for all.
+    /// The nodes from which a node can fetch a missing image, shuffled to spread the load.
     ///
-    /// - Throws: ``Failure`` `notFound` where the image is none of the cluster's, and none of the node's tasks.
+    /// - Throws: ``Failure`` `notFound` if the image is neither stored in the cluster nor used by one of the node's
+    ///   tasks.
     func findImage(_ name: String, for node: NodeID) async throws -> ImageLocation {
-        // Without a leader, what is known here is all that there is.
+        // Without a leader, fall back to the local state.
         let tables = leaderAddress == nil ? self.tables : (try? await freshTables()) ?? self.tables
         guard let found = ImageSearch(name, for: node, in: tables) else {
             throw Failure(.notFound, "the cluster knows nothing of the image \(name)")
@@ -26,7 +27,7 @@ extension Manager {
 }
 
 extension Node {
-    /// Where its listener answers.
+    /// `HOST:PORT` of the node's listener.
     public var agentAddress: String? {
         if let manager { return manager.address }
         if status.address.isEmpty { return nil }

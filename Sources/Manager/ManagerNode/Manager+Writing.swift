@@ -8,18 +8,18 @@ import Orchestration
 import Primitives
 import Synchronization
 
-/// What is written, and what Raft is asked.
+/// Writes and other requests to Raft.
 extension Manager {
     /// Writes through whichever manager leads, and returns once the change is applied here.
     ///
-    /// An attempt whose outcome is not known, because the leader died or the connection broke, is made again; where that
-    /// is refused because the first one was made after all, the change counts as made.
+    /// An attempt with an unknown outcome, because the leader died or the connection broke, is retried. If the retry is
+    /// refused because the first attempt succeeded, the call succeeds.
     ///
     /// - Returns: the raft index of the change.
-    /// - Throws: ``Failure``: `conflict` for a stale version, `unavailable` when no leader was found in time, `unknown` when
-    ///   nobody knows whether the change was made.
+    /// - Throws: ``Failure``: `conflict` for a stale version, `unavailable` if no leader was found in time, `unknown`
+    ///   if the outcome could not be determined.
     public func propose(_ transaction: Transaction) async throws -> LogIndex {
-        // The leader may run a version that does not know of this rule, and would only say that it cannot read the transaction.
+        // The leader may run an older version without this check, and would only report an unreadable transaction.
         if let refusal = refusalOfFeatures(in: transaction) { throw refusal }
         let transaction = transaction.mayConflict ? replica.look { transaction.checked(in: $0) } : transaction
         var attempts = ProposalAttempts(transaction, id: .random(in: 2 ... .max))
@@ -32,7 +32,7 @@ extension Manager {
         return index
     }
 
-    /// Until somebody knows what became of it, or nobody does.
+    /// Proposes once, and resolves a refusal that an earlier attempt may have caused.
     private func propose(_ attempts: inout ProposalAttempts, until deadline: Instant) async throws -> LogIndex {
         while true {
             attempts.begin(applied: view.index)
@@ -49,7 +49,7 @@ extension Manager {
         }
     }
 
-    /// For a change that was committed to be applied here.
+    /// Waits until a committed change is applied locally.
     private func waitUntilMade(_ index: LogIndex, until deadline: Instant) async throws {
         do {
             try await replica.waitUntilApplied(
@@ -58,7 +58,7 @@ extension Manager {
                     .deadlineExceeded,
                     "the change is made, but this manager does not keep up with the cluster: its disk may hang"))
         } catch let failure as Failure where failure.code == .unavailable {
-            // Nobody is to say it again.
+            // Not `unavailable`: the client must not retry.
             throw Failure(
                 .internal, "the change is made, but this manager has stopped since: \(failure)", cause: failure)
         }
@@ -75,8 +75,8 @@ extension Manager {
     /// Proposes on this manager, which must lead.
     ///
     /// - Parameter deadline: for Raft's answer; nil: ``ManagerLimits/proposeTimeout`` from now.
-    /// - Throws: ``Failure`` `failedPrecondition` where managers would go that the others cannot do without, and for what not all
-    ///   nodes read.
+    /// - Throws: ``Failure`` `failedPrecondition` if the change would remove managers that the quorum needs, or uses a
+    ///   feature that some nodes cannot read.
     func proposeHere(_ transaction: Transaction, until deadline: Instant? = nil) async throws -> LogIndex {
         let deadline = deadline ?? Clock.now + ManagerLimits.proposeTimeout
         if let refusal = refusal(of: transaction) { throw refusal }
@@ -86,30 +86,30 @@ extension Manager {
             throw Failure(.unavailable, "another change of the managers is under way")
         }
         try await checkRoles(transaction)
-        // The next one is judged on what became of this one, also where nobody waits for it any more.
+        // The next role change must be validated against this one's outcome, even if this caller has stopped waiting.
         return try await append(proposal, until: deadline) { pass.end() }
     }
 
-    /// What the leader has against a transaction, as far as that shows without asking anybody.
+    /// The leader's checks of a transaction that need no contact with other nodes.
     private func refusal(of transaction: Transaction) -> Failure? {
         refusalOfMoves(in: transaction) ?? refusalOfFeatures(in: transaction)
     }
 
     private func refusalOfFeatures(in transaction: Transaction) -> Failure? {
-        // What is stored already is read by every node.
+        // Every node can read the format that is already stored.
         let features = transaction.features(above: view.format)
         return features.isEmpty ? nil : replica.look { StoredFeature.refusal(of: features, in: $0) }
     }
 
     var rolesArePaused: Bool { rolePauses.withLock { $0 > 0 } }
 
-    /// - Returns: what ends the pause.
+    /// - Returns: a closure that ends the pause.
     func pauseRoles() -> () -> Void {
         rolePauses.withLock { $0 += 1 }
         return { self.rolePauses.withLock { $0 -= 1 } }
     }
 
-    /// - Parameter onOutcome: called once there is one, on any thread.
+    /// - Parameter onOutcome: called on any thread once the outcome is known.
     private func append(
         _ proposal: Proposal, until deadline: Instant, onOutcome: @escaping @Sendable () -> Void = {}
     ) async throws -> LogIndex {
@@ -136,7 +136,7 @@ extension Manager {
         return data
     }
 
-    /// As ``proposeHere(_:)``, without waiting: `completion` is called once, on any thread.
+    /// Like ``proposeHere(_:until:)``, but without waiting: `completion` is called once, on any thread.
     func submit(_ proposal: Proposal, _ completion: @escaping RaftCompletion<LogIndex>) {
         if let refusal = refusal(of: proposal.transaction) { return completion(.failure(refusal)) }
         guard RolePlan.concerns(proposal.transaction, roster) else {
@@ -161,9 +161,9 @@ extension Manager {
             "no majority of the managers has answered in time: they cannot be reached, or this manager's disk hangs")
     }
 
-    /// All changes at once, of the membership that they were judged on.
+    /// Applies all changes at once to the membership that they were validated against.
     ///
-    /// - Throws: ``Failure`` `unavailable` where that one is not in force any more.
+    /// - Throws: ``Failure`` `unavailable` if that membership is no longer current.
     func changeMembership(_ changes: [MembershipChange], from membership: Membership) async throws -> LogIndex {
         try await onRaft(
             until: Clock.now + ManagerLimits.proposeTimeout,
@@ -173,7 +173,7 @@ extension Manager {
 
     func receive(_ input: RaftInput) { raft.push(input) }
 
-    /// Keeps a snapshot that another manager has sent, durably.
+    /// Durably stores a snapshot received from another manager.
     func install(_ tables: ClusterTables, _ message: Consensus.Message) async throws {
         try await onRaft(
             until: Clock.now + ManagerLimits.installTimeout,
@@ -181,7 +181,7 @@ extension Manager {
         ) { .snapshot(tables, message, $0) }
     }
 
-    /// - Parameter whenLate: gets an answer that nobody waits for any more.
+    /// - Parameter whenLate: receives an answer that arrives after the caller has stopped waiting.
     func onRaft<Value: Sendable>(
         until deadline: Instant, orElse late: Failure, whenLate: @escaping @Sendable (Value) -> Void = { _ in },
         _ input: (@escaping RaftCompletion<Value>) -> RaftInput
@@ -197,7 +197,7 @@ extension Manager {
             ?? Failure(.resourceExhausted, "too many changes are under way: try again in a moment")
     }
 
-    /// Again and again while there is no leader.
+    /// Retries `body` while there is no leader.
     func retrying<Value: Sendable>(
         until deadline: Instant, _ body: () async throws -> Value
     ) async throws -> Value {
@@ -212,7 +212,7 @@ extension Manager {
 }
 
 extension Error {
-    /// It may work in a moment; where it may have been done already, doing it again shows that.
+    /// Whether a retry may succeed. If the request may already have taken effect, the retry reveals that.
     fileprivate var isWorthRetrying: Bool {
         [.unavailable, .unknown].contains((self as? Failure)?.code)
     }

@@ -13,16 +13,16 @@ import Synchronization
 
 /// A manager of the cluster: its Raft member, its copy of the state, and while it leads the loops that act on it.
 public final class Manager: Sendable {
-    /// What a manager starts from.
+    /// A manager's startup settings.
     public struct Settings: Sendable {
         public var raftID: RaftID
         /// `HOST:PORT` of its own listener, as others reach it.
         public var address: String
         /// Networks of this machine, which no overlay network may overlap.
         public var hostRoutes: [IPv4Network]
-        /// Bytes of a frame inside the overlay.
+        /// The MTU inside the overlay, in bytes.
         public var overlayMTU: UInt16
-        /// Managers that this one calls on when it starts, `HOST:PORT`: where the addresses that it knows may be old.
+        /// `HOST:PORT` of managers to contact at startup, in case the stored addresses are outdated.
         public var namedManagers: [String]
 
         public init(
@@ -45,19 +45,19 @@ public final class Manager: Sendable {
     let answers = PendingAnswers()
     let proposalLinks = ProposalLinks()
     let peers: PeerBook
-    /// What happened of late on this manager, in people's terms.
+    /// Recent cluster events on this manager, as shown to users.
     public let history = EventHistory()
     private let leading = Mutex<Leader?>(nil)
     let roleChanges = RoleChangeGate()
-    /// How many want ``RolePlan`` to do nothing for a moment.
+    /// The number of callers that currently pause ``RolePlan``.
     let rolePauses = Mutex(0)
-    /// What was known as committed when it started: before that is applied, the state may be months old.
+    /// The commit index at startup. Until it is applied, the state may be months old.
     let committedAtStart = Mutex(LogIndex.max)
 
     var replica: Replica { raft.replica }
 
     /// - Parameters:
-    ///   - peers: where the members are that the state does not name yet: on a joiner, the managers of its token.
+    ///   - peers: addresses of members that are not in the state yet: on a joiner, the managers from its token.
     public init(
         settings: Settings, credentials: CredentialStore, connections: NodeConnections,
         peers: [RaftID: String] = [:], log: Logger
@@ -82,14 +82,14 @@ public final class Manager: Sendable {
             report: { raft.push($0) })
     }
 
-    /// Starts Raft from what its storage holds and returns at once.
+    /// Starts Raft from the stored state and returns immediately.
     public func start<Storage: RaftStorage & Sendable>(
         storage: Storage, restored: RestoredState, snapshot: (any SnapshotSource)?, seed: UInt64
     ) throws {
         var (tables, snapshotBytes) = try Snapshot.load(snapshot)
         tables.skip(to: restored.applied)
         committedAtStart.withLock { $0 = max(restored.hardState.commit, restored.applied) }
-        // What the log holds at the start happened before. What of it was committed last is not on the disk, so all counts.
+        // Entries in the log at startup are past events. The stored commit index may lag, so all of them count as past.
         let past = max(restored.entries.last?.index ?? 0, restored.applied)
         history.begin(behind: past)
         _ = replica.observe { [history, figures = raft.figures] changes, view in
@@ -104,7 +104,7 @@ public final class Manager: Sendable {
             sendSnapshot: { [transport] in transport.sendSnapshot($0, $1) },
             schedule: { [log] policy in
                 policy.apply()
-                // Behind what they were told before.
+                // Queued after the event loops' pending work.
                 EventLoops.runOnEach { policy.apply() }
                 guard policy == .normal else { return }
                 do {
@@ -114,7 +114,7 @@ public final class Manager: Sendable {
                 }
             },
             warn: { [log] in log.warning("\($0)") })
-        // Ends with Raft's thread: whoever waits for it may do so longer than ``run()`` lasts.
+        // Ends with the Raft thread, since callers may wait for Raft after ``run()`` has returned.
         Task { [raft, answers] in
             while !raft.hasEnded {
                 try? await Task.sleep(for: ManagerLimits.lateLook)
@@ -124,11 +124,11 @@ public final class Manager: Sendable {
         }
     }
 
-    /// Leads whenever Raft says so; until cancelled, or until Raft stops for good.
+    /// Takes up leadership whenever Raft elects this manager. Runs until cancelled or until Raft stops permanently.
     public func run() async throws {
         let bell = Bell()
         let observer = replica.observe { changes, _ in
-            // Without changes it is Raft that has news.
+            // An empty list means that the Raft status changed.
             if changes.isEmpty || changes.contains(where: \.concernsRoster) { bell.ring() }
         }
         defer { replica.endObservation(observer) }
@@ -143,7 +143,7 @@ public final class Manager: Sendable {
             term?.task.cancel()
             helpers.cancel()
         }
-        // At their limit one goes as another one comes.
+        // Compare the last revocation, not the count: at the limit, each new one evicts an old one.
         var lastRevocation: Revocation?
         for await _ in bell.rings {
             let view = replica.view
@@ -173,13 +173,14 @@ public final class Manager: Sendable {
         let leader = Leader(
             replica: replica, hostRoutes: settings.hostRoutes, mtu: settings.overlayMTU,
             seed: UInt64.random(in: .min ... .max), log: log,
-            // Alone it has nobody to leave its agents to.
+            // A sole voter has no other leader to send its agents to.
             isStuck: { [raft] in raft.isStuck(at: Clock.now) && raft.replica.view.membership.voters.count > 1 }
         ) { [self] transaction in
-            // Raft answers, or this manager leads no more. Whoever gave up earlier would do the same work again beside the first.
+            // No deadline: Raft answers, or leadership ends. After a timeout, the same work would be proposed again
+            // alongside the first attempt.
             _ = try await proposeHere(transaction, until: .distantFuture)
         }
-        // Everything of earlier terms is applied here before anything is decided on it.
+        // Apply everything from earlier terms before making any decision.
         while true {
             do {
                 let deadline = Clock.now + ManagerLimits.proposeTimeout
@@ -187,14 +188,14 @@ public final class Manager: Sendable {
                 try await leader.begin { [self] in try await watch($0) }
                 break
             } catch {
-                // Whoever leads no more is cancelled.
+                // This task is cancelled if leadership is lost.
                 if Task.isCancelled || failure != nil { return }
                 log.debug("not leading yet: \(error)")
                 try? await Task.sleep(for: ManagerLimits.proposeRetry)
             }
         }
         log.info("leading the cluster in term \(replica.view.status.term)")
-        // A former term may come here after the present one.
+        // The task of an earlier term may get here after that of the current one.
         let leads = leading.withLock { leading in
             if !Task.isCancelled { leading = leader }
             return leading === leader
@@ -215,13 +216,13 @@ public final class Manager: Sendable {
         calls.close()
     }
 
-    /// Stops, and returns once nothing is written to its log any more; also when the caller is cancelled.
+    /// Stops, and returns once the log is no longer written, even if the caller is cancelled.
     ///
-    /// - Throws: ``Failure`` where it still may be after ``ManagerLimits/endWait``.
+    /// - Throws: ``Failure`` if the Raft thread is still running after ``ManagerLimits/endWait``.
     public func end() async throws(Failure) {
         stop()
         let deadline = Clock.now + ManagerLimits.endWait
-        // A task of its own, as the caller may be cancelled. It happens seldom: no signal is worth its state.
+        // A separate task, since the caller may be cancelled. It polls because this is too rare to justify a signal.
         let hasEnded = await Task { [raft] in
             while !raft.hasEnded, Clock.now < deadline { try? await Task.sleep(for: ManagerLimits.endLook) }
             return raft.hasEnded
@@ -236,11 +237,11 @@ public final class Manager: Sendable {
 
     // MARK: State
 
-    /// All that is known here, of one moment.
+    /// A consistent view of the roster and the Raft status.
     var view: Replica.View { replica.view }
-    /// The state as it is applied here.
+    /// The locally applied state.
     public var tables: ClusterTables { replica.tables }
-    /// As ``tables``, of the cluster and its nodes alone.
+    /// Like ``tables``, but only the cluster and its nodes.
     public var roster: Roster { replica.view.roster }
 
     /// The state with everything that was committed before the call.
@@ -251,7 +252,7 @@ public final class Manager: Sendable {
 
     /// Returns once everything is applied here that was committed before the call.
     func waitUntilFresh() async throws {
-        // A read changes nothing, so one that a change of leaders cut off is simply made again.
+        // Reads are idempotent, so one interrupted by a leader change is simply retried.
         let deadline = Clock.now + ManagerLimits.proposeTimeout
         let index = try await retrying(until: deadline) { () async throws in
             do {
@@ -270,17 +271,18 @@ public final class Manager: Sendable {
     public var leaderAddress: String? { replica.view.status.leader.flatMap { address(of: $0) } }
     public var leaderID: RaftID? { replica.view.status.leader }
     public var membership: Membership { replica.view.membership }
-    /// Whether a manager counts for the quorum, as far as is known here: not before it has caught up.
+    /// Whether a manager counts for the quorum, as far as is known locally. It does only after it has caught up.
     public func votes(_ member: RaftID) -> Bool { membership.isVoter(member) }
-    /// Managers that the leader heard from lately, on the leader; elsewhere nil.
+    /// Managers that the leader heard from recently; nil on a non-leader.
     public var activeMembers: Set<RaftID>? { isLeader ? replica.view.peers.active : nil }
-    /// The same on every manager; nil where the leader does not say so in time, or runs an earlier version.
+    /// Like ``activeMembers``, but works on any manager; nil if the leader does not answer in time or runs an older
+    /// version.
     public func membersHeardByLeader() async -> Set<RaftID>? {
         if let members = activeMembers { return members }
         guard let address = leaderAddress else { return nil }
         return try? await calls.activeManagers(at: address)
     }
-    /// Why Raft stopped on this manager for good; nil while it runs.
+    /// Why Raft stopped permanently on this manager; nil while it runs.
     public var failure: Failure? { replica.view.failure }
 
     var leader: Leader? { leading.withLock { $0 } }
@@ -289,10 +291,10 @@ public final class Manager: Sendable {
         peers.address(of: id, stored: roster.managerAddress(of: id))
     }
 
-    /// Tells the manager at an address where this one is.
+    /// Announces this manager's address to the manager at `address`.
     func introduce(to address: String) async throws { try await transport.introduce(to: address) }
 
-    /// For what was committed before.
+    /// Waits until a committed index is applied locally.
     func waitUntilApplied(_ index: LogIndex, until deadline: Instant) async throws {
         try await replica.waitUntilApplied(
             index, until: deadline,
@@ -301,7 +303,7 @@ public final class Manager: Sendable {
                 "this manager does not keep up with the cluster: its disk may hang; ask another manager"))
     }
 
-    /// Every change behind the state that comes with it, until ``Replica/endObservation(_:)``.
+    /// Returns the current state and reports every later change, until ``Replica/endObservation(_:)``.
     private func watch(
         _ observer: @escaping @Sendable ([StateChange], Replica.View) -> Void
     ) async throws -> Replica.Watch {

@@ -4,8 +4,8 @@ public import ClusterWire
 public import GRPCCore
 import Synchronization
 
-/// The place of a node's manager: its services are offered always and answer while there is one, so that a change of the
-/// node's role needs no new listener.
+/// Holds a node's manager, if any. Its services are always registered and answer only while there is a manager, so that
+/// a role change needs no new listener.
 public final class ManagerSlot: Sendable {
     private let held = Mutex<Manager?>(nil)
     private let told = Mutex(ToldMembers())
@@ -17,18 +17,18 @@ public final class ManagerSlot: Sendable {
 
     public func set(_ manager: Manager?) { held.withLock { $0 = manager } }
 
-    /// Who the others are, for as long as the node has no state that says so.
+    /// Learns the managers and removed nodes from assignments, for use while this node has no state of its own.
     public func take(_ message: AssignmentMessage) { told.withLock { $0.take(message) } }
 
-    /// What a member's certificate is worth as far as this node knows.
+    /// The peer's standing as far as this node knows.
     public func standing(of peer: PeerIdentity) -> Standing {
         manager?.standing(of: peer) ?? told.withLock { $0.standing(of: peer) }
     }
 
-    /// The one root (PEM) that a member's certificate must be of; nil where all that are trusted count.
+    /// The only root (PEM) accepted for the peer's certificate; nil if all trusted roots are accepted.
     public func root(for peer: PeerIdentity) -> String? { manager?.roster.root(for: peer) }
 
-    /// What a manager offers on its listener.
+    /// A manager's gRPC services.
     public var services: [any RegistrableRPCService] {
         [
             RaftService(slot: self), ControlService(slot: self), IdentityService(slot: self),
@@ -36,7 +36,7 @@ public final class ManagerSlot: Sendable {
         ]
     }
 
-    /// What other managers' links to its listener lead to.
+    /// The handler for links from other managers.
     public var links: any LinkService { ManagerLinks(slot: self) }
 
     func require() throws(RPCError) -> Manager {

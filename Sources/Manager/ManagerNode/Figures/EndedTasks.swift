@@ -1,9 +1,10 @@
 public import ClusterModel
 import ClusterState
 
-/// How often tasks of each service have ended although they were to run. Who ends a task on purpose wants it ended before.
+/// Counts each service's tasks that ended while they were meant to run. An intentional stop sets the desired state
+/// first.
 public struct EndedTasks: Hashable, Sendable {
-    /// By how they ended.
+    /// Counts by service and terminal state.
     public private(set) var counts: [ServiceID: [TaskState: UInt64]] = [:]
 
     mutating func take(_ changes: [StateChange]) {
@@ -18,7 +19,7 @@ public struct EndedTasks: Hashable, Sendable {
         }
     }
 
-    /// Whether there is anything in them for ``take(_:)``: the Raft thread asks before it takes a lock.
+    /// Whether the changes are relevant to ``take(_:)``. The Raft thread checks this before it takes the lock.
     static func concerns(_ changes: [StateChange]) -> Bool {
         changes.contains { change in
             switch (change.before, change.after) {

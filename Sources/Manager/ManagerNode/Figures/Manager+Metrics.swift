@@ -5,10 +5,10 @@ import Primitives
 public import Telemetry
 
 extension Manager {
-    /// Of each service, since this manager was started.
+    /// Counts per service since this manager started.
     public var endedTasks: EndedTasks { raft.figures.endedTasks }
 
-    /// What it knows of Raft and, while it leads, of the agents.
+    /// Writes the Raft metrics and, on the leader, the agent metrics.
     public func write(to exposition: inout Exposition) async {
         let view = view
         exposition.add(RaftMetric.term, view.status.term)

@@ -5,7 +5,7 @@ import Primitives
 import Synchronization
 import Telemetry
 
-/// What the Raft thread counts, for whoever looks.
+/// Metrics that the Raft thread records and other threads read.
 final class ManagerFigures: Sendable {
     let transactions = Histogram(.latency)
     let syncs = Histogram(.latency)
@@ -17,19 +17,19 @@ final class ManagerFigures: Sendable {
 
     var endedTasks: EndedTasks { ended.withLock { $0 } }
 
-    /// What was applied. Nearly always there is nothing to count in it, and no lock is taken.
+    /// Records applied changes. They rarely contain anything to count, so the lock is usually not taken.
     func note(_ changes: [StateChange]) {
         if EndedTasks.concerns(changes) { ended.withLock { $0.take(changes) } }
         for change in changes {
             guard case .task(let after)? = change.after, after.status.state == .running,
                 case .task(let before)? = change.before, before.status.state < .running
             else { continue }
-            // Managers' clocks made both times; the agent's may differ.
+            // Both times come from managers' clocks; the agent's clock may differ.
             startDelays.note(Clock.wallTime - after.meta.createdAt)
         }
     }
 
-    /// A snapshot's writer that notes how long it takes.
+    /// Wraps a snapshot writer to record its duration.
     func timing(
         _ write: @escaping @Sendable (any Sequence<[UInt8]>) throws -> Int
     ) -> @Sendable (any Sequence<[UInt8]>) throws -> Int {

@@ -2,7 +2,7 @@ import ClusterState
 import ManagerCore
 import Synchronization
 
-/// Changes on their way from the Raft thread to the leader's loops, and the bell that tells of them.
+/// Passes changes from the Raft thread to the leader's loops, and wakes them.
 final class ChangeMailbox: Sendable {
     private let backlog = Mutex(ChangeBacklog())
     let bell = Bell()
@@ -16,6 +16,6 @@ final class ChangeMailbox: Sendable {
 
     func knock() { bell.ring() }
 
-    /// nil: look at everything.
+    /// Removes and returns the changes; nil if the loops must rescan everything.
     func take() -> [StateChange]? { backlog.withLock { $0.take() } }
 }

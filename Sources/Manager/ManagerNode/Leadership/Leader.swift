@@ -7,7 +7,7 @@ import ManagerCore
 import Orchestration
 import Primitives
 
-/// The shell of ``LeaderDuties``: what a manager does while it leads, made anew for each term.
+/// The shell of ``LeaderDuties``, recreated for each term in which this manager leads.
 actor Leader {
     typealias Propose = @Sendable (Transaction) async throws -> Void
     typealias Watch =
@@ -23,14 +23,14 @@ actor Leader {
     private var sessions: [SessionID: AsyncStream<SessionEvent>.Continuation] = [:]
     private var observer: UInt64?
 
-    /// What an agent is told.
+    /// An event to send to an agent.
     enum SessionEvent: Sendable {
         case heartbeatAnswer
         case assignments(AssignmentMessage)
         case end(reason: String, isFenced: Bool = false)
     }
 
-    /// - Parameter isStuck: whether Raft's thread hangs: others may lead by now.
+    /// - Parameter isStuck: whether the Raft thread hangs, in which case another manager may lead by now.
     init(
         replica: Replica, hostRoutes: [IPv4Network], mtu: UInt16, seed: UInt64, log: Logger,
         isStuck: @escaping @Sendable () -> Bool, propose: @escaping Propose
@@ -43,14 +43,14 @@ actor Leader {
         duties = LeaderDuties(hostRoutes: hostRoutes, mtu: mtu) { SystemTimeZones.rules(of: $0) }
     }
 
-    /// Takes the state as it is, and hears of every change behind it.
+    /// Takes the current state and subscribes to all later changes.
     func begin(_ watch: Watch) async throws {
         let start = try await watch { [mailbox] changes, _ in mailbox.push(changes) }
         observer = start.number
         perform(duties.begin(start.tables, now: Clock.now))
     }
 
-    /// Runs until cancelled: at the end of the term. It has begun before.
+    /// Runs until it is cancelled at the end of the term. Call `begin(_:)` first.
     func run() async {
         await withDiscardingTaskGroup { group in
             group.addTask { [mailbox] in
@@ -66,7 +66,7 @@ actor Leader {
         end()
     }
 
-    /// A leader that has begun is ended, whether or not it ran.
+    /// Must be called after `begin(_:)`, whether or not the leader ran.
     func end() {
         if let observer { replica.endObservation(observer) }
         observer = nil
@@ -87,7 +87,7 @@ actor Leader {
         mailbox.knock()
         for await _ in mailbox.bell.rings {
             if Task.isCancelled { return }
-            // Changes first: the state has at least these.
+            // Take the changes first, so that the tables include at least these.
             let changes = mailbox.take()
             perform(duties.beginPass(changes, replica.tables, now: Clock.now, wallClock: Clock.wallTime))
             while let work = duties.work(
@@ -125,7 +125,7 @@ actor Leader {
 
     // MARK: Sessions
 
-    /// An agent says hello: what it is told from now on goes to `toAgent`, which ends with the session.
+    /// Registers an agent. Its events go to `toAgent`, which is finished when the session ends.
     func register(_ hello: AgentHello, _ toAgent: AsyncStream<SessionEvent>.Continuation) -> SessionID? {
         if duties.hasEnded || isStuck() { return nil }
         let id = duties.newSession()
@@ -137,24 +137,24 @@ actor Leader {
         return id
     }
 
-    /// A node tells the largest packet between it and others, bytes; 0 where it does not know.
+    /// Records a node's underlay MTU in bytes; 0 if the node does not know it.
     func take(underlay: UInt32, of node: NodeID) { duties.take(underlay: underlay, of: node, replica.tables) }
 
-    /// Agents that are connected.
+    /// The number of connected agents.
     var sessionCount: Int { sessions.count }
 
-    /// - Parameter used: what the node has to say of its tasks; nothing most of the time.
+    /// - Parameter used: the resource usage of the node's tasks; usually empty.
     func heartbeat(_ id: SessionID, _ used: [TaskUsage]) { duties.onHeartbeat(id, used, now: Clock.now) }
 
     func volumes(_ id: SessionID, _ volumes: [NodeVolume]) {
         perform(duties.onVolumes(id, volumes, replica.tables))
     }
 
-    /// The node leads its clients as these assignments say.
+    /// Records that the node now routes clients according to all messages up to `sequence`.
     func answer(_ id: SessionID, sequence: UInt64) { perform(duties.onAnswer(id, sequence: sequence)) }
 
     func statuses(_ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)]) {
-        // No copy: these come all the time, and what is copied has to be copied again where it changes.
+        // Do not copy the tables: statuses arrive constantly, and a copy would force copy-on-write on the next change.
         perform(replica.look { duties.onStatuses(id, statuses, $0, wallClock: Clock.wallTime) })
     }
 
@@ -165,10 +165,10 @@ actor Leader {
 
     func isCopy(_ node: NodeID, _ marks: SessionMarks) -> Bool? { duties.isCopy(node, marks, now: Clock.now) }
 
-    /// A node leaves on purpose.
+    /// Handles a node that leaves the cluster.
     func leave(_ node: NodeID) { perform(duties.onLeave(node, replica.tables, wallClock: Clock.wallTime)) }
 
-    /// The machine of an agent goes down.
+    /// Handles an agent whose machine shuts down.
     func shutDown(_ id: SessionID) { perform(duties.onShutdown(id, replica.tables, wallClock: Clock.wallTime)) }
 
     // MARK: Directives

@@ -9,15 +9,15 @@ import Logging
 import ManagerCore
 import Primitives
 
-/// What a manager says of itself on each link that it opens.
+/// The raft id and address that a manager announces on each link it opens.
 ///
-/// It is believed where the state says that the raft id belongs to the node of the link's certificate.
+/// It is trusted if the state maps the raft id to the node in the link's certificate.
 struct PeerAnnouncement: Hashable {
     var member: RaftID
     /// `HOST:PORT`.
     var address: String
 
-    /// A name in DNS has at most 253 characters.
+    /// A DNS name has at most 253 characters.
     private static let addressBytes = 260
 
     init(member: RaftID, address: String) {
@@ -25,7 +25,7 @@ struct PeerAnnouncement: Hashable {
         self.address = address
     }
 
-    /// nil where the caller says nothing that could be meant.
+    /// Nil if the hello has no valid raft id and address.
     init?(_ hello: LinkHello) {
         guard hello.member != 0, hello.address.utf8.count <= Self.addressBytes,
             (try? HostPort.split(hello.address)) != nil
@@ -39,13 +39,13 @@ struct PeerAnnouncement: Hashable {
 }
 
 extension Manager {
-    /// A manager's link begins: from now on it is found where it says.
+    /// Registers a new link from a manager, which is reached at the announced address from now on.
     ///
-    /// - Returns: whether ``endLink(of:)`` is to follow.
+    /// - Returns: whether the caller must call ``endLink(of:)`` later.
     /// - Throws: `RPCError` while another machine with the same identity has a link here.
     func hear(_ announcement: PeerAnnouncement, from node: NodeID) throws -> Bool {
         let roster = roster
-        // Who this manager's state does not know yet is found by the addresses of the token.
+        // A manager that the local state does not know yet is reached through the addresses from the join token.
         guard announcement.member != settings.raftID, let stored = roster.node(ofMember: announcement.member),
             stored.id == node
         else { return false }
@@ -65,7 +65,7 @@ extension Manager {
         peers.endLink(announcement.member, at: announcement.address)
     }
 
-    /// The address of a manager, its own included, where the state says another one.
+    /// A manager, possibly this one, whose current address differs from the stored one.
     private var moved: (node: Node, address: String)? {
         let roster = roster
         for member in membership.voters + membership.learners {
@@ -76,8 +76,8 @@ extension Manager {
         return nil
     }
 
-    /// Why a manager's address is not written: the leader hears that manager at another one, so whoever announced it is a
-    /// copy. Nil where there is nothing to say against the transaction.
+    /// Rejects a change of a manager's address if the leader hears that manager at another address, since the change
+    /// then comes from a clone. Nil if the transaction is acceptable.
     func refusalOfMoves(in transaction: Transaction) -> Failure? {
         for case .update(.node(let node), bySpec: false) in transaction.changes {
             guard let stored = roster.nodes[node.id]?.manager, let new = node.manager, new.raftID == stored.raftID,
@@ -96,9 +96,9 @@ extension Manager {
         return nil
     }
 
-    /// Writes down where managers are: agents, joiners and the other managers go by it.
+    /// Keeps the managers' stored addresses up to date; agents, joiners and other managers rely on them.
     ///
-    /// Not only while this manager leads: the leader may not have heard of a manager that this one has.
+    /// Also runs on followers, which may have heard from a manager that the leader has not.
     func keepAddresses() async {
         while !Task.isCancelled {
             if leaderID != nil, let (moved, address) = moved {
@@ -120,9 +120,9 @@ extension Manager {
         }
     }
 
-    /// Calls on the managers that somebody named, so that they learn where this one is and answer.
+    /// Contacts the managers named in the settings, so that they learn this manager's address and can respond.
     ///
-    /// Each at least once; again while there is no leader, since any of them may have moved as well.
+    /// Each is contacted at least once, and repeatedly while there is no leader, since any of them may have moved too.
     func callOnNamedManagers() async {
         var reached: Set<String> = []
         while !Task.isCancelled, !settings.namedManagers.isEmpty {

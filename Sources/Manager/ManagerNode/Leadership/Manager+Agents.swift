@@ -1,7 +1,7 @@
 import LinuxSystem
 import Primitives
 
-/// Where an agent begins its session.
+/// Where an agent should open its session.
 enum Lead: Sendable {
     case here(Leader)
     /// `HOST:PORT`.
@@ -10,13 +10,13 @@ enum Lead: Sendable {
 }
 
 extension Manager {
-    /// Who leads, or who does once that is decided: an election takes a moment, and agents that are sent away ask again and again meanwhile,
-    /// all of them.
+    /// Finds the leader, waiting briefly for an election in progress. Otherwise all rejected agents would keep retrying
+    /// during the election.
     func whoLeads() async throws -> Lead {
         let deadline = Clock.now + ManagerLimits.electionWait
         while true {
             if let leader { return .here(leader) }
-            // One that was elected a moment ago would name itself.
+            // A newly elected leader that is not ready yet must not redirect to itself.
             if !isLeader, let address = leaderAddress { return .elsewhere(address) }
             if Clock.now >= deadline { return .unknown }
             try await Task.sleep(for: ManagerLimits.electionLook)

@@ -7,18 +7,18 @@ public import Primitives
 import Synchronization
 import X509
 
-/// A manager holds the cluster's signing key: what it does with it beside answering nodes.
+/// Uses of the cluster's signing key other than answering nodes' requests.
 extension Manager {
-    /// Whether another manager's state goes on from another beginning than this one's (``Cluster/lineage``).
+    /// Whether another manager's state has a different history than this one's (``Cluster/lineage``).
     func parts(from lineage: UInt64) -> Bool { roster.cluster.map { $0.lineage != lineage } ?? false }
 
-    /// A new certificate for this node itself, from what is applied here: for a manager whose certificate ran out while
-    /// nobody could be asked.
+    /// Issues this node a new certificate from the locally applied state. For a manager whose certificate expired while
+    /// no leader was reachable.
     ///
-    /// - Returns: nil where the state does not say, or not yet, that this node is this manager.
+    /// - Returns: nil if the state does not, or does not yet, list this node as this manager.
     public func renewItself(_ credentials: Credentials, at now: Timestamp) throws -> Credentials? {
         let view = replica.view
-        // Of before: a root that nobody trusts any more.
+        // An older state may contain a root that is no longer trusted.
         guard view.index >= committedAtStart.withLock({ $0 }) else { return nil }
         let roster = view.roster
         let own = credentials.identity
@@ -31,7 +31,7 @@ extension Manager {
             certificatePEM: certificate.pem(), keyPEM: credentials.keyPEM(), rootsPEM: cluster.authority.trusted)
     }
 
-    /// Drops earlier roots once every node has a certificate of the newest, as long as this manager leads.
+    /// While this manager leads, drops earlier roots once every node has a certificate from the newest.
     func keepRoots() async {
         while !Task.isCancelled {
             if let cluster = roster.cluster, cluster.authority.isRotating {
@@ -57,7 +57,7 @@ extension Manager {
 }
 
 extension Roster {
-    /// Nodes that present a certificate of another issuer, or have not told, ordered.
+    /// Nodes that present a certificate from another issuer or have not reported one, sorted by id.
     func nodes(withoutIssuer issuer: CertificateInfo) -> [Node] {
         nodes.sorted.filter { node in
             guard let shown = node.description?.certificate else { return true }

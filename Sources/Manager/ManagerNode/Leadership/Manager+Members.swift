@@ -6,20 +6,20 @@ import ManagerCore
 import Orchestration
 import Primitives
 
-/// Managers that come back to Raft.
+/// Raft membership changes for managers that join or rejoin.
 extension Manager {
-    /// One change of the managers at a time: waits for its turn.
+    /// Waits for other membership changes first, since only one can be in flight.
     func addLearner(_ id: RaftID) async throws {
         try await change { $0.membership.contains(id) ? nil : .addLearner(id) }
     }
 
-    /// A manager that has lost its log must not vote as the member that it was, which may have promised what it does not
-    /// know any more: Raft goes on without that one, and the node becomes another.
+    /// Removes the Raft member of a manager that lost its log, and gives the node a new raft id. It must not vote under
+    /// the old id, whose promises it has forgotten.
     ///
-    /// - Throws: ``Failure`` `failedPrecondition` where the others cannot do without it.
+    /// - Throws: ``Failure`` `failedPrecondition` if the other managers have no quorum without it.
     func replaceMember(of node: Node, address: String) async throws {
         guard let lost = node.manager?.raftID else { return }
-        // The plan would take the lost one back, as long as it is the node's.
+        // Otherwise the role plan would re-add the lost member while the node still has its raft id.
         let pause = pauseRoles()
         defer { pause() }
         try await remove(lost)
@@ -29,11 +29,12 @@ extension Manager {
         try await update(changed)
     }
 
-    /// Takes a node off the list that was admitted and never joined.
+    /// Deletes a node that was admitted but never completed its join.
     ///
-    /// - Throws: ``Failure`` `failedPrecondition` where it was to be a manager, and the others cannot do without it.
+    /// - Throws: ``Failure`` `failedPrecondition` if it was admitted as a manager and the others have no quorum without
+    ///   it.
     func forget(_ id: NodeID) async throws {
-        // The plan would take it back into Raft, as long as it is a manager's.
+        // Otherwise the role plan would re-add the member while the node is still a manager.
         let pause = pauseRoles()
         defer { pause() }
         if let member = roster.nodes[id]?.manager?.raftID { try await remove(member) }
@@ -49,7 +50,7 @@ extension Manager {
         }
     }
 
-    /// A manager that listens elsewhere than the state says.
+    /// Stores a manager's new address, if it differs from the stored one.
     func move(_ node: Node, to address: String) async throws {
         guard let known = node.manager, known.address != address, !address.isEmpty else { return }
         var moved = node
@@ -65,7 +66,7 @@ extension Manager {
         }
     }
 
-    /// - Parameter next: the change of the membership that it is to be made of; nil when there is nothing to do.
+    /// - Parameter next: returns the change to make, given the current plan; nil if there is nothing to do.
     private func change(_ next: (RolePlan) throws(Failure) -> MembershipChange?) async throws {
         let deadline = Clock.now + ManagerLimits.proposeTimeout
         while true {

@@ -10,10 +10,10 @@ import Orchestration
 import Primitives
 
 extension Manager {
-    /// What the state says of a member.
+    /// The peer's standing according to the state.
     public func standing(of peer: PeerIdentity) -> Standing { roster.standing(of: peer) }
 
-    /// Why a node's program is not let in, whose description says which one it is.
+    /// Why a node is rejected because of the version in its description; nil if it is accepted.
     func refusal(of node: NodeDescription?) -> Failure? { replica.look { StoredFeature.refusal(of: node, in: $0) } }
 
     var rolePlan: RolePlan { rolePlan(\.active) }
@@ -25,7 +25,7 @@ extension Manager {
             ready: view.peers.ready)
     }
 
-    /// Makes Raft's members what the nodes' specs say, as long as this manager leads.
+    /// While this manager leads, reconciles the Raft membership with the roles in the nodes' specs.
     func keepRoles() async {
         var pace = RolePace()
         while !Task.isCancelled {
@@ -57,21 +57,22 @@ extension Manager {
         }
     }
 
-    /// Waits a moment for a sign of life of managers that a new leader has not heard yet, then says why not.
+    /// Throws if the remaining managers would lose their quorum. First waits briefly for managers that a new leader has
+    /// not heard from yet.
     func checkRoles(_ transaction: Transaction) async throws {
         let deadline = Clock.now + ManagerLimits.signOfLife
         try await Task.sleep(for: ManagerLimits.heartbeatsOfLifeTime)
         while let refusal = rolePlan(\.answering).refusal(of: transaction) {
-            // Only a leader hears the others: whoever leads now judges.
+            // Only the leader knows which members respond, so the new leader must decide.
             guard isLeader else { throw Failure.noLongerLeading }
             guard Clock.now < deadline else { throw refusal }
             try await Task.sleep(for: LeaderLimits.tick)
         }
     }
 
-    /// A node leaves on purpose: Raft first goes on without it, then it is down.
+    /// Handles a node that leaves: removes it from Raft first, then marks it down.
     ///
-    /// - Returns: whether it has left; otherwise it asks again in a moment.
+    /// - Returns: whether the node has left; if not, it retries shortly.
     func release(_ id: NodeID, _ leader: Leader) async throws -> Bool {
         guard var node = roster.nodes[id] else { return true }
         if node.spec.role == .manager {

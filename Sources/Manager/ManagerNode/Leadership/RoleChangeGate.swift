@@ -1,15 +1,15 @@
 import Synchronization
 
-/// One change that takes managers out at a time: the next one is judged on what it left.
+/// Allows one change that removes managers at a time, so that the next one is validated against its result.
 final class RoleChangeGate: Sendable {
     private let isTaken = Atomic(false)
 
-    /// nil while another change is under way.
+    /// Nil while another change is in progress.
     func enter() -> Pass? {
         isTaken.exchange(true, ordering: .acquiringAndReleasing) ? nil : Pass(self)
     }
 
-    /// Ends with the change's outcome, or when nobody holds it any more: a change that was never proposed has none.
+    /// Ends with the change's outcome, or on deinit, since a change that was never proposed has no outcome.
     final class Pass: Sendable {
         private let gate: RoleChangeGate
         private let isOver = Atomic(false)

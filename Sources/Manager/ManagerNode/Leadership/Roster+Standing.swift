@@ -4,8 +4,8 @@ import ClusterState
 import ClusterWire
 
 extension Roster {
-    /// A removed node's certificate counts no more, nor does one for another key than the node has. A node that this manager has not heard
-    /// of may be newer than its state. A new manager is stored as one before it gets its certificate.
+    /// A certificate is not accepted if its node was removed or has another key. An unknown node may be newer than this
+    /// manager's state. A new manager is stored as a manager before it gets its certificate.
     func standing(of peer: PeerIdentity) -> Standing {
         if isRevoked(peer.node) { return .revoked }
         guard let node = nodes[peer.node] else { return .member(peer.role) }
@@ -13,8 +13,8 @@ extension Roster {
         return peer.role == .manager && node.manager == nil ? .demoted(key: key) : .member(peer.role, key: key)
     }
 
-    /// The node that a machine was to be which asks again with the same key: a join makes a new one each time, unless the one before
-    /// failed on its way. A node that is up is another machine's, with a copy of the key.
+    /// The node left over from a failed join with the same key. Each join generates a new key unless the previous
+    /// attempt failed. A ready node is not a leftover: it belongs to another machine with a copy of the key.
     func leftover(ofKey digest: [UInt8]) -> NodeID? {
         var found: NodeID?
         nodes.forEachUnordered { node in
@@ -23,10 +23,10 @@ extension Roster {
         return found
     }
 
-    /// While an earlier root is still trusted, whoever has its key can make certificates of nodes that there never were. A newcomer has one
-    /// of the newest root, so nothing else counts then for a node that this manager does not know.
+    /// The only root accepted for an unknown node during a rotation. The holder of an earlier root's key could forge
+    /// certificates for nodes that never existed, while a real newcomer has one from the newest root.
     ///
-    /// - Returns: PEM; nil where all trusted roots count.
+    /// - Returns: the root as PEM; nil if all trusted roots are accepted.
     func root(for peer: PeerIdentity) -> String? {
         guard let authority = cluster?.authority, authority.isRotating, nodes[peer.node] == nil else { return nil }
         return authority.rootCertificate

@@ -4,18 +4,18 @@ public import DurableLog
 import ManagerCore
 public import Primitives
 
-/// A cluster's state as a backup, and back.
+/// Writes and reads backups of a cluster's state.
 public enum ClusterBackup {
-    /// The state, sealed, as pieces of a file that are made as they are asked for.
+    /// The sealed state, as lazily produced pieces of a file.
     public static func sealed(
         _ tables: ClusterTables, with sealing: LogSealing
     ) throws(Failure) -> some Sequence<[UInt8]> & Sendable {
-        // A backup is of no term, and whoever takes it over begins with a membership of its own.
+        // A backup has no term, and the manager that restores it starts a new membership.
         let pieces = Snapshot.pieces(tables, SnapshotMetadata(index: tables.index))
         return SealedPieces(pieces: pieces, sealer: try BackupSealer(sealing))
     }
 
-    /// Reads a backup from pieces of any size, as they come.
+    /// Reads a backup incrementally from pieces of any size.
     public struct Reader: Sendable {
         private var opener: BackupOpener
         private var loader = Snapshot.Loader()
@@ -25,13 +25,13 @@ public enum ClusterBackup {
             opener = try BackupOpener(key: key)
         }
 
-        /// - Throws: ``Failure``: `invalidArgument` for what is no backup, `unauthenticated` for a wrong key, `dataLoss` for
-        ///   damage.
+        /// - Throws: ``Failure``: `invalidArgument` if this is not a backup, `unauthenticated` for a wrong key,
+        ///   `dataLoss` for corruption.
         public mutating func append(_ bytes: some Sequence<UInt8>) throws(Failure) {
             try load(try opener.append(bytes))
         }
 
-        /// The state, once nothing of it is missing.
+        /// Verifies that the backup is complete and returns its state.
         public mutating func finish() throws(Failure) -> ClusterTables {
             try load(try opener.finish())
             do {

@@ -2,11 +2,11 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// A cluster that goes on with one manager, from the state that a survivor or a backup holds.
+/// Restarts a cluster with a single manager, from the state of a surviving manager or a backup.
 ///
-/// Everything of the cluster stays: its id, authority, tokens, services, tasks, networks, secrets and workers. The managers
-/// that are gone become workers, and their places in Raft are revoked. The one that stays gets a new place, too: what its
-/// former peers send to the old one, should they come back, reaches nobody.
+/// The cluster keeps its id, authority, tokens, services, tasks, networks, secrets and workers. The lost managers
+/// become workers, and their raft ids are revoked. The remaining manager gets a new raft id too, so that messages from
+/// former peers that come back reach no member.
 public struct SoleManager: Sendable {
     public let tables: ClusterTables
 
@@ -14,18 +14,18 @@ public struct SoleManager: Sendable {
         self.tables = tables
     }
 
-    /// The managers that are lost with it, ordered by id.
+    /// The managers other than `node`, which are lost, ordered by id.
     public func lost(besides node: NodeID?) -> [Node] {
         tables.nodes.sorted.filter { $0.id != node && ($0.manager != nil || $0.spec.role == .manager) }
     }
 
-    /// What changes, as one transaction.
+    /// The changes of the recovery, as one transaction.
     ///
-    /// - Parameter node: the one that stays; it is made where the state does not know it.
+    /// - Parameter node: the remaining manager; it is created if the state does not contain it.
     private func transaction(staying node: Node, at now: Timestamp) -> Transaction {
         var changes: [Change] = []
         if var cluster = tables.cluster, let manager = node.manager {
-            // Drawn at random a moment ago.
+            // The raft id was just drawn at random.
             cluster.lineage = manager.raftID
             changes.append(.update(.cluster(cluster), bySpec: false))
         }
@@ -45,13 +45,14 @@ public struct SoleManager: Sendable {
         return Transaction(changes, time: now)
     }
 
-    /// The workers keep their tasks until somebody has told them where the manager is, unless they are sure to find it.
+    /// Marks workers as disconnected unless they are sure to find the manager, so that they keep their tasks until an
+    /// operator gives them its address.
     ///
-    /// They look where the managers were last. A survivor's state tells where that is; a backup may not, as workers forget
-    /// managers that have left since.
+    /// Workers try the managers' last known addresses. A survivor's state has those; a backup may not, since workers
+    /// forget managers that have left in the meantime.
     private func stranded(by node: Node, at now: Timestamp) -> [Change] {
         let nodes = tables.nodes.sorted
-        // Who begins from a backup is a new node.
+        // A manager that restores a backup is a new node.
         let isSurvivor = tables.nodes[node.id] != nil
         if isSurvivor, nodes.contains(where: { $0.manager?.address == node.manager?.address }) { return [] }
         return nodes.compactMap { worker in
@@ -68,15 +69,15 @@ public struct SoleManager: Sendable {
         }
     }
 
-    /// The state that the cluster goes on from.
+    /// The state from which the cluster continues.
     ///
-    /// - Throws: ``Failure`` where the state does not take the change.
+    /// - Throws: ``Failure`` if the state refuses the changes.
     public func successor(staying node: Node, at now: Timestamp) throws(Failure) -> ClusterTables {
         guard tables.cluster != nil else {
             throw Failure(.failedPrecondition, "there are no settings of a cluster in this state: nothing can be kept")
         }
         var successor = tables
-        // There may be more workers than one transaction takes.
+        // There may be more workers than fit in one transaction.
         let observations = TransactionPacker.transactions(of: stranded(by: node, at: now).map { [$0] }, at: now)
         for transaction in [transaction(staying: node, at: now)] + observations {
             if case .failure(let refusal) = successor.apply(transaction, at: successor.index + 1) {

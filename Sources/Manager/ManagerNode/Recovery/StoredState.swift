@@ -7,12 +7,12 @@ import LinuxSystem
 import ManagerCore
 import Primitives
 
-/// The log of a manager that does not run, as a whole: to look at, and to put another beginning in its place.
+/// The whole log of a stopped manager, for reading it or replacing it with a new state.
 public struct StoredState<Files: SharedLogFiles> {
     private var storage: SegmentedStorage<Files>
     private let restored: RestoredState
-    /// All that the log holds. Entries that this manager does not know to be committed count, too: the others may have
-    /// committed them, and who would know?
+    /// The state after all entries in the log. This includes entries not known to be committed, since the other
+    /// managers may have committed them.
     public let tables: ClusterTables
 
     public init(_ files: consuming Files, sealing: LogSealing) throws {
@@ -24,7 +24,7 @@ public struct StoredState<Files: SharedLogFiles> {
         self.tables = tables
     }
 
-    /// Puts the state in the place of the log, of which `member` is the only voter: all of it, or nothing.
+    /// Atomically replaces the log with this state, with `member` as the only voter.
     public mutating func replace(with tables: ClusterTables, voter member: RaftID) throws {
         let term = max(restored.hardState.term, restored.entries.last?.term ?? 0, restored.snapshot.term) + 1
         let metadata = SnapshotMetadata(
@@ -36,7 +36,7 @@ public struct StoredState<Files: SharedLogFiles> {
 }
 
 extension Manager {
-    /// What ``StoredState`` would find in this manager's log.
+    /// The state that ``StoredState`` would read from this manager's log.
     public func wholeState() async throws -> ClusterTables {
         let holdings = try await onRaft(until: Clock.now + ManagerLimits.proposeTimeout, orElse: readLate) {
             .holdings($0)
@@ -48,7 +48,7 @@ extension Manager {
 }
 
 extension ClusterTables {
-    /// Entries of the log behind this state.
+    /// Applies log entries that follow this state.
     fileprivate mutating func apply(_ entries: [LogEntry]) throws {
         for entry in entries {
             if entry.kind == .normal {

@@ -5,7 +5,7 @@ import DequeModule
 public import Primitives
 import Synchronization
 
-/// The events of late on this manager, and whoever follows them.
+/// This manager's recent events and their subscribers.
 public final class EventHistory: Sendable {
     public typealias Stream = AsyncThrowingStream<ClusterEvent, any Error>
 
@@ -14,7 +14,7 @@ public final class EventHistory: Sendable {
         var stream: Stream.Continuation
     }
 
-    /// When changes were applied, and what the cluster was then.
+    /// The time at which changes were applied, and the roster at that time.
     private final class Moment: Sendable {
         let roster: Roster
         let time: Timestamp
@@ -22,12 +22,12 @@ public final class EventHistory: Sendable {
         init(_ roster: Roster, _ time: Timestamp) { (self.roster, self.time) = (roster, time) }
     }
 
-    /// Most changes of a busy cluster are of tasks, and most of them nobody asks for: their events are made for readers.
+    /// Most changes in a busy cluster are task changes that are never read, so their events are created on demand.
     private enum Recorded: Sendable {
         case event(ClusterEvent)
         case task(StateChange, Moment)
 
-        /// Nil for what is no event.
+        /// Nil if the change produces no event.
         init?(_ change: StateChange, _ moment: Moment) {
             switch (change.before, change.after) {
             case (.task(let before), .task(let after)) where !ClusterEvent.isEvent(before, after): return nil
@@ -58,17 +58,17 @@ public final class EventHistory: Sendable {
         var followers: [UInt64: Follower] = [:]
         var nextFollower: UInt64 = 0
         var end: Failure?
-        /// What is applied through this index happened before this manager started.
+        /// Entries through this index were written before this manager started.
         var past: LogIndex = 0
         var applied: LogIndex = 0
     }
 
     private let state = Mutex(State())
 
-    /// What is applied through `index` is no news.
+    /// Entries through `index` produce no events.
     func begin(behind index: LogIndex) { state.withLock { $0.past = index } }
 
-    /// Called by the Raft thread alone, whether something changed or not.
+    /// Called only by the Raft thread, whether or not anything changed.
     func onApplied(_ changes: [StateChange], _ roster: Roster, through index: LogIndex, at now: Timestamp) {
         let isPast = state.withLock { state in
             defer { state.applied = index }
@@ -79,7 +79,7 @@ public final class EventHistory: Sendable {
 
     func record(_ changes: [StateChange], _ roster: Roster, at now: Timestamp) {
         if changes.contains(where: { $0.before == nil && $0.after == nil }) {
-            // Whoever asks for the past later would not see the gap.
+            // Drop the history, or a later request for past events would not notice the gap.
             state.withLock { $0.recent = [] }
             return endAll(
                 Failure(
@@ -105,17 +105,18 @@ public final class EventHistory: Sendable {
             }
             return ended
         }
-        // Outside of the lock: the end of a stream calls back.
+        // Outside the lock, since finishing a stream runs its termination handler.
         for stream in atEnd { stream.finish() }
         for stream in tooSlow { stream.finish(throwing: EventHistory.tooSlow) }
     }
 
-    /// The events since a moment as far as they are kept, then those that follow, with none missing in between.
+    /// The retained events since a given time, followed by new ones without a gap.
     ///
     /// - Parameters:
-    ///   - since: nil is: from now on.
-    ///   - until: nil is: until the reader goes.
-    /// - Returns: what is kept, and a stream that ends with ``Failure`` `resourceExhausted` when its reader is too slow.
+    ///   - since: nil means from now on.
+    ///   - until: nil means until the reader disconnects.
+    /// - Returns: the retained events, and a stream that fails with ``Failure`` `resourceExhausted` if its reader is
+    ///   too slow.
     public func follow(
         since: Timestamp?, until: Timestamp?, now: Timestamp
     ) -> (past: [ClusterEvent], coming: Stream) {
@@ -138,7 +139,7 @@ public final class EventHistory: Sendable {
             source.finish(throwing: failure)
             return (past, stream)
         }
-        // Ends at that time, or with the stream.
+        // The timer ends at `until` or with the stream.
         let timer = until.map { until in
             Task {
                 try await Task.sleep(for: .nanoseconds(until.nanoseconds - now.nanoseconds))
@@ -152,7 +153,7 @@ public final class EventHistory: Sendable {
         return (past, stream)
     }
 
-    /// This manager tells no more.
+    /// Ends all streams, including future ones, with `failure`.
     func end(_ failure: Failure) {
         state.withLock { $0.end = failure }
         endAll(failure)

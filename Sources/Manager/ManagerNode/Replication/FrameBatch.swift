@@ -1,6 +1,6 @@
 extension RangeReplaceableCollection {
-    /// Takes out what fits into one frame of a link, in order: so many elements as have `ManagerLimits.frameBytes` together,
-    /// at least one where there is one.
+    /// Removes and returns the leading elements that fit into one link frame (`ManagerLimits.frameBytes`); at least one
+    /// unless the collection is empty.
     mutating func takeFrame(_ bytes: (Element) -> Int) -> [Element] {
         var total = 0
         let end = indices.first { index in

@@ -3,15 +3,15 @@ import ManagerCore
 import Primitives
 import Synchronization
 
-/// What waits for the Raft thread: proposals in their order, and all else, in its own, which comes before them.
+/// The Raft thread's input. Proposals and other inputs are each kept in order, and the other inputs are taken first.
 final class InputQueue: Sendable {
     private struct State {
         var proposals: [RaftInput] = []
         var proposalBytes = 0
         var others: [RaftInput] = []
-        /// So many proposals wake the thread.
+        /// The number of proposals that wakes the thread.
         var awaited = 1
-        /// The thread has ended: nobody would take what is pushed.
+        /// Set when the thread has ended, so that nothing more is accepted.
         var isClosed = false
 
         func isFull(for input: RaftInput) -> Bool {
@@ -19,7 +19,7 @@ final class InputQueue: Sendable {
             return input.mayBeRefused && proposals.count + others.count >= ManagerLimits.inputs
         }
 
-        /// - Returns: whether the thread is to be woken for it.
+        /// - Returns: whether to wake the thread.
         mutating func append(_ input: RaftInput) -> Bool {
             if case .propose(let proposal, _) = input {
                 proposals.append(input)
@@ -39,7 +39,8 @@ final class InputQueue: Sendable {
     private let state = Mutex(State())
     private let signal = ThreadSignal()
 
-    /// False when the input is not taken: the queue is closed, or full and the input one that ``RaftInput/mayBeRefused``.
+    /// Returns false if the input is rejected: the queue is closed, or it is full and the input
+    /// ``RaftInput/mayBeRefused``.
     func push(_ input: RaftInput) -> Bool {
         let (isTaken, wakes) = state.withLock { state in
             if state.isClosed || state.isFull(for: input) { return (false, false) }
@@ -49,13 +50,13 @@ final class InputQueue: Sendable {
         return isTaken
     }
 
-    /// Everything that waits, once there is something, or at that time.
+    /// Waits until there is input or until `instant`, and returns the queued inputs.
     ///
     /// - Parameters:
-    ///   - release: before it proposals stay in the queue, and nobody is woken for them,
-    ///   - company: unless there are so many.
+    ///   - release: until this time, proposals stay queued and do not wake the thread.
+    ///   - company: the number of proposals that are released even before that time.
     func take(until instant: Instant, proposalsFrom release: Instant, orWith company: Int) -> [RaftInput] {
-        // What it was set for is found below.
+        // Safe to clear: any input that set the signal is found below.
         signal.clear()
         let isHolding = Clock.now < release
         let awaited = isHolding ? max(1, company) : 1
@@ -71,7 +72,7 @@ final class InputQueue: Sendable {
         }
     }
 
-    /// Takes nothing any more, and returns what nobody has taken.
+    /// Rejects further input and returns the inputs still queued.
     func close() -> [RaftInput] {
         state.withLock { state in
             state.isClosed = true

@@ -6,7 +6,7 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// One link with proposals to one leader: what waits when the connection is free travels together.
+/// A link that forwards proposals to one leader. Proposals queued while the connection is busy are sent as one batch.
 final class LeaderCall: Sendable {
     private struct Waiter {
         let continuation: CheckedContinuation<LogIndex, any Error>
@@ -31,13 +31,13 @@ final class LeaderCall: Sendable {
     }
 
     var hasEnded: Bool { state.withLock { $0.hasEnded } }
-    /// Proposals without an outcome.
+    /// The number of proposals without an outcome.
     var underWay: Int { state.withLock { $0.waiters.count } }
 
     /// Returns the raft index at which the leader applied the transaction.
     ///
-    /// - Throws: ``Failure``: the leader's refusal, `unavailable` when nothing was sent, or `unknown` when nobody knows
-    ///   what became of it.
+    /// - Throws: ``Failure``: the leader's refusal, `unavailable` if nothing was sent, or `unknown` if the outcome is
+    ///   unknown.
     func propose(_ transaction: [UInt8]) async throws -> LogIndex {
         try await withCheckedThrowingContinuation { continuation in
             let isTaken = state.withLock { state in
@@ -60,7 +60,7 @@ final class LeaderCall: Sendable {
         }
     }
 
-    /// Until the link breaks, or is ended.
+    /// Runs until the link breaks or is ended.
     func run(_ connections: NodeConnections) async {
         let use = LinkUse(
             next: { [self] in
@@ -88,7 +88,7 @@ final class LeaderCall: Sendable {
         } catch { end("\(error)") }
     }
 
-    /// Whoever waits is told; what comes later is not taken.
+    /// Fails all pending proposals and rejects later ones.
     func end(_ reason: String) {
         let (sent, unsent) = state.withLock { state in
             defer {
@@ -109,7 +109,7 @@ final class LeaderCall: Sendable {
             .unknown, "no answer of the leader (\(reason)); the change may or may not have been made: look, then retry")
     }
 
-    /// The next frame's proposals; none when nothing waits.
+    /// The proposals for the next frame; empty if none are queued.
     func takeUnsent() -> [ForwardedProposal] {
         state.withLock { state in
             let frame = state.unsent.takeFrame(\.transaction.count)
@@ -118,7 +118,7 @@ final class LeaderCall: Sendable {
         }
     }
 
-    /// What the leader says became of one.
+    /// Completes a proposal with the leader's answer.
     func take(_ outcome: ForwardedOutcome) {
         guard let waiter = state.withLock({ $0.waiters.removeValue(forKey: outcome.number) }) else { return }
         switch outcome.result {
@@ -128,11 +128,11 @@ final class LeaderCall: Sendable {
         }
     }
 
-    /// Whoever has waited for too long is told that nobody knows.
+    /// Fails overdue proposals with `unknown`.
     func expire(at now: Instant) {
         let overdue = state.withLock { state in
             let numbers = Set(state.waiters.filter { $0.value.deadline <= now }.keys)
-            // Nobody would expect it to be made any more.
+            // Do not send them after the timeout: the caller no longer expects them to be applied.
             if !numbers.isEmpty {
                 state.unsent.removeAll { numbers.contains($0.number) }
                 state.unsentBytes = state.unsent.reduce(0) { $0 + $1.transaction.count }
@@ -143,7 +143,7 @@ final class LeaderCall: Sendable {
     }
 }
 
-/// The call to whoever leads now.
+/// Maintains the call to the current leader.
 final class LeaderCalls: Sendable {
     private struct Current {
         let call: LeaderCall
@@ -170,7 +170,7 @@ final class LeaderCalls: Sendable {
         return call
     }
 
-    /// Whom the leader at the address hears.
+    /// Asks the leader at `address` which managers it hears from.
     func activeManagers(at address: String) async throws -> Set<RaftID> {
         var options = CallOptions.defaults
         options.timeout = ManagerLimits.healthAnswer
@@ -179,7 +179,7 @@ final class LeaderCalls: Sendable {
         return Set(try await client.ask(NodeCalls.activeManagers, EmptyMessage(), options: options).members)
     }
 
-    /// Somebody else leads: what was sent to the former leader may never be answered.
+    /// Ends the call to a former leader, which may never answer what was sent to it.
     func follow(_ address: String) {
         let old = current.withLock { current -> Current? in
             guard current?.call.address != address else { return nil }

@@ -3,11 +3,11 @@ import ClusterWire
 import Consensus
 import Primitives
 
-/// A transaction on its way to the leader.
+/// A transaction forwarded to the leader.
 struct ForwardedProposal: StructMessage, Hashable {
-    /// Names it in its outcome; unique on the link.
+    /// Identifies the proposal in its outcome; unique on the link.
     var number: UInt64
-    /// With its format version byte, as in the log.
+    /// Encoded as in the log, with the format version byte.
     var transaction: [UInt8]
 
     static let blank = ForwardedProposal(number: 0, transaction: [])
@@ -18,10 +18,10 @@ struct ForwardedProposal: StructMessage, Hashable {
     }
 }
 
-/// What the leader says became of one.
+/// The leader's answer to a forwarded proposal.
 struct ForwardedOutcome: StructMessage {
     enum Result: Choice {
-        /// At this Raft index.
+        /// Applied at this Raft index.
         case applied(LogIndex)
         case notLeader
         case refused(Failure)
@@ -55,20 +55,20 @@ struct ForwardedOutcome: StructMessage {
         try coder.field(1, "number", &number)
         var known: Result? = coder.isReading ? nil : result
         try coder.choice(2...4, &known)
-        // What a later leader says in another way was not done here.
+        // An unknown result from a newer leader is treated as not applied.
         result = known ?? .notLeader
     }
 
     var textBytes: Int { if case .refused(let failure) = result { failure.description.utf8.count } else { 0 } }
 }
 
-/// What managers' links carry: all that waits travels together.
+/// The payload of a frame on a link between managers: a batch of everything that was queued.
 enum LinkContent: ChoiceMessage {
     case messages([Consensus.Message])
     case proposals([ForwardedProposal])
     case outcomes([ForwardedOutcome])
 
-    /// - Throws: ``MessageError`` also for a frame with something else.
+    /// - Throws: ``MessageError``, also for a frame with any other content.
     init(_ frame: LinkFrame) throws(MessageError) { try self.init(serialized: frame.bytes, name: "frame") }
 
     func writeCase(to coder: inout MessageCoder) {

@@ -6,12 +6,12 @@ import ManagerCore
 package import Primitives
 import Synchronization
 
-/// The only voter of a cluster, on a manager's own Raft thread, log and state, without services around it: for measuring.
+/// A single-voter cluster for benchmarks: a manager's Raft thread, log and state, without its services.
 package final class LoneMember: Sendable {
     private let raft = RaftThread()
 
     /// - Parameters:
-    ///   - restored: of the storage, with this voter alone.
+    ///   - restored: the storage's state, with this member as the only voter.
     ///   - tables: the state as of the storage's snapshot. The next snapshot is due after
     ///     ``MemberLimits/entriesBetweenSnapshots``, as if the last one had been empty.
     package init<Storage: RaftStorage & Sendable>(
@@ -23,14 +23,14 @@ package final class LoneMember: Sendable {
             node: node, storage: storage, tables: tables, send: { _ in }, sendSnapshot: { _, _ in }, warn: warn)
     }
 
-    /// Before it takes no writes.
+    /// The member accepts no writes until it leads.
     package func waitUntilLeading(until end: Instant) throws {
         try wait(until: end, "the only voter does not lead") { raft.replica.view.status.role == .leader }
     }
 
-    /// Returns once the transaction is in the log, durably, and applied; `end` is how long that may take.
+    /// Returns once the transaction is durable and applied; `end` is the deadline.
     ///
-    /// - Returns: its index.
+    /// - Returns: the transaction's raft index.
     package func write(_ transaction: Transaction, until end: Instant) throws -> LogIndex {
         let answer = Answer()
         raft.push(

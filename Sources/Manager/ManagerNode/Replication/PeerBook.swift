@@ -1,29 +1,29 @@
 import Consensus
 import Synchronization
 
-/// Where the other members are: what they say of themselves, what the state says, and what a joiner was told.
+/// The other members' addresses, from their announcements, from the state, and from the join.
 ///
-/// A member that comes back with another address cannot write it to the state before the others reach it, so it names its
-/// address on each link that it opens; its certificate proves who it is.
+/// A member that returns with a new address cannot store it before the others reach it, so it announces the address on
+/// each link that it opens. Its certificate proves its identity.
 final class PeerBook: Sendable {
     private struct Announced {
         var address: String
-        /// What the state said then; where it says something newer, that counts.
+        /// The stored address at the time of the announcement. A newer stored address takes precedence.
         var stored: String?
     }
 
     private let told: [RaftID: String]
-    /// How many links of a member are open here, by the address that they named.
+    /// The number of open links from each member, by announced address.
     private let links = Mutex<[RaftID: [String: Int]]>([:])
     private let announced = Mutex<[RaftID: Announced]>([:])
 
-    /// - Parameter told: what a joiner knows before its state does.
+    /// - Parameter told: the addresses that a joiner knows before it has any state.
     init(_ told: [RaftID: String]) {
         self.told = told
     }
 
-    /// A link of the member's begins, by a machine at `address`: false while another machine speaks for the member. A
-    /// manager that has moved has ended its links of before; the copy of a manager finds those of the original.
+    /// Registers a link from the member at `address`. Returns false while the member has links from another address: a
+    /// manager that moved has closed its old links, while a clone finds the original's still open.
     func beginLink(_ id: RaftID, at address: String) -> Bool {
         links.withLock { links in
             guard links[id]?.keys.allSatisfy({ $0 == address }) ?? true else { return false }
@@ -40,18 +40,18 @@ final class PeerBook: Sendable {
         }
     }
 
-    /// Whether the member speaks from another address than this one just now.
+    /// Whether the member has an open link from an address other than `address`.
     func speaks(_ id: RaftID, elsewhereThan address: String) -> Bool {
         links.withLock { $0[id]?.keys.contains { $0 != address } ?? false }
     }
 
-    /// What was announced turned out to be a copy's.
+    /// Drops an announcement that turned out to come from a clone.
     func forget(_ id: RaftID) { announced.withLock { _ = $0.removeValue(forKey: id) } }
 
-    /// The member itself says where it is.
+    /// Records the address that a member announces.
     ///
-    /// - Parameter stored: what the state says.
-    /// - Returns: whether that is news.
+    /// - Parameter stored: the address in the state.
+    /// - Returns: whether the address changed.
     func announce(_ id: RaftID, at address: String, stored: String?) -> Bool {
         announced.withLock { announced in
             let known = announced[id].flatMap { $0.stored == stored || $0.address == stored ? $0.address : nil }
@@ -60,9 +60,9 @@ final class PeerBook: Sendable {
         }
     }
 
-    /// `HOST:PORT`; nil where nobody has said anything.
+    /// `HOST:PORT`; nil if unknown.
     ///
-    /// - Parameter stored: what the state says.
+    /// - Parameter stored: the address in the state.
     func address(of id: RaftID, stored: String?) -> String? {
         let said = announced.withLock { $0[id] }
         if let said, said.stored == stored || said.address == stored { return said.address }

@@ -3,7 +3,7 @@ import Consensus
 import DequeModule
 import Synchronization
 
-/// Messages on their way to one peer. One link after the other takes from it; without one they wait.
+/// Messages queued for one peer. The queue outlives individual links; without a link, messages wait.
 final class PeerOutbox: Sendable {
     private let messages = Mutex<Deque<Consensus.Message>>([])
     let bell = LinkBell()
@@ -19,7 +19,7 @@ final class PeerOutbox: Sendable {
         return isTaken
     }
 
-    /// All that waits, up to the limit of a frame.
+    /// The queued messages, up to the size limit of a frame.
     func next() -> LinkFrame? {
         let taken = messages.withLock { $0.takeFrame(\.entryBytes) }
         return taken.isEmpty ? nil : LinkFrame(LinkContent.messages(taken))
@@ -27,7 +27,7 @@ final class PeerOutbox: Sendable {
 }
 
 extension Consensus.Message {
-    /// Of what its entries hold.
+    /// The total size of the data in the message's entries.
     var entryBytes: Int {
         guard case .append(let append) = payload else { return 0 }
         return append.entries.reduce(0) { $0 + $1.data.count }

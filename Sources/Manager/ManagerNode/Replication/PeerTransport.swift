@@ -6,7 +6,7 @@ import Logging
 import Primitives
 import Synchronization
 
-/// Carries Raft's messages to the other managers: one link for heartbeats, one for everything else, to each.
+/// Sends Raft messages to the other managers, over two links to each: one for heartbeats, one for everything else.
 final class PeerTransport: Sendable {
     private struct Peer {
         let address: String
@@ -24,13 +24,13 @@ final class PeerTransport: Sendable {
     private let addressOf: @Sendable (RaftID) -> String?
     private let report: @Sendable (RaftInput) -> Void
     private let log: Logger
-    /// nil once it is closed.
+    /// Nil once the transport is closed.
     private let peers = Mutex<[RaftID: Peer]?>([:])
 
     /// - Parameters:
-    ///   - announcement: what each link begins with.
+    ///   - announcement: sent at the start of each link.
     ///   - addressOf: `HOST:PORT` of a member as far as it is known.
-    ///   - report: takes what Raft has to know of the network.
+    ///   - report: receives the network events that Raft needs to know about.
     init(
         connections: NodeConnections, log: Logger, announcement: PeerAnnouncement,
         addressOf: @escaping @Sendable (RaftID) -> String?, report: @escaping @Sendable (RaftInput) -> Void
@@ -42,7 +42,7 @@ final class PeerTransport: Sendable {
         self.log = log
     }
 
-    /// Never blocks; what a peer cannot take is dropped, and Raft sends it again.
+    /// Never blocks. Messages that do not fit in a peer's queue are dropped, and Raft resends them.
     func send(_ messages: [Consensus.Message]) {
         for message in messages {
             guard let address = addressOf(message.to) else {
@@ -58,7 +58,7 @@ final class PeerTransport: Sendable {
             }
             if let former {
                 former.end()
-                // Nobody is there any more, or another member, which is found again.
+                // The old address is unused now, or belongs to another member, which is then reconnected.
                 connections.drop(former.address)
             }
             guard let peer else { return }
@@ -91,7 +91,7 @@ final class PeerTransport: Sendable {
         }
     }
 
-    /// A link that says where this member is and nothing else.
+    /// Opens a link only to announce this member's address.
     func introduce(to address: String) async throws {
         let isWelcome = Mutex(false)
         let use = LinkUse(receive: { frame in
@@ -114,7 +114,7 @@ final class PeerTransport: Sendable {
         for peer in all { peer.end() }
     }
 
-    /// Lets go of members that are none any more.
+    /// Closes the links to removed members.
     func end(where isGone: (RaftID) -> Bool) {
         let gone = peers.withLock { peers in
             let gone = (peers ?? [:]).keys.filter(isGone)

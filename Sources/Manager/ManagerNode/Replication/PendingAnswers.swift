@@ -2,7 +2,7 @@ import ManagerCore
 import Primitives
 import Synchronization
 
-/// Those who wait for an answer of the Raft thread, which may hang in the disk: each is told in time.
+/// Callers waiting for the Raft thread. Each gets a timeout even if that thread is blocked on disk I/O.
 final class PendingAnswers: Sendable {
     private struct Waiter {
         let deadline: Instant
@@ -22,12 +22,12 @@ final class PendingAnswers: Sendable {
 
     private let state = Mutex(State())
 
-    /// Waits for what `ask` is answered.
+    /// Calls `ask` and waits for its completion.
     ///
     /// - Parameters:
-    ///   - late: what is thrown when ``failOverdue(at:)`` finds it overdue, and `CancellationError` when the caller is cancelled.
-    ///   - whenLate: gets an answer that comes after that.
-    ///   - ask: gets whom to tell, once.
+    ///   - late: thrown if ``failOverdue(at:)`` finds the call overdue. A cancelled caller gets `CancellationError`.
+    ///   - whenLate: receives an answer that arrives after that.
+    ///   - ask: receives the completion, which must be called once.
     func answer<Value: Sendable>(
         until deadline: Instant, orElse late: Failure, whenLate: @escaping @Sendable (Value) -> Void = { _ in },
         _ ask: (@escaping RaftCompletion<Value>) -> Void
@@ -63,7 +63,7 @@ final class PendingAnswers: Sendable {
         for waiter in overdue { waiter.giveUp(waiter.late) }
     }
 
-    /// Whether it still waited: whoever removes it answers.
+    /// Returns whether the waiter was still pending. The caller that removes a waiter must resume it.
     private func remove(_ number: UInt64) -> Bool {
         state.withLock { $0.waiters.removeValue(forKey: number) != nil }
     }

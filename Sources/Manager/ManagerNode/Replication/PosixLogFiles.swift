@@ -4,16 +4,16 @@ import LinuxSystem
 public import Primitives
 import Synchronization
 
-/// The log's files in a folder of the machine's.
+/// The log's files in a local directory.
 public struct PosixLogFiles: SharedLogFiles {
     private let folder: String
-    /// The file in use, open: the segment that is written to, with one fdatasync a write, or a snapshot that is read.
+    /// The open file: the segment being written, with one fdatasync per write, or a snapshot being read.
     private var open: (name: String, file: OpenFile)?
     private let removals: Removals
     private let spare: SpareFile
     private let ownsSpare: Bool
 
-    /// Closed when the last copy of the handle lets go of it.
+    /// Closed when the last copy of the handle releases it.
     private final class OpenFile: Sendable {
         let descriptor: Int32
 
@@ -24,7 +24,7 @@ public struct PosixLogFiles: SharedLogFiles {
         deinit { Glibc.close(descriptor) }
     }
 
-    /// - Throws: ``Failure`` when the folder cannot be made or is not writable.
+    /// - Throws: ``Failure`` if the directory cannot be created or is not writable.
     public init(folder: String) throws(Failure) {
         self.folder = folder
         removals = Removals()
@@ -33,7 +33,7 @@ public struct PosixLogFiles: SharedLogFiles {
         if mkdir(folder, 0o700) != 0 {
             if errno != EEXIST { throw problem("make the folder", folder) }
         } else {
-            // What is durable in a folder is lost with its name.
+            // Sync the parent: durable files are lost if their directory's own entry is not durable.
             do throws(Errno) {
                 try File.synchronizeFolder(of: folder)
             } catch { throw problem("sync the parent of", folder, error.rawValue) }
@@ -55,7 +55,7 @@ public struct PosixLogFiles: SharedLogFiles {
         if ownsSpare { _ = spare.drop() }
     }
 
-    /// For tests: whether the next segment's room is there.
+    /// For tests: whether the spare file for the next segment is ready.
     var hasSpare: Bool { spare.isFull }
 
     public func path(of name: String) -> String { "\(folder)/\(name)" }
@@ -67,7 +67,7 @@ public struct PosixLogFiles: SharedLogFiles {
         while true {
             errno = 0
             guard let entry = readdir(stream) else {
-                // An end that is none would hide segments.
+                // Mistaking an error for the end of the directory would hide segments.
                 if errno != 0 { throw problem("list", folder) }
                 break
             }
@@ -115,7 +115,7 @@ public struct PosixLogFiles: SharedLogFiles {
         return bytes
     }
 
-    /// One with room is the spare file where that is ready, and has the next one filled behind it.
+    /// A preallocated file is taken from the spare file if that is ready, and a new spare is filled afterwards.
     public mutating func create(_ name: String, bytes: Int) throws(Failure) {
         if bytes > 0, let descriptor = spare.take(bytes, as: path(of: name)) {
             open = (name, OpenFile(descriptor))
@@ -124,7 +124,7 @@ public struct PosixLogFiles: SharedLogFiles {
         let descriptor = try openFile(name, O_RDWR | O_CREAT | O_TRUNC)
         if bytes > 0 {
             var result = posix_fallocate(descriptor, 0, off_t(bytes))
-            // What was removed may not be free yet.
+            // The blocks of removed files may not be freed yet.
             while result == ENOSPC || result == EDQUOT, spare.drop() || removals.wait() {
                 result = posix_fallocate(descriptor, 0, off_t(bytes))
             }
@@ -151,7 +151,8 @@ public struct PosixLogFiles: SharedLogFiles {
             }
             let code = count < 0 ? errno : ENOSPC
             let isFull = code == ENOSPC || code == EDQUOT
-            // A snapshot leaves the next segment its room: without one the manager ends, without the snapshot it tries again.
+            // A snapshot must not take the spare file's space: a missing segment stops the manager, while a failed
+            // snapshot is retried.
             guard code == EINTR || isFull && ownsSpare && spare.drop() else {
                 throw problem("write", path(of: name), code)
             }
@@ -171,10 +172,10 @@ public struct PosixLogFiles: SharedLogFiles {
         if Glibc.rename(path(of: name), path(of: other)) != 0 { throw problem("rename", path(of: name)) }
     }
 
-    /// Its blocks are freed by a thread of its own, as the last to have it open: that takes 25 ms for 100 MB.
+    /// A separate thread closes the last descriptor and so frees the blocks, which takes 25 ms per 100 MB.
     public mutating func remove(_ name: String) throws(Failure) {
         closeOpen(name)
-        // Where it cannot be opened, they are freed here.
+        // If the file cannot be opened, `unlink` frees the blocks on this thread.
         let descriptor = Glibc.open(path(of: name), O_RDONLY | O_CLOEXEC | O_NOFOLLOW)
         let result = unlink(path(of: name))
         let code = errno
@@ -229,7 +230,8 @@ private final class Removals: Sendable {
     private let state = Mutex(State())
     private let hasEnded = ThreadSignal()
 
-    /// Frees the blocks of a removed file, which nobody else has open, on a thread of its own; without one, here.
+    /// Frees a removed file's blocks by closing its last descriptor on a separate thread, or on this one if none can be
+    /// started.
     func close(_ descriptor: Int32) {
         state.withLock { $0.pending += 1 }
         do {
@@ -246,10 +248,10 @@ private final class Removals: Sendable {
         hasEnded.set()
     }
 
-    /// Until all are free, or for as long as ``ManagerLimits/removalWait``. One thread waits at a time.
+    /// Waits until all blocks are freed, for at most ``ManagerLimits/removalWait``. Only one thread may wait at a time.
     ///
-    /// - Returns: whether another try is worth it: a file that was closed a moment ago may be open in a process that is just
-    ///   being started, until that executes its program.
+    /// - Returns: whether a retry is worthwhile. A recently closed file may still be open in a forked process until
+    ///   that calls exec.
     func wait() -> Bool {
         let begun = Clock.now
         let end = begun + ManagerLimits.removalWait

@@ -6,27 +6,27 @@ import LinuxSystem
 import ManagerCore
 import Primitives
 
-/// What the Raft thread is given to do.
+/// An input for the Raft thread.
 enum RaftInput: Sendable {
     case message(Message)
     case propose(Proposal, RaftCompletion<LogIndex>)
-    /// Refused where the membership is not `from` any more.
+    /// Refused if the membership is no longer `from`.
     case changeMembership([MembershipChange], from: Membership, RaftCompletion<LogIndex>)
     case read(RaftCompletion<LogIndex>)
-    /// A snapshot that was received whole: the state that it holds, then the message that announces it. Completed once it is
-    /// durable, or of no use.
+    /// A fully received snapshot: its state and its Raft message. Completed once it is durable or turns out to be
+    /// unneeded.
     case snapshot(ClusterTables, Message, RaftCompletion<Void>)
-    /// Every change behind a state, without a gap.
+    /// Returns the current state and subscribes to every later change, without a gap.
     case watch(@Sendable ([StateChange], Replica.View) -> Void, RaftCompletion<Replica.Watch>)
-    /// All that this member has, also what it does not know to be committed.
+    /// Returns the state and all unapplied entries, including those not known to be committed.
     case holdings(RaftCompletion<RaftHoldings>)
     case snapshotSent(RaftID, succeeded: Bool)
     case unreachable(RaftID)
     case transferLeadership(RaftID)
     case stop
 
-    /// What may be refused when too much waits: somebody is told, or Raft sends it again. Nobody would repeat the rest, of which
-    /// there is little.
+    /// Whether the input may be rejected when the queue is full, because the caller gets an error or Raft resends it.
+    /// The other inputs are rare and would not be retried.
     var mayBeRefused: Bool {
         switch self {
         case .message, .propose, .changeMembership, .read, .snapshot, .holdings, .unreachable: true
@@ -34,7 +34,7 @@ enum RaftInput: Sendable {
         }
     }
 
-    /// Tells whoever waits for it that it will not be done.
+    /// Fails the input's completion, if it has one.
     func fail(_ failure: Failure) {
         switch self {
         case .propose(_, let completion), .changeMembership(_, _, let completion), .read(let completion):
@@ -47,7 +47,7 @@ enum RaftInput: Sendable {
     }
 }
 
-/// A state, and what the log holds behind it.
+/// A state and the log entries that follow it.
 struct RaftHoldings: Sendable {
     var tables: ClusterTables
     var entries: [LogEntry]

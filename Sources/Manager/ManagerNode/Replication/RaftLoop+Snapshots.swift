@@ -5,9 +5,9 @@ import ManagerCore
 import Primitives
 import Telemetry
 
-/// Snapshots are written beside the log by threads of their own; each tick looks whether they have ended.
+/// Snapshots are written on separate threads; each tick checks whether they have finished.
 extension RaftLoop {
-    // MARK: Its own
+    // MARK: Local snapshots
 
     mutating func snapshotIfDue() {
         guard let due = member.dueSnapshot(at: Clock.now) else { return }
@@ -27,7 +27,7 @@ extension RaftLoop {
         try member.onSnapshotEnd(outcome, at: Clock.now, in: &storage, warn: warn)
     }
 
-    // MARK: Received ones
+    // MARK: Received snapshots
 
     mutating func receive(
         _ tables: ClusterTables, _ message: Message, _ completion: @escaping RaftCompletion<Void>
@@ -42,7 +42,7 @@ extension RaftLoop {
         if let outcome = receivedJob?.outcome {
             receivedJob = nil
             try member.onReceived(outcome)
-            // Performed before the next one takes the place of this one.
+            // Perform the directives before another snapshot replaces this one.
             try performAll()
         }
         try member.endReceived(in: &storage, warn: warn)
@@ -51,7 +51,7 @@ extension RaftLoop {
     mutating func install(_ metadata: SnapshotMetadata) throws {
         replica.start(from: try member.tables(of: metadata))
         member.onInstalled(metadata)
-        // Whoever follows changes looks at everything again.
+        // Tells observers to rescan everything.
         publish([StateChange(before: nil, after: nil)])
     }
 }

@@ -3,20 +3,20 @@ public import Consensus
 public import DurableLog
 public import ManagerCore
 
-/// Where a member keeps its log. Used from the Raft thread alone.
+/// A member's log storage. Used only from the Raft thread.
 public protocol RaftStorage: MemberStorage, ~Copyable {
-    /// What writes a snapshot in pieces, durably, beside the log: on another thread, while the log goes on. Called once at
-    /// most; returns how many bytes the snapshot has.
+    /// Returns a closure that durably writes a snapshot to a temporary file, on another thread while the log is in use.
+    /// The closure is called at most once and returns the snapshot's size.
     mutating func snapshotWriter(_ metadata: SnapshotMetadata) -> @Sendable (any Sequence<[UInt8]>) throws -> Int
     /// The last snapshot that was saved.
     mutating func readSnapshot() throws -> (any SnapshotSource)?
-    /// The member has ended: nothing is written any more.
+    /// Call when the member has stopped; nothing is written afterwards.
     mutating func close()
 }
 
-/// A stored snapshot, read piece by piece, also on another thread than Raft's.
+/// A stored snapshot that is read piece by piece, on any thread.
 public protocol SnapshotSource: Sendable {
-    /// The next bytes, nil behind the last.
+    /// The next piece; nil after the last.
     mutating func next() throws -> [UInt8]?
 }
 
@@ -38,7 +38,7 @@ extension SegmentedStorage: RaftStorage where Files: SharedLogFiles {
 }
 
 extension Snapshot {
-    /// What a source holds; without one nothing.
+    /// Loads the state from a source; an empty state if there is none.
     static func load(_ source: consuming (any SnapshotSource)?) throws -> (tables: ClusterTables, bytes: Int) {
         guard var source else { return (ClusterTables(), 0) }
         var loader = Loader()

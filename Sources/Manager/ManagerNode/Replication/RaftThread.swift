@@ -8,20 +8,20 @@ import Telemetry
 
 /// The thread that owns a manager's Raft member, its log and the writing side of its state.
 ///
-/// It blocks on the disk, so it is a thread and not a task; everything else talks to it through its queue.
+/// It blocks on disk I/O, so it is a thread rather than a task. All other code talks to it through its queue.
 final class RaftThread: Sendable {
     private let queue = InputQueue()
     private let isOver = Atomic(false)
-    /// When its last turn began, nanoseconds of ``Clock/now``.
+    /// When the latest loop iteration began, in nanoseconds of ``Clock/now``.
     private let turn = Atomic<UInt64>(.max)
     let replica = Replica()
     let figures = ManagerFigures()
 
-    /// Nothing is written any more.
+    /// Whether the thread has stopped writing for good.
     var hasEnded: Bool { isOver.load(ordering: .acquiring) }
 
-    /// Its last turn has not come to an end for so long that the other managers have another leader: the disk hangs. What is known
-    /// here of who leads is old then.
+    /// Whether the current iteration has taken so long, because the disk hangs, that the other managers have elected a
+    /// new leader. The local leader status is outdated then.
     func isStuck(at now: Instant) -> Bool {
         let turn = Instant(nanoseconds: turn.load(ordering: .relaxed))
         return now > turn && now - turn > MemberLimits.longestTurn && !hasEnded
@@ -32,11 +32,11 @@ final class RaftThread: Sendable {
     func push(_ input: RaftInput) -> Bool { queue.push(input) }
 
     /// - Parameters:
-    ///   - snapshotBytes: the size of the snapshot that the tables are of.
+    ///   - snapshotBytes: the size of the snapshot that the tables were loaded from.
     ///   - send: hands messages to the network; must not block.
     ///   - sendSnapshot: starts a transfer that ends in `snapshotSent`.
-    ///   - schedule: hears, on Raft's thread, how this process's threads are to be scheduled; must not block.
-    ///   - warn: hears, for people, of what did not succeed and is tried again.
+    ///   - schedule: called on the Raft thread with the scheduling policy for this process's threads; must not block.
+    ///   - warn: receives messages for the operator about failures that will be retried.
     func start<Storage: RaftStorage & Sendable>(
         node: RaftNode, storage: Storage, tables: ClusterTables, snapshotBytes: Int = 0,
         send: @escaping @Sendable ([Message]) -> Void,
@@ -60,9 +60,10 @@ final class RaftThread: Sendable {
     }
 }
 
-/// The shell of ``RaftMember``. One turn after the other: take what waits, step the member, perform its directives in order.
+/// The shell of ``RaftMember``. Each iteration takes the queued inputs, steps the member, and performs its directives
+/// in order.
 struct RaftLoop<Storage: RaftStorage> {
-    // Those without `private` are also for RaftLoop+Snapshots.swift.
+    // Members that are not `private` are also used by RaftLoop+Snapshots.swift.
     var member: RaftMember
     var storage: Storage
     let replica: Replica
@@ -72,16 +73,16 @@ struct RaftLoop<Storage: RaftStorage> {
     private let schedule: @Sendable (SchedulingPolicy) -> Void
     let warn: @Sendable (String) -> Void
 
-    /// Taken from the queue, and not looked at yet.
+    /// Inputs taken from the queue and not processed yet.
     private var waiting: ArraySlice<RaftInput> = []
-    /// Its own snapshot that is being written.
+    /// The job that writes a local snapshot.
     var snapshotJob: SnapshotJob?
-    /// One that was received.
+    /// The job that writes a received snapshot.
     var receivedJob: SnapshotJob?
     private var published = KnownPeers()
     private var crowd = WriteCrowd()
     private var nextTick = Clock.now
-    /// Not to be taken before.
+    /// The end of the batching delay for the next proposals.
     private var nextProposals = Clock.now
 
     init(
@@ -103,7 +104,7 @@ struct RaftLoop<Storage: RaftStorage> {
         self.warn = warn
     }
 
-    /// - Parameter onTurn: hears when each turn begins.
+    /// - Parameter onTurn: called at the start of each iteration.
     mutating func run(_ queue: InputQueue, onTurn: (Instant) -> Void) {
         do {
             while true {
@@ -135,11 +136,11 @@ struct RaftLoop<Storage: RaftStorage> {
         }
     }
 
-    /// How long proposals that come after these wait for each other at the most, where there are not as many as usual before:
-    /// to append and to send costs as much as the work of ten proposals, here and on every follower. What makes these count does not
-    /// wait, nor does whoever writes alone.
+    /// The batching delay for the proposals that follow these inputs; it ends early once the usual number is queued.
+    /// One append and send costs as much as ten proposals, here and on every follower. Messages that commit the current
+    /// batch are not delayed, nor is a lone writer.
     ///
-    /// - Returns: nil where nothing was proposed.
+    /// - Returns: nil if there are no proposals among the inputs.
     private func company(of inputs: ArraySlice<RaftInput>) -> Duration? {
         let count = inputs.count { if case .propose = $0 { true } else { false } }
         return count == 0 ? nil : min(ManagerLimits.companyPerProposal * count, ManagerLimits.longestCompany)
@@ -155,7 +156,7 @@ struct RaftLoop<Storage: RaftStorage> {
         case .read(let completion): member.read(at: Clock.now, completion)
         case .snapshot(let tables, let message, let completion): try receive(tables, message, completion)
         case .watch(let observer, let completion):
-            // Between two turns: what is applied has been published.
+            // No directive is in progress here, so everything applied has been published.
             completion(.success(Replica.Watch(tables: replica.tables, number: replica.observe(observer))))
         case .holdings(let completion):
             completion(.success(RaftHoldings(tables: replica.tables, entries: member.node.unappliedEntries)))
@@ -168,15 +169,15 @@ struct RaftLoop<Storage: RaftStorage> {
 
     // MARK: Directives
 
-    /// Until nothing more follows from what was done.
+    /// Performs directives until there are no more.
     mutating func performAll() throws {
         while case let directives = member.ready(), !directives.isEmpty {
             for directive in directives { try perform(directive) }
         }
     }
 
-    /// Until nothing more follows, or there is more to apply than is done at once: messages are taken in between, so that nobody takes this
-    /// member for dead.
+    /// Performs directives until there are no more, or until an apply backlog remains. Messages are handled between
+    /// batches, so that peers do not consider this member dead.
     ///
     /// - Returns: whether there may be more to do.
     private mutating func performSome() throws -> Bool {
@@ -207,7 +208,7 @@ struct RaftLoop<Storage: RaftStorage> {
                 guard let source = try storage.readSnapshot() else { throw Failure(.notFound, "there is none") }
                 sendSnapshot(transfer, source)
             } catch {
-                // Not to be read is no reason to stop: the log can be written.
+                // An unreadable snapshot is not fatal, since the log can still be written.
                 warn("the snapshot for raft id \(transfer.message.to) cannot be read: \(error)")
                 member.onSnapshotSent(to: transfer.message.to, succeeded: false)
             }
@@ -220,7 +221,7 @@ struct RaftLoop<Storage: RaftStorage> {
     private mutating func apply(_ entries: [LogEntry]) throws {
         var committed = try member.commit(entries)
         while !committed.areApplied {
-            // Readers come in between.
+            // The lock is released between slices to let readers in.
             replica.change { committed.apply(changes: ManagerLimits.changesAppliedAtOnce, to: &$0) }
         }
         replica.changeOutcomes { committed.note(in: &$0) }
@@ -242,7 +243,7 @@ struct RaftLoop<Storage: RaftStorage> {
             changes)
     }
 
-    /// Whoever waits is told why, before anything that a disk may hold up; what comes later is not taken.
+    /// Fails all waiting callers before doing anything that may block on the disk, and rejects later inputs.
     private mutating func end(_ failure: Failure, _ queue: InputQueue) {
         let view = replica.view
         replica.update(
@@ -250,7 +251,7 @@ struct RaftLoop<Storage: RaftStorage> {
                 roster: view.roster, index: view.index, format: view.format,
                 status: RaftStatus(role: .follower, term: view.status.term, leader: nil),
                 membership: view.membership, peers: view.peers, failure: failure))
-        // The threads belong to others, too, who go on.
+        // Restore the policy: the threads are shared with the rest of the daemon, which keeps running.
         if crowd.policy != .normal { schedule(.normal) }
         let told = Failure.stopped(failure)
         member.failPending(told, others: told)

@@ -6,12 +6,12 @@ import ManagerCore
 import Primitives
 import Synchronization
 
-/// What readers on this manager see: the state as of what is applied here, and where Raft stands.
+/// The locally applied state and the Raft status, as seen by readers on this manager.
 final class Replica: Sendable {
-    /// Never changes: readers share it, at one count of references a look.
+    /// Immutable and shared by readers, at the cost of one retain per access.
     final class View: Sendable {
         let roster: Roster
-        /// What is applied here.
+        /// The locally applied index.
         let index: LogIndex
         /// ``ClusterTables/format``.
         let format: UInt8
@@ -20,7 +20,7 @@ final class Replica: Sendable {
         let peers: KnownPeers
         /// ``RaftNode/leadsUpToDate``.
         let leadsUpToDate: Bool
-        /// Why Raft stopped for good.
+        /// Why Raft stopped permanently.
         let failure: Failure?
 
         init(
@@ -45,14 +45,14 @@ final class Replica: Sendable {
     private struct State {
         var view = View()
         var waiters = IndexWaiters()
-        /// By their numbers, in order.
+        /// Sorted by number.
         var observers: [(number: UInt64, body: Observer)] = []
         var nextObserver: UInt64 = 0
     }
 
     private let state = Mutex(State())
 
-    /// The state, and the copy of it that those share who look between two changes.
+    /// The state, and a copy that readers share until the next change.
     private struct Applied {
         var tables = ClusterTables()
         var copy: Copy?
@@ -68,9 +68,9 @@ final class Replica: Sendable {
 
     var view: View { state.withLock { $0.view } }
 
-    /// The whole state as it is applied here; it may be newer than a ``view`` that was looked at before.
+    /// The whole locally applied state. It may be newer than a ``view`` read earlier.
     ///
-    /// What a reader holds has to be copied where it changes: those who need the roster alone look at ``view``.
+    /// Holding it forces copy-on-write on later changes; use ``view`` if the roster is enough.
     var tables: ClusterTables {
         applied.withLock { applied in
             let copy = applied.copy ?? Copy(applied.tables)
@@ -79,10 +79,10 @@ final class Replica: Sendable {
         }.tables
     }
 
-    /// At what is applied, without a copy; `body` holds others up.
+    /// Reads the applied state without a copy. `body` runs under the lock.
     func look<Result>(_ body: (ClusterTables) -> Result) -> Result { applied.withLock { body($0.tables) } }
 
-    /// Called by the Raft thread alone; readers of ``tables`` wait. ``update(_:_:)`` follows.
+    /// Called only by the Raft thread, which calls ``update(_:_:)`` afterwards. Readers of ``tables`` block meanwhile.
     func change<Result>(_ body: (inout ClusterTables) -> Result) -> Result {
         applied.withLock { applied in
             applied.copy = nil
@@ -90,21 +90,21 @@ final class Replica: Sendable {
         }
     }
 
-    /// Called by the Raft thread alone, with a state that does not follow from the one before.
+    /// Replaces the whole state. Called only by the Raft thread.
     func start(from tables: ClusterTables) {
         outcomes.withLock { $0 = RecentOutcomes(after: tables.index) }
         var tables = tables
-        // What it was is freed when nobody waits for it.
+        // Swap, so that the old state is freed outside the lock.
         change { swap(&$0, &tables) }
     }
 
-    /// What became of what was applied here; `body` holds the Raft thread up.
+    /// Reads the outcomes of locally applied transactions. `body` blocks the Raft thread.
     func lookAtOutcomes<Result>(_ body: (RecentOutcomes) -> Result) -> Result { outcomes.withLock { body($0) } }
 
-    /// Called by the Raft thread alone, before ``update(_:_:)`` tells that the entries are applied.
+    /// Called only by the Raft thread, before ``update(_:_:)`` publishes that the entries are applied.
     func changeOutcomes(_ body: (inout RecentOutcomes) -> Void) { outcomes.withLock { body(&$0) } }
 
-    /// Called by the Raft thread alone.
+    /// Called only by the Raft thread.
     func update(_ view: View, _ changes: [StateChange] = []) {
         let (ready, observers) = state.withLock { state in
             state.view = view
@@ -122,7 +122,7 @@ final class Replica: Sendable {
 
     /// Returns once this manager has applied `index`.
     ///
-    /// - Throws: ``Failure`` why Raft stopped, or `late` when ``failOverdue(at:)`` finds it overdue.
+    /// - Throws: the ``Failure`` that stopped Raft, or `late` if ``failOverdue(at:)`` finds the wait overdue.
     func waitUntilApplied(_ index: LogIndex, until deadline: Instant, orElse late: Failure) async throws {
         let view = view
         if view.failure == nil, view.index >= index { return }
@@ -143,22 +143,22 @@ final class Replica: Sendable {
         }
     }
 
-    /// The Raft thread may hang in the disk: somebody else tells those who wait for it.
+    /// Fails overdue waiters. Called from outside the Raft thread, which may be blocked on disk I/O.
     func failOverdue(at now: Instant) {
         for waiter in state.withLock({ $0.waiters.takeOverdue(at: now) }) {
             waiter.continuation.resume(throwing: waiter.late)
         }
     }
 
-    /// A state, and who hears of every change behind it.
+    /// A state, and the observer that receives every later change.
     struct Watch: Sendable {
         let tables: ClusterTables
-        /// Of the observer, for ``endObservation(_:)``.
+        /// The observer's number, for ``endObservation(_:)``.
         let number: UInt64
     }
 
-    /// Calls `body` on the Raft thread after every change of state or status, with what changed; it must not block.
-    /// The returned number ends it.
+    /// Calls `body` on the Raft thread after every change of state or status; it must not block. Pass the returned
+    /// number to ``endObservation(_:)`` to unsubscribe.
     func observe(_ body: @escaping @Sendable ([StateChange], View) -> Void) -> UInt64 {
         state.withLock { state in
             state.nextObserver += 1
@@ -172,7 +172,7 @@ final class Replica: Sendable {
     }
 }
 
-/// Who waits for what index: those that are due come out without a look at the others.
+/// Waiters ordered by index, so that those that are due are found without scanning the rest.
 private struct IndexWaiters {
     struct Waiter {
         let continuation: CheckedContinuation<Void, any Error>
@@ -207,7 +207,7 @@ private struct IndexWaiters {
         due.insert(Due(index: index, key: key))
     }
 
-    /// Its place in the heap stays until its index comes.
+    /// The waiter's heap entry stays until its index is applied.
     mutating func remove(_ key: UInt64) -> Waiter? { waiters.removeValue(forKey: key) }
 
     mutating func takeOverdue(at now: Instant) -> [Waiter] {

@@ -5,12 +5,12 @@ import ManagerCore
 import Primitives
 import Synchronization
 
-/// A snapshot of the state that a thread of its own encodes and writes, while the Raft thread goes on.
+/// Encodes and writes a snapshot on a separate thread while the Raft thread continues.
 ///
-/// It rests again and again: a thread that computes at a stretch was seen to keep its processor for 40 ms from those that wait
-/// for it (Linux 6.18, CONFIG_PREEMPT_NONE), and a write waits several times.
+/// The thread pauses regularly: a busy thread was measured to keep waiting threads off its CPU for 40 ms (Linux 6.18,
+/// CONFIG_PREEMPT_NONE), and each write needs the CPU several times.
 final class SnapshotJob: Sendable {
-    /// Its bytes, once it is durable.
+    /// The snapshot's size once it is durable, or the error.
     private let result = Mutex<Result<Int, any Error>?>(nil)
     private let isGivenUp = Atomic(false)
     private let wake = ThreadSignal()
@@ -18,7 +18,7 @@ final class SnapshotJob: Sendable {
 
     var outcome: Result<Int, any Error>? { result.withLock { $0 } }
 
-    /// Gives it up, and returns once it writes no more: the folder may be another member's next.
+    /// Cancels the job and waits until it has stopped writing, since another member may use the directory next.
     func end() {
         isGivenUp.store(true, ordering: .relaxed)
         wake.set()
@@ -32,7 +32,7 @@ final class SnapshotJob: Sendable {
         let job = SnapshotJob()
         do {
             try SystemThread.start(name: "snapshot") {
-                // What is given up is never adopted.
+                // A cancelled snapshot is incomplete, but is never adopted.
                 let pieces = Snapshot.pieces(tables, metadata).lazy.prefix { _ in
                     job.wake.wait(until: Clock.now + ManagerLimits.snapshotRest)
                     return !job.isGivenUp.load(ordering: .relaxed)

@@ -3,10 +3,10 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// The file that the next segment of a log will be, filled with zeros before it is needed.
+/// The file for the log's next segment, filled with zeros in advance.
 ///
-/// What is written into room that is only reserved has its extents marked as written with the next sync: one more write to
-/// the disk, and one more wait for it (ext4_ext_convert_to_initialized; 0.30 ms in place of 0.18 for 16 KiB).
+/// After a write into space that is only preallocated, the next sync must mark its extents as written. That costs
+/// another disk write and wait (ext4_ext_convert_to_initialized; 0.30 ms instead of 0.18 ms for 16 KiB).
 final class SpareFile: Sendable {
     private enum State {
         case none
@@ -18,7 +18,7 @@ final class SpareFile: Sendable {
     private let state = Mutex(State.none)
     private let hasEnded = ThreadSignal()
 
-    /// - Parameter path: what is left there by a process that ended is removed when the log is opened.
+    /// - Parameter path: a file left there by a previous process is removed when the log is opened.
     init(path: String) {
         self.path = path
     }
@@ -27,8 +27,8 @@ final class SpareFile: Sendable {
 
     var isFull: Bool { state.withLock { if case .full = $0 { true } else { false } } }
 
-    /// Fills one on a thread of its own. Where that does not succeed there is none, and whoever needs room reserves it: the disk
-    /// may be full, and that is said then.
+    /// Fills the spare file on a separate thread. If that fails there is no spare; the next segment is then
+    /// preallocated directly, which reports a full disk.
     func fill(_ bytes: Int) {
         let isFree = state.withLock { state in
             guard case .none = state else { return false }
@@ -36,7 +36,7 @@ final class SpareFile: Sendable {
             return true
         }
         guard isFree else { return }
-        // Named here and not on the thread: whoever removes the folder finds it.
+        // Create the file here rather than on the thread, so that a removal of the directory finds it.
         let descriptor = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0o600)
         guard descriptor >= 0 else { return state.withLock { $0 = .none } }
         do {
@@ -53,7 +53,7 @@ final class SpareFile: Sendable {
         while done < bytes {
             let count = pwrite(descriptor, zeros, min(zeros.count, bytes - done), off_t(done))
             if count < 0 && errno == EINTR { continue }
-            // All at once at the end would keep the disk from the log for as long.
+            // A single large sync at the end would block the log's writes for its whole duration.
             guard count > 0, fdatasync(descriptor) == 0 else { return false }
             done += count
         }
@@ -69,15 +69,15 @@ final class SpareFile: Sendable {
         hasEnded.set()
     }
 
-    /// Gives its room back, for what the disk has no other room for.
+    /// Deletes the spare file to free its space when the disk is full.
     ///
-    /// - Returns: whether there is more room than before: there was one, or it was being filled and has found no room itself.
+    /// - Returns: whether space was freed: a spare file existed, or was being filled and ran out of space itself.
     func drop() -> Bool {
         let deadline = Clock.now + ManagerLimits.removalWait
         var wasFilling = false
         while state.withLock({ if case .filling = $0 { true } else { false } }), Clock.now < deadline {
             wasFilling = true
-            // Not for long: another thread may have taken the signal.
+            // Wait only briefly, since another thread may have consumed the signal.
             hasEnded.wait(until: min(deadline, Clock.now + ManagerLimits.closedElsewhereLook))
         }
         return state.withLock { state in
@@ -89,9 +89,9 @@ final class SpareFile: Sendable {
         }
     }
 
-    /// Gives it another name; it is the caller's then.
+    /// Renames the spare file and returns its descriptor, which the caller then owns.
     ///
-    /// - Returns: nil where there is none of that size.
+    /// - Returns: nil if no spare file of that size is ready.
     func take(_ bytes: Int, as name: String) -> Int32? {
         state.withLock { state in
             guard case .full(let descriptor, bytes) = state else { return nil }

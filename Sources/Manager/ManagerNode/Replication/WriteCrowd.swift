@@ -1,30 +1,30 @@
 import LinuxSystem
 
-/// How many writes are under way at once, and so how this manager's threads are best scheduled.
+/// Tracks the number of concurrent writes and derives the scheduling policy for this manager's threads.
 ///
-/// Threads that wake each other for every write of many spend more on that than on the writes. Where writes are few, whoever
-/// waits for a processor behind others is late for nothing.
+/// With many writes, threads that wake each other for every write spend more time on that than on the writes. With few
+/// writes, waiting for the CPU behind other threads only adds latency.
 struct WriteCrowd {
     private(set) var policy = SchedulingPolicy.normal
-    /// The most writes that were under way at once since the look before the last.
+    /// The peak of concurrent writes in the current interval and in the previous one.
     private var most = 0
     private var mostBefore = 0
     private var writes = 0
     private var batches = 0
 
-    /// - Parameter underWay: writes at the time of a batch of entries.
+    /// - Parameter underWay: the writes in flight when the batch is persisted.
     mutating func onBatch(underWay: Int) {
         writes += underWay
         most = max(most, underWay)
         batches += 1
     }
 
-    /// Of those who write how many go into one batch: half, so that the others' is being written meanwhile.
+    /// The target batch size: half of the writers, so that the other half's batch is written in the meantime.
     var company: Int { (max(most, mostBefore) + 1) / 2 }
 
-    /// Looks at the batches since the last look.
+    /// Evaluates the batches since the last call.
     ///
-    /// - Returns: the policy where it changes.
+    /// - Returns: the new policy; nil if it is unchanged.
     mutating func look() -> SchedulingPolicy? {
         defer { (writes, batches, most, mostBefore) = (0, 0, 0, most) }
         let limit = policy == .batch ? ManagerLimits.smallestCrowd / 2 : ManagerLimits.smallestCrowd

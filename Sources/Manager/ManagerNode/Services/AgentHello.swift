@@ -7,18 +7,19 @@ import GRPCCore
 import Primitives
 import X509
 
-/// What an agent says when its session begins.
+/// An agent's registration at the start of its session.
 ///
-/// A class: the compiler (6.3.1) breaks the stack where a struct of that many fields is an argument of an async function.
+/// A class, because the compiler (6.3.1) corrupts the stack if a struct with this many fields is passed to an async
+/// function.
 final class AgentHello: Sendable {
     let node: NodeID
     let marks: SessionMarks
     let description: NodeDescription
-    /// The agent's host as the connection shows it.
+    /// The agent's host, as seen on the connection.
     let address: String
-    /// Whether it answers assignments that want it.
+    /// Whether the agent acknowledges assignment messages on request.
     let answers: Bool
-    /// The largest packet that leaves the machine whole for other nodes, bytes; 0: not known.
+    /// The machine's MTU towards other nodes in bytes; 0 if unknown.
     let underlay: UInt32
 
     init(
@@ -34,9 +35,10 @@ final class AgentHello: Sendable {
     }
 
     /// - Parameters:
-    ///   - message: the first one of the session.
-    ///   - certificate: what the connection has proven: the description's key is of it, not what the node says.
-    /// - Throws: `RPCError` for another message than a registration.
+    ///   - message: the first message of the session.
+    ///   - certificate: the certificate verified on the connection. The description's key digest comes from it, not
+    ///     from the node.
+    /// - Throws: `RPCError` if the message is not a registration.
     convenience init(
         _ message: AgentMessage, node: NodeID, address: String, _ certificate: Certificate?
     ) throws {

@@ -7,7 +7,8 @@ import ClusterWire
 import GRPCCore
 import Primitives
 
-/// Nodes that leave, have plain containers in the cluster's networks, or lack an image; managers that ask whom the leader hears.
+/// Handles nodes' requests to leave, to attach plain containers and to locate images, and managers' queries for the
+/// reachable managers.
 struct ControlService: RegistrableRPCService {
     let slot: ManagerSlot
 

@@ -6,7 +6,7 @@ import ClusterWire
 import GRPCCore
 import Primitives
 
-/// The agents' sessions: assignments down, statuses and heartbeats up.
+/// The agents' sessions: sends assignments, receives statuses and heartbeats.
 struct DispatcherService: RegistrableRPCService {
     let slot: ManagerSlot
 
@@ -28,7 +28,8 @@ struct DispatcherService: RegistrableRPCService {
 
 /// One agent's session.
 ///
-/// A class: the compiler (6.3.1) breaks the stack of an async function whose closures take as many values with them.
+/// A class, because the compiler (6.3.1) corrupts the stack of an async function whose closures capture this many
+/// values.
 private final class AgentSession: Sendable {
     private let node: NodeID
     private let manager: Manager
@@ -77,7 +78,7 @@ private final class AgentSession: Sendable {
     private func hear() async throws {
         var id: SessionID?
         do {
-            // A request can be iterated once only: the registration is its first message.
+            // The request can be iterated only once, so the registration is handled in this loop as its first message.
             for try await message in request {
                 if let id {
                     try await take(message, id)
@@ -94,7 +95,7 @@ private final class AgentSession: Sendable {
         if let id { await leader.disconnect(id) }
     }
 
-    /// - Returns: nil for a node that is kept out, and has been told why.
+    /// - Returns: nil if the node was rejected and has been sent the reason.
     private func register(_ message: AgentMessage) async throws -> SessionID? {
         if let lineage = message.lineage, manager.parts(from: lineage) {
             try await response.write(.parted(from: manager.settings.address))
@@ -119,7 +120,7 @@ private final class AgentSession: Sendable {
         case .heartbeat(let heartbeat):
             await leader.heartbeat(id, heartbeat.usage)
             if let volumes = heartbeat.volumes { await leader.volumes(id, volumes) }
-            // One that finds no room waits behind messages that say the same.
+            // It may be dropped if the buffer is full; the queued messages also show that the leader is alive.
             toAgent.yield(.heartbeatAnswer)
         case .statuses(let reports): await leader.statuses(id, reports.map { (task: $0.task, status: $0.status) })
         case .answer(let sequence): await leader.answer(id, sequence: sequence)
@@ -141,7 +142,7 @@ extension IfKnown<ManagerMessage> {
     fileprivate static var heartbeatAnswer: Self { Self(.heartbeatAnswer) }
     fileprivate static func end(_ end: SessionEnd) -> Self { Self(.end(end)) }
 
-    /// To a manager whose state goes on from another beginning.
+    /// Rejects a manager whose state has a different lineage.
     fileprivate static func parted(from address: String) -> Self {
         .keptOut(
             "the manager at \(address) leads another state of this swarm, since `recover` or `restore` made two of one, and this "
@@ -149,14 +150,14 @@ extension IfKnown<ManagerMessage> {
                 + "this one is, do so there")
     }
 
-    /// To a node that keeps what it has, shows why, and asks again.
+    /// Rejects a node, which keeps its state, displays the reason and retries.
     fileprivate static func keptOut(_ reason: String) -> Self {
         .end(SessionEnd(message: reason, isParted: true))
     }
 }
 
 extension SessionMarks {
-    /// As an agent shows them; more than it may have are not looked at.
+    /// The marks that an agent presents, truncated to the limits.
     init(shown own: [UInt8], earlier: [[UInt8]]) {
         self.init(
             own: Array(own.prefix(ManagerLimits.markBytes)),

@@ -10,8 +10,8 @@ import Logging
 import Primitives
 import X509
 
-/// Admits machines that hold a join token, and renews the certificates of members; those that come back with a token after
-/// theirs ran out, too.
+/// Admits machines that have a join token and renews members' certificates, including expired ones if the member
+/// presents a token.
 struct IdentityService: RegistrableRPCService {
     let slot: ManagerSlot
 
@@ -22,7 +22,7 @@ struct IdentityService: RegistrableRPCService {
 
     private func join(_ request: AdmissionRequest, _ caller: Caller) async throws -> AdmissionAnswer {
         let manager = try slot.require()
-        // Only a leader that has applied all of the terms before knows who is a member, and as what.
+        // Only a leader that has applied all earlier terms knows the current members and their roles.
         guard manager.leader != nil else { return .notLeader(leader: manager.leaderAddress ?? "") }
         if let peer = caller.peer { return .admission(try await readmit(peer, request, caller, manager)) }
         return .admission(try await admit(request, caller, manager))
@@ -38,7 +38,7 @@ struct IdentityService: RegistrableRPCService {
             throw Failure(
                 .failedPrecondition, "the node is a manager of another state of this cluster, and keeps its own")
         }
-        // A change of role, or of the member that it is, is never made to wait.
+        // Renewals that change the role or the raft id are never rate-limited.
         let isSame = node.spec.role == peer.role && (node.spec.role == .worker || node.manager != nil)
         if isSame, !slot.renewals.take(at: Clock.now) {
             throw Failure(.unavailable, "many nodes renew their certificates at this moment")
@@ -75,7 +75,7 @@ struct IdentityService: RegistrableRPCService {
         if manager.replica.look({ $0.format >= StoredFeature.nodeKey.format }) {
             description?.certificate?.keyDigest = digest
         }
-        // Its first session tells them, where the cluster may store them.
+        // The node's first session reports them, if the cluster can store them.
         description?.resources.generic = []
         let node = Node(
             id: id, spec: NodeSpec(labels: request.labels, role: role, availability: request.availability),
@@ -93,8 +93,8 @@ struct IdentityService: RegistrableRPCService {
         return admission
     }
 
-    /// The same node again, whether its certificate has run out or not, as what the state says that it is. Its token shows
-    /// that somebody wants this.
+    /// Readmits an existing node with its stored role, whether or not its certificate has expired. The token shows that
+    /// an operator wants this.
     private func readmit(
         _ peer: PeerIdentity, _ request: AdmissionRequest, _ caller: Caller, _ manager: Manager
     ) async throws -> Admission {
@@ -129,12 +129,12 @@ struct IdentityService: RegistrableRPCService {
         manager.log.notice("node \(node.id) comes back with a join token\(loss)")
     }
 
-    /// A certificate for the role that the state says, never for what the node asks.
+    /// Issues a certificate for the stored role, never for a role that the node requests.
     private func renewed(
         _ known: Node, _ key: Certificate.PublicKey, _ address: String, _ manager: Manager
     ) async throws -> Admission {
-        // A leader that was deposed and does not know it could name a member that Raft goes on without. The node would begin
-        // with an empty log under that id, and vote a second time for a leader of before.
+        // Read linearizably: a deposed leader could return a raft id that was removed. The node would start with an
+        // empty log under that id and vote a second time, for a former leader.
         let tables = try await manager.freshTables()
         guard let cluster = tables.cluster, let node = tables.nodes[known.id] else {
             throw Failure(.unavailable, "node \(known.id) has just been changed: ask again")
@@ -152,7 +152,7 @@ struct IdentityService: RegistrableRPCService {
         return IdentityService.admission(certificate, raftID, cluster, manager)
     }
 
-    /// The manager's raft id: the one that it has, or a new one.
+    /// The manager's existing raft id, or a new one.
     private func member(for node: Node, _ address: String, _ manager: Manager) async throws -> RaftID {
         if let known = node.manager?.raftID { return known }
         var random = SystemRandomNumberGenerator()

@@ -8,7 +8,7 @@ import GRPCCore
 import ManagerCore
 import Primitives
 
-/// What other managers' links lead to: this node's Raft member, and what they have to propose while it leads.
+/// Handles links from other managers: their Raft messages and, on the leader, their forwarded proposals.
 struct ManagerLinks: LinkService {
     let slot: ManagerSlot
 
@@ -55,10 +55,11 @@ struct ManagerLinks: LinkService {
             })
     }
 
-    /// What a node hears that may have nothing written.
+    /// The answer for a node that is not allowed to write; nil if it is allowed.
     static func refusal(of node: NodeID, _ view: Replica.View) -> ForwardedOutcome.Result? {
         if view.roster.nodes[node]?.manager != nil { return nil }
-        // Behind a restart this manager may not know the others yet: who is sent away for good would tell a client so.
+        // After a restart this manager may not know the others yet, and a permanent refusal would be passed on to a
+        // client.
         return view.leadsUpToDate ? .refused(noManager) : .notLeader
     }
 
@@ -69,7 +70,7 @@ struct ManagerLinks: LinkService {
 }
 
 extension Manager {
-    /// Proposes for another manager; what becomes of it goes to its outbox.
+    /// Proposes on behalf of another manager and queues the outcome in its outbox.
     fileprivate func take(_ proposal: ForwardedProposal, _ outbox: OutcomeOutbox) {
         let number = proposal.number
         guard isLeader else { return outbox.push(number, .notLeader) }
@@ -79,7 +80,7 @@ extension Manager {
                 switch result {
                 case .success(let index): outbox.push(number, .applied(index))
                 case .failure(let failure):
-                    // Where this manager has stopped, another one may know what became of it.
+                    // If this manager has stopped, report `unknown`: another manager may know the outcome.
                     let told = self.failure == nil ? failure : Failure(.unknown, failure.description)
                     outbox.push(number, .refused(told))
                 }

@@ -1,7 +1,7 @@
 import ClusterWire
 import Synchronization
 
-/// What became of a follower's proposals, on its way back: what is known when the connection is free travels together.
+/// Outcomes queued for a follower's proposals. Those queued while the connection is busy are sent as one batch.
 final class OutcomeOutbox: Sendable {
     private let outcomes = Mutex<[ForwardedOutcome]>([])
     private let bell: LinkBell
@@ -15,7 +15,7 @@ final class OutcomeOutbox: Sendable {
         bell.ring()
     }
 
-    /// All that waits, up to the limit of a frame.
+    /// The queued outcomes, up to the size limit of a frame.
     func next() -> LinkFrame? {
         let taken = outcomes.withLock { $0.takeFrame(\.textBytes) }
         return taken.isEmpty ? nil : LinkFrame(LinkContent.outcomes(taken))

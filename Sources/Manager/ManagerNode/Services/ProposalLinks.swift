@@ -3,9 +3,10 @@ import Consensus
 import Primitives
 import Synchronization
 
-/// The links by which other managers propose: of each manager the newest one counts, and only in the term in which it began.
+/// Tracks the links on which other managers propose. Only each manager's newest link is valid, and only in the term in
+/// which it was opened.
 ///
-/// A connection may deliver late what its sender has given up since, has said again by another link, and has seen undone.
+/// An old connection may deliver a proposal late, after its sender has retried it on another link and seen it undone.
 final class ProposalLinks: Sendable {
     struct Link: Hashable, Sendable {
         fileprivate let node: NodeID

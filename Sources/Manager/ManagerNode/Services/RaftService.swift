@@ -8,7 +8,7 @@ import GRPCCore
 import ManagerCore
 import Primitives
 
-/// Takes snapshots of other managers.
+/// Receives snapshots from other managers.
 struct RaftService: RegistrableRPCService {
     let slot: ManagerSlot
 
@@ -31,13 +31,13 @@ struct RaftService: RegistrableRPCService {
                 }
                 try loader.append(data)
             case .message(let message):
-                // Whole and readable before Raft hears of it.
+                // Verify that the snapshot is complete and decodable before Raft sees it.
                 let tables = try loader.finish()
                 try manager.require(message, from: sender)
                 guard case .installSnapshot(let metadata) = message.payload, metadata.index == tables.index else {
                     throw RPCError(code: .invalidArgument, message: "a snapshot of another index than its message's")
                 }
-                // The sender goes on behind it once this has returned.
+                // Once this returns, the sender continues with the entries after the snapshot.
                 try await manager.install(tables, message)
                 return
             }
@@ -54,10 +54,11 @@ extension Manager {
     }
 }
 
-/// Which messages are taken: those for this member, from the node whose raft id they name. Addresses may have changed hands.
+/// Accepts only messages addressed to this member and sent by the node that owns their raft id. An address may have
+/// passed to another node.
 ///
-/// A node that is no manager any more still has its certificate: what counts is the state. A member that this manager has
-/// not heard of may be newer than its state.
+/// A demoted manager still has its certificate, so the state decides. An unknown member may be newer than this
+/// manager's state.
 struct PeerRule {
     var own: RaftID
     var membership: Membership

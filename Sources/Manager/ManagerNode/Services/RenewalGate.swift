@@ -1,7 +1,7 @@
 import Primitives
 import Synchronization
 
-/// Lets renewals through at a bounded rate: after a new root every node asks for one at once.
+/// Rate-limits certificate renewals: after a root rotation, all nodes request one at once.
 final class RenewalGate: Sendable {
     private struct State {
         var tokens = Double(ManagerLimits.renewalsAtOnce)
@@ -10,7 +10,7 @@ final class RenewalGate: Sendable {
 
     private let state = Mutex(State())
 
-    /// Whether one more may be made now; who may not asks again in a moment.
+    /// Whether a renewal is allowed now. A rejected node retries shortly.
     func take(at now: Instant) -> Bool {
         state.withLock { state in
             if let last = state.lastTake, now > last {
