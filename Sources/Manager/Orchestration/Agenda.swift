@@ -1,12 +1,12 @@
 import Primitives
 
-/// The keys that a loop must look at: those that changed, those that it proposed something for (the proposal may have
-/// been refused), and those whose time has come.
+/// The keys that a loop must check: those that changed, those it proposed something for (the proposal may have been
+/// refused), and those whose timer is due.
 struct Agenda<Key: Hashable & Comparable & Sendable>: Sendable {
     private var again: Set<Key> = []
     private var wakes: [Key: Timestamp] = [:]
 
-    /// The keys to look at now, ordered; they are off the agenda until noted again.
+    /// Removes and returns the keys to check now, sorted.
     mutating func take(_ touched: Set<Key>, now: Timestamp) -> [Key] {
         var due = touched.union(again)
         again = []

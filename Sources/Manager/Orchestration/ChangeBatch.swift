@@ -2,16 +2,16 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Collects changes and packs them into transactions: what is added together stays together.
+/// Collects changes and packs them into transactions. Changes added together stay in one transaction.
 ///
-/// A round changes an object once: a second change would be based on a version that the first one ended.
+/// A round changes each object at most once, since a second change would be based on a stale version.
 struct ChangeBatch {
     private var units: [[Change]] = []
     private var changed: Set<ObjectKey> = []
     private(set) var count = 0
 
     var isEmpty: Bool { units.isEmpty }
-    /// The round has enough; what is left waits for the next.
+    /// Whether the round has reached its limit; remaining work waits for the next.
     var isFull: Bool { count >= OrchestrationLimits.changesPerRound }
 
     mutating func add(_ unit: Change...) { add(unit) }

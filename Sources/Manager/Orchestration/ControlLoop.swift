@@ -2,39 +2,40 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// One concern of the leader, as a function of the replicated state: what it does next follows from the tables and
-/// `now`, so a new leader goes on where the old one stopped.
+/// One concern of the leader, as a function of the replicated state. Its next step follows from the tables and `now`,
+/// so a new leader continues where the old one stopped.
 ///
-/// A loop keeps nothing but caches between runs. Each field of the store has one writing loop:
+/// A loop keeps only caches between runs. Each field of the store is written by one loop:
 ///
 /// | field | loop |
 /// | --- | --- |
-/// | of jobs: what Replicas, Restarts and Updates write of other services; `Service.job`; `taskVersion` of a scheduled run | Jobs |
-/// | `Service.autoscale`, and `replicas` in the spec of services that have it | Autoscaling |
-/// | a task in a slot without an active one; `desiredState` of surplus slots; `Service.homes` | Replicas |
-/// | a task's successor in its slot after it ended; `ready` to `running` | Restarts |
-/// | a task's successor in its slot for a newer spec; `Service.update`, and `spec` in an automatic rollback | Updates |
+/// | for jobs: the fields of Replicas, Restarts and Updates; `Service.job`; a scheduled run's `taskVersion` | Jobs |
+/// | `Service.autoscale`; `replicas` in the spec of autoscaled services | Autoscaling |
+/// | a new task in a slot without an active one; `desiredState` of surplus slots; `Service.homes` | Replicas |
+/// | the successor of a task that ended; `desiredState` from `ready` to `running` | Restarts |
+/// | the successor of an outdated task; `Service.update`; `spec` in an automatic rollback | Updates |
 /// | `desiredState` shutdown of tasks whose node is lost, drained or unfit; `status` orphaned | Nodes |
-/// | a task's successor in its slot while it still serves on a drained node | Nodes |
-/// | a task's successor in its slot on a node where it is better off; `Service.rebalance` | Rebalance |
-/// | `nodeID`, `status` from pending to assigned | Scheduling |
-/// | `status` pending of a new task that needs nothing of Allocation | its maker |
-/// | `status` from new to pending, addresses, `Service.ports`, `Network.allocation`; removed networks go | Allocation |
-/// | `desiredState` remove of tasks without service; every deletion of a task | Reaping |
+/// | the successor of a task that still serves on a drained node | Nodes |
+/// | the successor of a task that is moved to a better node; `Service.rebalance` | Rebalance |
+/// | `nodeID`; `status` from pending to assigned | Scheduling |
+/// | `status` pending of a new task that needs no allocation | the loop that creates it |
+/// | `status` from new to pending; addresses; `Service.ports`; `Network.allocation` | Allocation |
+/// | the deletion of networks that are marked as removed | Allocation |
+/// | `desiredState` remove of tasks without a service; every task deletion | Reaping |
 ///
-/// Who makes a successor also writes the predecessor in the same transaction, whose version is checked: two loops can
-/// never both fill one slot.
+/// A successor is a new task in the same slot. A loop that creates one also writes the predecessor in the same
+/// transaction. Its version is checked, so two loops can never both fill one slot.
 public protocol ControlLoop: Sendable {
-    /// Looks at what changed, or at everything when `changes` is nil (the first run of a term).
+    /// Processes the changes, or rescans everything if `changes` is nil (the first run of a term).
     ///
-    /// The shell has one round of a loop's transactions in flight at most, and calls again, with all changes since,
-    /// on the state in which they were applied or refused, and at `wakeAt` at the latest.
+    /// The shell keeps at most one round of a loop's transactions in flight. Once they are applied or refused, it calls
+    /// again with the resulting state and all changes since, at `wakeAt` at the latest.
     mutating func run(
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput
 }
 
-/// What a loop asks for. Transactions are independent: one that is refused does not hold up the others.
+/// The result of a loop's run. Its transactions are independent: a refused one does not block the others.
 public struct LoopOutput: Hashable, Sendable {
     public var transactions: [Transaction]
     /// Run again by then even if nothing changes.
@@ -52,7 +53,7 @@ public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
 
     /// A fresh loop for a term of leadership.
     ///
-    /// - Parameter zones: for jobs with a schedule.
+    /// - Parameter zones: time zones for scheduled jobs.
     public func makeLoop(
         hostRoutes: [IPv4Network], mtu: UInt16, zones: @escaping TimeZones = { _ in .utc }
     ) -> any ControlLoop {

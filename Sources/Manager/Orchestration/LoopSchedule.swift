@@ -2,16 +2,16 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// A leader's control loops: which one is due, what of the state it has not seen, and when one rests whose transactions are
-/// refused.
+/// Schedules a leader's control loops: tracks which are due, the changes each has not seen, and their backoff after
+/// refusals.
 ///
-/// A pass looks at each loop once, in the order of ``ControlLoopKind``. What a loop writes has its outcome before anything
-/// else is run: on a state without it, the work would be done twice.
+/// A pass visits each loop once, in the order of ``ControlLoopKind``. A loop's transactions must have an outcome before
+/// anything else runs, since a state without them would cause the work to be done twice.
 public struct LoopSchedule: Sendable {
-    /// What a loop wants written.
+    /// The transactions that a loop wants written.
     public struct Work: Sendable {
         public let kind: ControlLoopKind
-        /// One at least, independent of each other.
+        /// At least one; they are independent of each other.
         public let transactions: [Transaction]
         fileprivate let index: Int
     }
@@ -19,10 +19,10 @@ public struct LoopSchedule: Sendable {
     private struct Entry: Sendable {
         let kind: ControlLoopKind
         var loop: any ControlLoop
-        /// nil: look at everything.
+        /// Changes that the loop has not seen; nil if it must rescan everything.
         var pending: [StateChange]?
         var wakeAt: Timestamp?
-        /// Runs in a row with a refused transaction, and with refused ones alone: those make it rest.
+        /// Consecutive runs with any refused transaction, and with only refused ones. The latter cause a backoff.
         var refusals = 0
         var hopelessRuns = 0
         var restsUntil = Instant(nanoseconds: 0)
@@ -35,15 +35,15 @@ public struct LoopSchedule: Sendable {
     }
 
     private var entries: [Entry]
-    /// The loop that this pass looks at next.
+    /// The index of the next loop in this pass.
     private var next: Int
     private var lastNow = Timestamp.zero
-    /// Transactions of a loop have no outcome yet.
+    /// Whether a loop's transactions are in flight.
     public private(set) var isUnderWay = false
 
-    /// Fresh loops, for a term of leadership: each looks at everything first.
+    /// Creates the loops for a term of leadership; each starts with a full scan.
     ///
-    /// - Parameter zones: for jobs with a schedule.
+    /// - Parameter zones: time zones for scheduled jobs.
     public init(hostRoutes: [IPv4Network], mtu: UInt16, zones: @escaping TimeZones = { _ in .utc }) {
         entries = ControlLoopKind.allCases.map {
             Entry(kind: $0, loop: $0.makeLoop(hostRoutes: hostRoutes, mtu: mtu, zones: zones), pending: nil)
@@ -51,21 +51,21 @@ public struct LoopSchedule: Sendable {
         next = entries.count
     }
 
-    /// Networks that are made from now on get this MTU, where their users ask for none; with nil they wait for one.
+    /// Sets the MTU of new networks that do not specify one. While it is nil, they wait.
     public mutating func give(mtu: UInt16?) {
         for index in entries.indices {
             guard var loop = entries[index].loop as? AllocationLoop, loop.mtu != mtu else { continue }
-            // Some may have waited.
+            // Rescan, since networks may have been waiting.
             if loop.mtu == nil { entries[index].pending = nil }
             loop.mtu = mtu
             entries[index].loop = loop
         }
     }
 
-    /// What tasks use, for services whose number of replicas follows from it.
+    /// Passes task resource usage to the autoscaling loop.
     ///
     /// - Parameters:
-    ///   - usage: by the nodes that have said something new.
+    ///   - usage: the new reports, by node.
     ///   - now: wall time.
     public mutating func take(_ usage: [NodeID: [TaskUsage]], at now: Timestamp) {
         if usage.isEmpty { return }
@@ -76,28 +76,28 @@ public struct LoopSchedule: Sendable {
         }
     }
 
-    /// - Parameter changes: since the last call; nil: too many to tell.
+    /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func onChanges(_ changes: [StateChange]?) {
         for index in entries.indices {
             if let changes { entries[index].pending?.append(contentsOf: changes) } else { entries[index].pending = nil }
         }
     }
 
-    /// Begins a pass, unless one is under way.
+    /// Begins a pass, unless transactions are in flight.
     public mutating func beginPass() {
         if !isUnderWay { next = 0 }
     }
 
-    /// Runs the loops of this pass that are due, up to the first that wants something written.
+    /// Runs the due loops of this pass until one returns transactions.
     ///
     /// - Parameters:
     ///   - now: wall time.
-    ///   - instant: of the clock that only runs forward.
+    ///   - instant: monotonic time.
     /// - Returns: nil at the end of the pass, and while ``isUnderWay``.
     public mutating func work(
         _ tables: ClusterTables, now: Timestamp, instant: Instant, random: inout SeededRandom
     ) -> Work? {
-        // The clock was put back: what loops wanted to wake for would come as much later.
+        // The clock was set back, which would delay the loops' timers by as much.
         if now < lastNow { onChanges(nil) }
         lastNow = now
         while !isUnderWay, next < entries.count {
@@ -115,8 +115,8 @@ public struct LoopSchedule: Sendable {
                 isUnderWay = true
             #endif
             let kind = entries[index].kind
-            // An automatic rollback may ask for a port that another service has got since: its tasks wait for it and say so. Refused, it
-            // would be proposed again and again.
+            // Only allocation is checked for conflicts. An automatic rollback may request a port that another service
+            // has taken since; its tasks then wait and report that. If refused, it would be proposed forever.
             let transactions =
                 kind == .allocation ? output.transactions.map { $0.checked(in: tables) } : output.transactions
             return Work(kind: kind, transactions: transactions, index: index)
@@ -124,9 +124,10 @@ public struct LoopSchedule: Sendable {
         return nil
     }
 
-    /// All transactions of `work` have an outcome; the changes of those that were made are told before the next ``work``.
+    /// Call when all transactions of `work` have an outcome. The resulting changes must be reported before the next
+    /// ``work``.
     ///
-    /// - Returns: how many runs of the loop in a row had a refused transaction.
+    /// - Returns: the number of consecutive runs of this loop that had a refused transaction.
     @discardableResult
     public mutating func onOutcomes(of work: Work, refused: Int, at instant: Instant) -> Int {
         isUnderWay = false
@@ -136,10 +137,10 @@ public struct LoopSchedule: Sendable {
             entries[index].hopelessRuns = 0
             return 0
         }
-        // It looks at everything again: the first times at once, since another loop's change came between.
+        // Rescan everything, at first without backoff, since another loop's change probably intervened.
         entries[index].pending = nil
         entries[index].refusals += 1
-        // Where some went through, the next look has less to do.
+        // If some transactions succeeded, the loop is making progress.
         let isHopeless = refused == work.transactions.count
         entries[index].hopelessRuns = isHopeless ? entries[index].hopelessRuns + 1 : 0
         let excess = entries[index].hopelessRuns - OrchestrationLimits.refusedRunsBeforeRest

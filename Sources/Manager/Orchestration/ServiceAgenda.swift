@@ -2,16 +2,16 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// An agenda of services, which most loops go by.
+/// An agenda of services, used by most loops.
 struct ServiceAgenda: Sendable {
     private var agenda = Agenda<ServiceID>()
 
-    /// The services to look at, ordered. A node that comes or goes concerns every service.
+    /// The services to check, sorted. Adding or removing a node affects every service.
     ///
     /// - Parameters:
-    ///   - isNodeNews: whether it may matter to a service that a node is not as it was.
-    ///   - isNews: whether a change of one of its tasks may matter. A look costs as much as the service has tasks, and each of them
-    ///     changes half a dozen times until it runs.
+    ///   - isNodeNews: whether a change of a node may affect the service.
+    ///   - isNews: whether a task change may affect its service. A check takes time proportional to the service's
+    ///     tasks, and each task changes half a dozen times before it runs.
     mutating func take(
         _ tables: ClusterTables, _ changes: [StateChange]?, now: Timestamp,
         isNodeNews: (ServiceID) -> Bool = { _ in true },

@@ -2,13 +2,13 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Clusters whose nodes run several versions.
+/// Compatibility checks for clusters whose nodes run different versions.
 extension StoredFeature {
-    /// Why what needs these features is not written yet: nodes that would not read it, also those that are down.
+    /// Why these features cannot be written yet: some nodes could not read them. Nodes that are down count too.
     ///
-    /// Asked where something is proposed, never where it is applied: that must come out the same on every manager.
+    /// Check this when proposing, never when applying, which must give the same result on every manager.
     public static func refusal(of features: [StoredFeature], in tables: ClusterTables) -> Failure? {
-        // Once one of its format is stored, no node is let in that does not read it.
+        // Once a format is stored, nodes that cannot read it are not admitted.
         for feature in features where feature.format > tables.format {
             let older = tables.nodes.sorted.filter { !feature.isRead(by: $0.description) }
             if older.isEmpty { continue }
@@ -27,9 +27,9 @@ extension StoredFeature {
         return nil
     }
 
-    /// Why a node is not let in: the cluster has stored what it does not read.
+    /// Why a node is not admitted: it cannot read the stored format. Nil if it can.
     public static func refusal(of node: NodeDescription?, in tables: ClusterTables) -> Failure? {
-        // Which of a format's features are stored is not known, only that one is.
+        // Only the format is recorded, not which of its features are in use.
         let unread = allCases.filter { $0.format <= tables.format && !$0.isRead(by: node) }
         guard let since = unread.map(\.since).max() else { return nil }
         return Failure(
@@ -49,7 +49,7 @@ extension StoredFeature {
 }
 
 extension Transaction {
-    /// As it is to be proposed: with a check for conflicts, once every node runs a program that makes it.
+    /// The transaction with its conflict check enabled, provided that every node's version implements the check.
     public func checked(in tables: ClusterTables) -> Transaction {
         guard mayConflict, StoredFeature.refusal(of: [.conflictCheck], in: tables) == nil else { return self }
         var transaction = self

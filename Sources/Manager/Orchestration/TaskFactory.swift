@@ -1,7 +1,6 @@
 import ClusterModel
 import Primitives
 
-/// Makes task objects.
 enum TaskFactory {
     static func task(
         of service: Service, slot: SlotKey, desired: TaskState = .running, notBefore: Timestamp? = nil,
@@ -9,7 +8,7 @@ enum TaskFactory {
     ) -> ClusterTask {
         let id = TaskID(using: &random)
         let (number, node) = place(of: slot)
-        // Mostly its service's own spec, not one like it: what is the same is found out sooner.
+        // Usually shares the service's spec rather than copying it, which makes comparisons fast.
         let spec = service.spec.taskWithLabels
         return ClusterTask(
             id: id, serviceID: service.id, slot: number, nodeID: node,
@@ -21,7 +20,7 @@ enum TaskFactory {
             notBefore: notBefore, isOfJob: service.spec.mode.isJob)
     }
 
-    /// A task without addresses and ports waits for nothing but a node: Allocation, which would give it those, has no part in it.
+    /// A task that needs no addresses or ports starts as pending and skips Allocation.
     private static func status(of spec: TaskSpec, ports: [PortConfig], now: Timestamp) -> TaskStatus {
         let isAllocated = ports.isEmpty && spec.networks.allSatisfy { PredefinedNetwork($0.network) != nil }
         return isAllocated
@@ -29,7 +28,8 @@ enum TaskFactory {
             : TaskStatus(state: .new, timestamp: now, message: "created")
     }
 
-    /// A task in the place of another one: of today's spec, but where that one is outdated. It is updated in its turn.
+    /// A replacement for a task. It gets the current spec, unless the task is outdated: then it keeps the old spec
+    /// until the update reaches it.
     static func successor(
         of task: ClusterTask, _ service: Service, on node: Node?, desired: TaskState = .running,
         notBefore: Timestamp? = nil, now: Timestamp, random: inout SeededRandom
@@ -40,7 +40,7 @@ enum TaskFactory {
                 of: service, slot: task.slotKey, desired: desired, notBefore: notBefore, now: now, random: &random)
     }
 
-    /// The same task once more, maybe in another slot.
+    /// A new task with the same spec, possibly in another slot.
     static func again(
         _ task: ClusterTask, slot: SlotKey, desired: TaskState = .running, notBefore: Timestamp? = nil, now: Timestamp,
         random: inout SeededRandom
@@ -57,7 +57,7 @@ enum TaskFactory {
             notBefore: notBefore, isOfJob: task.isOfJob)
     }
 
-    /// A task that has nothing to do, since another one has done it in the same slot.
+    /// A task that is created as complete, since another task has already done the slot's work.
     static func completed(_ task: ClusterTask, of service: Service, id: TaskID) -> ClusterTask {
         let spec = service.spec.taskWithLabels
         return ClusterTask(

@@ -3,37 +3,39 @@ import ClusterState
 import Primitives
 
 extension ClusterTask {
-    /// Stands for its slot: wanted, even when it ended and the restart policy lets it rest.
+    /// Whether the task occupies its slot: it is meant to run, even if it has ended and the restart policy does not
+    /// replace it.
     var isActive: Bool { desiredState <= .running }
 
-    /// No agent has heard of it yet.
+    /// Whether the task has not been sent to an agent yet.
     var isUnassigned: Bool { status.state < .assigned }
 
-    /// New clients of its published ports may come to it, now or once it runs.
+    /// Whether new clients of its published ports may reach the task, now or once it runs.
     var holdsPorts: Bool { isActive && !status.state.isTerminal && !ports.isEmpty }
 
-    /// It has a node, has not ended, and waits for no other task: stopping it may take something away.
+    /// Whether the task is active, assigned, not ended and not waiting for a predecessor, so that stopping it may
+    /// reduce capacity.
     var isInPlace: Bool { isActive && !isUnassigned && !status.state.isTerminal && !awaitsPredecessor }
 
-    /// Nothing of it runs, and nothing of it will.
+    /// Whether the task is not running and never will.
     var isGone: Bool { status.state.isTerminal || (!isActive && isUnassigned) }
 
-    /// It takes, or is about to take, a node's resources.
+    /// Whether the task uses, or is about to use, a node's resources.
     var takesResources: Bool { !status.state.isTerminal }
 
     var hasFailed: Bool { status.state == .failed || status.state == .rejected }
 
-    /// The same with another desired state.
+    /// A copy with another desired state.
     func desiring(_ state: TaskState) -> ClusterTask {
         var copy = self
         copy.desiredState = state
         return copy
     }
 
-    /// Before this it is not to be started.
+    /// The earliest time at which the task may start.
     ///
-    /// The pause and the task's creation are of one clock: where that was ahead of this one's, the pause cannot be told from the
-    /// difference.
+    /// `notBefore` and the creation time come from the same clock. If that clock was ahead of this one, the delay
+    /// cannot be distinguished from the skew and is ignored.
     func earliestStart(at now: Timestamp) -> Timestamp { meta.createdAt <= now ? notBefore ?? .zero : .zero }
 
     var slotKey: SlotKey {
@@ -43,10 +45,11 @@ extension ClusterTask {
 }
 
 extension ClusterTables {
-    /// Whether another task of the slot may still run, which two at a time must not.
+    /// Whether another task of the slot may still be running, so that a successor must wait.
     ///
-    /// Tasks on a node that is down are fenced by their agent or gone with it; waiting for them would wait for ever. Where the service has
-    /// its nodes stop them, they have the time for that: ``endOfFencing(in:of:now:)``. Who is to have their volumes waits for the node.
+    /// Tasks on a down node are fenced by their agent or died with it, and waiting for them would never end. If the
+    /// service has its nodes stop them, they get time for that: ``endOfFencing(in:of:now:)``. A successor that needs
+    /// their volumes waits for the node.
     func hasPredecessor(in slot: [ClusterTask], of task: TaskID? = nil, now: Timestamp) -> Bool {
         #if MUTANT_PREDECESSOR_IGNORED
             return false
@@ -55,8 +58,8 @@ extension ClusterTables {
             || endOfFencing(in: slot, of: task, now: now) != nil
     }
 
-    /// Whether tasks of a removed service still use a volume that this one is to have: `stack rm` and `stack deploy`, one right after the other.
-    /// Two databases would destroy it.
+    /// Whether tasks of a removed service still use one of this task's volumes, as after `stack rm` immediately
+    /// followed by `stack deploy`. Two databases on one volume would corrupt it.
     func isVolumeInUse(for task: ClusterTask) -> Bool {
         let names = Set(task.spec.container.mounts.compactMap(\.folderName))
         if names.isEmpty { return false }
@@ -70,8 +73,8 @@ extension ClusterTables {
         }
     }
 
-    /// Whether every manager knows tasks that are prepared while the ones before them run. A leader of an earlier version would never start
-    /// them.
+    /// Whether every manager supports tasks that are prepared while their predecessors run. An older leader would never
+    /// start them.
     var canPrepareSuccessors: Bool {
         var isKnown = true
         nodes.forEachUnordered { node in
@@ -86,12 +89,13 @@ extension ClusterTables {
         return node.status.state != .down
     }
 
-    /// Whether a task goes on until another one of its slot serves: its node is drained, or it is rebalanced.
+    /// Whether the task keeps running only until a successor serves, because its node is drained or it is being
+    /// rebalanced.
     func isLeaving(_ task: ClusterTask) -> Bool {
         isDrained(task) || (task.awaitsSuccessor && task.isActive && !task.status.state.isTerminal)
     }
 
-    /// Whether a task is on a drained node that runs it still.
+    /// Whether the task is still running on a drained node.
     func isDrained(_ task: ClusterTask) -> Bool {
         guard task.isActive, !task.status.state.isTerminal, let node = task.nodeID.flatMap({ nodes[$0] }) else {
             return false
@@ -99,7 +103,7 @@ extension ClusterTables {
         return node.status.state == .ready && node.spec.availability == .drain
     }
 
-    /// Whether clients of a task's published ports may meet it.
+    /// Whether clients of the task's published ports may reach it.
     func holdsPorts(_ task: ClusterTask) -> Bool {
         #if MUTANT_PORT_FREED_EARLY
             return task.holdsPorts
@@ -108,22 +112,22 @@ extension ClusterTables {
         #endif
     }
 
-    /// The service's tasks that stand for their slots, in no particular order.
+    /// The service's active tasks, in no particular order.
     func activeTasks(of service: ServiceID) -> [ClusterTask] {
         TaskState.allCases.filter { $0 <= .running }.flatMap { tasks(of: service, desiring: $0) }
     }
 
-    /// All tasks that stand for their slots, in no particular order.
+    /// All active tasks, in no particular order.
     var activeTasks: [ClusterTask] { TaskState.allCases.filter { $0 <= .running }.flatMap { tasks(desiring: $0) } }
 }
 
 extension Timestamp {
-    /// A stored time of something that has happened. What lies ahead was written by a leader whose clock was ahead of this
-    /// one's: it is long ago, since whoever counted from it would wait until the clock here has caught up.
+    /// Interprets a stored time of a past event. A time in the future was written by a leader whose clock was ahead; it
+    /// is treated as long ago, or timers based on it would wait for this clock to catch up.
     func past(at now: Timestamp) -> Timestamp { self > now ? .zero : self }
 }
 
-/// What a service has one task of: a number in a replicated service, a node in a global one.
+/// Identifies a slot within a service: a number in a replicated service, a node in a global one.
 enum SlotKey: Hashable, Comparable, Sendable {
     case number(UInt64)
     case node(NodeID)
@@ -146,7 +150,8 @@ struct SlotTable {
 }
 
 extension Node {
-    /// Whether all is the same that decides on tasks. Its messages, keys and part in Raft do not, nor do its plain containers.
+    /// Whether the nodes are equal in everything that affects tasks. Ignores messages, keys, Raft membership and plain
+    /// containers.
     func takesTasks(like other: Node) -> Bool {
         func relevant(_ description: NodeDescription?) -> NodeDescription? {
             guard var description else { return nil }
@@ -154,15 +159,15 @@ extension Node {
             (description.agentPort, description.volumes) = (nil, nil)
             return description
         }
-        // Constraints may ask for the address.
+        // Constraints may refer to the address.
         return spec == other.spec && status.state == other.status.state && status.since == other.status.since
             && status.address == other.status.address && relevant(description) == relevant(other.description)
     }
 
-    /// New tasks may be put here.
+    /// Whether the node accepts new tasks.
     var isAvailable: Bool { status.state == .ready && spec.availability == .active }
 
-    /// Tasks may be here, and stay.
+    /// Whether the node meets the constraints and platforms, so that such tasks may run and stay here.
     func satisfies(_ placement: Placement) -> Bool {
         placement.constraints.allSatisfy { $0.isSatisfied(by: self) } && runsImage(of: placement)
     }
@@ -174,18 +179,18 @@ extension Node {
 }
 
 extension ServiceSpec {
-    /// What its tasks are to publish: nothing in the network host, where ports in host mode are discarded, as by Docker.
+    /// The ports that the tasks publish: none in the network host, where host-mode ports are discarded, as in Docker.
     var taskPorts: [PortConfig] { task.hasInterfaces ? ports : [] }
 }
 
 extension Service {
-    /// The chosen ones, as its tasks publish them.
+    /// The allocated ports that the tasks publish.
     var taskPorts: [PortConfig] { spec.task.hasInterfaces ? ports : [] }
 
-    /// Whether the task was made for another spec than today's.
+    /// Whether the task was created for a spec other than the current one.
     ///
-    /// The version tells most; when it differs the content decides, so that a rollback keeps the tasks that were
-    /// never replaced, and new constraints keep those tasks whose node satisfies them.
+    /// An equal version settles it. Otherwise the content decides, so that a rollback keeps the tasks that were never
+    /// replaced, and new constraints keep the tasks whose node satisfies them.
     public func isOutdated(_ task: ClusterTask, on node: Node?) -> Bool {
         if task.serviceVersion == taskVersion { return false }
         if task.endpointMode != spec.endpointMode { return true }
@@ -195,15 +200,15 @@ extension Service {
         var relaxed = task.spec
         relaxed.placement = wanted.placement
         if !relaxed.makesSameTask(as: wanted) {
-            // Only now: it reads all texts, which costs more than the rest where thousands of tasks stay. And versions before left labels
-            // to the program, whose tasks are not replaced for that alone.
+            // Expand labels only now: it scans all strings, which dominates the cost when thousands of tasks are kept.
+            // Also, older versions did not expand labels, and their tasks must not be replaced for that alone.
             let labelled = spec.taskWithLabels
             let hasLabels = labelled.place != spec.sharedTask.place
             guard hasLabels, relaxed.makesSameTask(as: labelled.value) else { return true }
             wanted = labelled.value
         }
         guard !task.isUnassigned, let node else { return !task.spec.makesSameTask(as: wanted) }
-        // One that has done its work is not done again elsewhere.
+        // A task that has finished is not run again elsewhere.
         if task.status.state.isTerminal, task.spec.makesSameTask(as: wanted) { return false }
         return !node.satisfies(wanted.placement)
     }

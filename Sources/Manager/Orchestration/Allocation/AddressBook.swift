@@ -2,21 +2,21 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Which addresses of the networks are in use.
+/// Tracks the addresses in use in each network.
 struct AddressBook {
     private struct Pool {
         let name: String
         let subnet: IPv4Network
-        /// What addresses are given from, where nobody asks for one: the subnet or a part of it.
+        /// The range for dynamic allocation: the subnet or a part of it.
         let source: IPv4Network
         var used: Set<UInt32>
-        /// Those of them that services have for themselves.
+        /// How many of the used addresses are virtual IPs.
         var virtualIPs = 0
-        /// The search goes round from the last address that was given out, so that one that was just freed rests while
-        /// there are others.
+        /// The search continues after the last allocated address and wraps around, so that a freed address is not
+        /// reused while others are available.
         var next: UInt32
 
-        /// - Parameter taken: what is neither a task's nor a service's.
+        /// - Parameter taken: addresses that belong to neither a task nor a service.
         init(_ spec: NetworkSpec, _ subnet: IPv4Network, taken: [IPv4Address], next: UInt32?) {
             (name, self.subnet, source) = (spec.name, subnet, spec.range ?? subnet)
             used = Set((taken + spec.reserved.values).map(\.value))
@@ -29,11 +29,11 @@ struct AddressBook {
         func isFull(_ range: ClosedRange<UInt32>) -> Bool { used.count >= range.count && free(in: range) == 0 }
 
         func free(in range: ClosedRange<UInt32>) -> Int {
-            // Only a part of the subnet is looked through.
+            // Count one by one only if allocation is restricted to a part of the subnet.
             range.count - (source == subnet ? used.count : used.count(where: range.contains))
         }
 
-        /// The next free one; nil where all are in use.
+        /// Allocates the next free address; nil if all are in use.
         mutating func take() -> UInt32? {
             let range = range
             if isFull(range) { return nil }
@@ -54,14 +54,14 @@ struct AddressBook {
     }
 
     private var pools: [NetworkID: Pool] = [:]
-    /// Those that services have for themselves, and whether nobody is there now.
+    /// Services' static addresses, and whether each is currently free.
     private var ownPlaces: [Place: Bool] = [:]
-    /// With a task in them that has not ended, or a plain container.
+    /// Networks that contain a non-terminal task or a plain container.
     private var inUse: Set<NetworkID> = []
 
     /// - Parameters:
     ///   - cursors: where the search in each network begins.
-    ///   - expected: a network that is taken for what it will be, where it has no allocation yet.
+    ///   - expected: a network without an allocation, treated as if it had its requested subnet.
     init(_ tables: ClusterTables, cursors: [NetworkID: UInt32], expecting expected: Network? = nil) {
         if let expected, let subnet = expected.spec.subnet, subnet.prefixLength <= 30 {
             let gateway = NetworkPlan.gateway(of: expected.spec, in: subnet)
@@ -74,7 +74,7 @@ struct AddressBook {
                 next: cursors[network.id])
         }
         tables.tasks.forEachUnordered { task in
-            // Also a task that is being stopped, or whose node is down and may come back, has its address.
+            // A task keeps its address while it is stopping, and while its node is down and may come back.
             guard !task.status.state.isTerminal else { return }
             #if MUTANT_ADDRESS_FREED_EARLY
                 guard task.desiredState <= .running else { return }
@@ -121,7 +121,7 @@ struct AddressBook {
     func isInUse(_ network: NetworkID) -> Bool { inUse.contains(network) }
 
     mutating func take(from network: NetworkID) throws(Failure) -> IPv4Address {
-        // In the pool's place: a copy of it would take the longer, the more addresses are in use.
+        // Mutate the pool in place: a copy takes time proportional to the addresses in use.
         if let address = pools[network]?.take() { return IPv4Address(value: address) }
         guard let pool = pools[network] else {
             throw Failure(.failedPrecondition, "network \(network) has no subnet yet")
@@ -134,7 +134,7 @@ struct AddressBook {
                 + "; remove tasks or use a network with a larger subnet")
     }
 
-    /// For a task, whose service may have an address of its own.
+    /// Allocates a task's address, which may be its service's static address.
     mutating func take(for spec: NetworkAttachmentSpec) throws(Failure) -> IPv4Address {
         guard let address = spec.address else { return try take(from: spec.network) }
         let place = Place(network: spec.network, address: address.value)
@@ -149,7 +149,7 @@ struct AddressBook {
             .alreadyExists, "Address already in use: \(address) in network \(pools[network]?.name ?? "\(network)")")
     }
 
-    /// - Parameter asked: the one that it must be; nil is any.
+    /// - Parameter asked: the required address; nil for any.
     mutating func take(_ asked: IPv4Address?, from network: NetworkID) throws(Failure) -> IPv4Address {
         guard let address = asked else { return try take(from: network) }
         guard let pool = pools[network] else {
@@ -164,7 +164,7 @@ struct AddressBook {
         return address
     }
 
-    /// What a task got in vain, as there was none in another one of its networks.
+    /// Releases an address of a task whose allocation failed in another of its networks.
     mutating func giveBack(_ attachment: NetworkAttachment) {
         let place = Place(network: attachment.network, address: attachment.address.value)
         if ownPlaces[place] == nil {
@@ -180,12 +180,12 @@ struct AddressBook {
 }
 
 extension AddressBook {
-    /// Called after every run of the loop. Assertions alone look.
+    /// Called after every run of the loop. Checks only if assertions are enabled.
     func assertSound() {
         assert(contradiction == nil, "the addresses in use contradict each other: \(contradiction ?? "")")
     }
 
-    /// What does not fit together among all networks; nil while all does.
+    /// Describes an inconsistency in the pools; nil if there is none.
     var contradiction: String? {
         for pool in pools.values {
             if let stranger = pool.used.first(where: { !pool.subnet.contains(IPv4Address(value: $0)) }) {

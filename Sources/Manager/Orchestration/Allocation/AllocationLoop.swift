@@ -2,16 +2,16 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Gives networks their subnet, nodes their ingress address, services their published ports and virtual IPs, tasks and plain
-/// containers their addresses.
+/// Allocates subnets to networks, ingress addresses to nodes, published ports and virtual IPs to services, and
+/// addresses to tasks and plain containers.
 ///
-/// The one writer of `Network.allocation`, of `Service.ports` and `virtualIPs`, of a task's networks, ports and step from new to pending. It
-/// alone deletes networks, too: no other loop puts a task into one at that moment. What cannot be given is said in the
-/// task's status, and given when something is freed.
+/// This is the only writer of `Network.allocation`, `Service.ports` and `virtualIPs`, and of a task's networks, ports
+/// and transition from new to pending. It is also the only loop that deletes networks, so no task is attached to one at
+/// the same time. A failed allocation is reported in the task's status and retried when something is freed.
 public struct AllocationLoop: ControlLoop {
-    /// Destinations that nodes reach by other ways: no network is cut from them.
+    /// The nodes' existing routes; no subnet is allocated that overlaps them.
     public var hostRoutes: [IPv4Network]
-    /// Of networks made from now on, bytes. Nil: not known yet; those wait whose users ask for none.
+    /// The MTU of new networks, in bytes. While it is nil, networks without an explicit MTU wait.
     public var mtu: UInt16?
 
     private var cursors: [NetworkID: UInt32] = [:]
@@ -43,7 +43,7 @@ public struct AllocationLoop: ControlLoop {
         return LoopOutput(transactions: batch.transactions(at: now))
     }
 
-    /// Whether anything changed that this loop gives out or gets back.
+    /// Returns whether any change affects what this loop allocates or frees.
     private mutating func note(_ changes: [StateChange]?, _ tables: ClusterTables) -> Bool {
         guard let changes else {
             waiting = []
@@ -68,9 +68,9 @@ public struct AllocationLoop: ControlLoop {
                 isRelevant = isRelevant || task.mayHaveAllocation
             case (.node(let before), .node(let after)):
                 isRelevant = isRelevant || before.attachments != after.attachments
-                // Nobody waits for the ports of tasks that are lost, and their addresses may be those that their services have.
+                // Tasks on a down node do not block their ports, and may hold their service's static address.
                 isRelevant = isRelevant || before.status.state != after.status.state
-                // A service that waits for the last node to know virtual IPs.
+                // A service may be waiting for the last node to support virtual IPs.
                 isRelevant = isRelevant || before.description?.engineVersion != after.description?.engineVersion
             case (.secret, _), (_, .secret), (.config, _), (_, .config): break
             case (.service(let before), .service(let after)):
@@ -115,7 +115,7 @@ public struct AllocationLoop: ControlLoop {
                 book.release(address, of: network.id)
             }
             for node in nodes where allocation.nodeAddresses[node] == nil {
-                // A full network leaves the node without; it is tried again when an address is freed.
+                // If the network is full, the node gets no address until one is freed.
                 guard let address = try? book.take(from: network.id) else { break }
                 allocation.nodeAddresses[node] = address
             }
@@ -126,7 +126,7 @@ public struct AllocationLoop: ControlLoop {
         }
     }
 
-    /// Each place that a node wants for a plain container gets an address, or is told what is against it.
+    /// Gives each requested attachment of a plain container an address or a refusal.
     private func attachContainers(
         _ tables: ClusterTables, _ networkFailures: [NetworkID: Failure], _ book: inout AddressBook,
         _ batch: inout ChangeBatch
@@ -141,7 +141,7 @@ public struct AllocationLoop: ControlLoop {
                         throw Failure(.notFound, "network \(wish.network) not found")
                     }
                     if let refusal = network.refusalOfContainers { throw refusal }
-                    // One of this round has its subnet in the next.
+                    // A network allocated in this run has its subnet in the next.
                     guard book.has(wish.network) else { continue }
                     node.attachments[index].outcome = .given(try book.take(wish.asked, from: wish.network))
                 } catch { node.attachments[index].outcome = .refused(error.message) }
@@ -160,13 +160,14 @@ public struct AllocationLoop: ControlLoop {
         for var service in undecided {
             do throws(Failure) {
                 let ports = try PublishedPorts.choose(for: service, in: book)
-                // What it gives up is looked at in the next round: its tasks may still have it.
+                // Released ports are reconsidered in the next run, since the service's tasks may still hold them.
                 service.ports = ports
                 book.add(ports, of: service)
                 batch.add(.update(.service(service), bySpec: false))
             } catch {
                 failures[service.id] = error
-                // Two may wait for what the other has given up: from now on only its tasks of before have that.
+                // Release the ports no longer requested, or two services could wait for each other's. Only old tasks
+                // hold them from now on.
                 let kept = service.ports.filter { PublishedPorts.isAsked($0, of: service.spec.ports) }
                 guard kept != service.ports else { continue }
                 service.ports = kept
@@ -197,7 +198,7 @@ public struct AllocationLoop: ControlLoop {
                         throw Failure(.notFound, "network \(network.network) does not exist")
                     }
                 }
-                // A network of this round has its subnet in the next.
+                // A network allocated in this run has its subnet in the next.
                 guard wanted.allSatisfy({ book.has($0.network) }) else { continue }
                 if takeFromLostTasks(wanted, of: service, tables, &batch) { continue }
                 task.networks = try AllocationLoop.attach(wanted, &book)
@@ -224,7 +225,7 @@ public struct AllocationLoop: ControlLoop {
         }
     }
 
-    /// The service's networks, and the ingress network for a task that takes published ports from there.
+    /// The service's networks, plus the ingress network if the task has ports published in ingress mode.
     private static func networks(
         of task: ClusterTask, ingress: Network?
     ) throws(Failure) -> [NetworkAttachmentSpec] {
@@ -246,7 +247,7 @@ public struct AllocationLoop: ControlLoop {
         return wanted
     }
 
-    /// All addresses or none.
+    /// Allocates all addresses or none.
     private static func attach(
         _ wanted: [NetworkAttachmentSpec], _ book: inout AddressBook
     ) throws(Failure) -> [NetworkAttachment] {
@@ -268,6 +269,6 @@ public struct AllocationLoop: ControlLoop {
 extension ClusterTask {
     var isUnallocated: Bool { status.state == .new && isActive }
 
-    /// It has addresses or ports, or room is kept for them.
+    /// Whether the task has addresses or ports, or capacity is reserved for them.
     fileprivate var mayHaveAllocation: Bool { !networks.isEmpty || !ports.isEmpty || status.state == .new }
 }

@@ -2,10 +2,10 @@ import ClusterModel
 import ClusterState
 
 extension AllocationLoop {
-    /// Where a service has an address of its own and its task is lost with its node, the address is the next one's at once. Others
-    /// keep theirs, since their node may come back.
+    /// Takes a service's static address away from its tasks on down nodes, so that the replacement gets it immediately.
+    /// Dynamic addresses are kept, since the node may come back.
     ///
-    /// - Returns: whether there were such tasks; their addresses are free in the next round.
+    /// - Returns: whether there were such tasks; their addresses are free in the next run.
     func takeFromLostTasks(
         _ wanted: [NetworkAttachmentSpec], of service: Service, _ tables: ClusterTables, _ batch: inout ChangeBatch
     ) -> Bool {

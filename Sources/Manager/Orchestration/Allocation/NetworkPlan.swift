@@ -2,19 +2,19 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Gives networks their identifier and subnet.
+/// Allocates VNIs and subnets to networks.
 public struct NetworkPlan: Sendable {
     private let pools: [IPv4Network]
     private let prefixLength: UInt8
     private let hostRoutes: [IPv4Network]
-    /// Containers would not reach them from a network with their address.
+    /// The nodes' addresses. Containers could not reach a node from a subnet that contains its address.
     private let nodes: [(name: String, address: IPv4Address)]
     private var networks: [(name: String, subnet: IPv4Network, isRemoved: Bool)] = []
     private var identifiers: Set<UInt32> = []
-    /// Subnets that networks without an allocation ask for: nothing that is chosen for others overlaps them.
+    /// Subnets requested by unallocated networks. Automatically chosen subnets avoid them.
     private var asked: [IPv4Network] = []
 
-    /// - Parameter hostRoutes: what nodes reach by other ways than the cluster's networks. Default routes are ignored.
+    /// - Parameter hostRoutes: the nodes' routes outside the cluster's networks. Default routes are ignored.
     public init(_ tables: ClusterTables, hostRoutes: [IPv4Network]) {
         pools = tables.cluster?.addressPools ?? []
         prefixLength = tables.cluster?.subnetPrefixLength ?? 24
@@ -37,14 +37,14 @@ public struct NetworkPlan: Sendable {
         networks.sort { ($0.subnet.address, $0.name) < ($1.subnet.address, $1.name) }
     }
 
-    /// Chooses for one network, and remembers it for the next.
+    /// Allocates one network, and records the result for later calls.
     ///
-    /// - Throws: `failedPrecondition` where the asked subnet is taken, `resourceExhausted` where nothing is left,
-    ///   `invalidArgument` where subnet and gateway make no network.
+    /// - Throws: `failedPrecondition` if the requested subnet is taken, `resourceExhausted` if nothing is free,
+    ///   `invalidArgument` if the subnet or gateway is invalid.
     public mutating func allocate(_ spec: NetworkSpec, mtu: UInt16) throws(Failure) -> NetworkAllocation {
         let subnet: IPv4Network
         if let asked = spec.subnet {
-            // Nodes do reach a macvlan network's subnet: it is their LAN's.
+            // A macvlan network's subnet is the nodes' LAN, so they do have a route to it.
             try check(asked, name: spec.name, besides: spec.isOverlay ? hostRoutes : [])
             subnet = asked
         } else if spec.isIngress, let large = nextFree(min(prefixLength, OrchestrationLimits.ingressPrefixLength)) {
@@ -72,11 +72,11 @@ public struct NetworkPlan: Sendable {
         return NetworkAllocation(vni: vni, subnet: subnet, gateway: gateway, mtu: mtu)
     }
 
-    /// Refuses the subnet that is asked for an overlay where a node is in it, or where no network can be.
+    /// Rejects an overlay's requested subnet if it contains a node or overlaps an unusable range.
     ///
-    /// - Parameter host: whose the routes are.
+    /// - Parameter host: the name of the node that the routes belong to.
     public func checkNodes(_ spec: NetworkSpec, host: String) throws(Failure) {
-        // Nodes do reach a macvlan network's subnet: it is their LAN's.
+        // A macvlan network's subnet is the nodes' LAN, so they do have a route to it.
         guard spec.isOverlay, let subnet = spec.subnet else { return }
         let free = (nextFree(subnet.prefixLength) ?? nextFree(prefixLength)).map { ", such as \($0)" } ?? ""
         if let other = NetworkSpec.unusableSubnets.first(where: { $0.subnet.overlaps(subnet) }) {
@@ -99,7 +99,7 @@ public struct NetworkPlan: Sendable {
                 + "that no node is in\(free)")
     }
 
-    /// The one asked for, else the first address that is not reserved.
+    /// The requested gateway, or else the first unreserved address.
     static func gateway(of spec: NetworkSpec, in subnet: IPv4Network) -> IPv4Address {
         if let asked = spec.gateway { return asked }
         let reserved = Set(spec.reserved.values.map(\.value))
@@ -130,7 +130,7 @@ public struct NetworkPlan: Sendable {
         }
     }
 
-    /// The first subnet of that size that is in no use; nil where there is none.
+    /// The first unused subnet of this size; nil if there is none.
     private func nextFree(_ prefixLength: UInt8) -> IPv4Network? {
         let taken =
             networks.map(\.subnet) + asked + hostRoutes + NetworkSpec.nodeSubnets
@@ -143,7 +143,7 @@ public struct NetworkPlan: Sendable {
                 let address = IPv4Address(value: UInt32(start))
                 guard let candidate = IPv4Network(address: address, prefixLength: prefixLength) else { break }
                 guard let obstacle = taken.first(where: { $0.overlaps(candidate) }) else { return candidate }
-                // Behind what is in the way, on the next boundary.
+                // Continue at the next aligned address after the overlapping range.
                 let behind = UInt64(obstacle.broadcast.value) + 1
                 start = max(start + size, (behind + size - 1) / size * size)
             }

@@ -2,9 +2,9 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Chooses numbers for published ports and finds out who has them.
+/// Allocates published port numbers and tracks their owners.
 enum PublishedPorts {
-    /// Who publishes what in the cluster.
+    /// The published ports of all services.
     struct Book {
         private struct Key: Hashable {
             var port: UInt16
@@ -14,12 +14,12 @@ enum PublishedPorts {
             var service: ServiceID
             var name: String
             var mode: PublishMode
-            /// It has given the port up, and tasks of before may still run there.
+            /// The service has released the port, but its old tasks may still use it.
             var isLeaving = false
         }
 
         private var owners: [Key: [Owner]] = [:]
-        /// Also those that services ask for by number and do not have yet.
+        /// Also includes ports that services request by number and do not have yet.
         private var claimed: Set<Key> = []
 
         init(_ services: [Service]) {
@@ -31,7 +31,8 @@ enum PublishedPorts {
             }
         }
 
-        /// With the ports that services have given up, until the last task there has ended: clients of the next service would meet it.
+        /// Also reserves released ports until their last task has ended, since clients of the next service could still
+        /// reach that task.
         init(_ services: [Service], tasksIn tables: ClusterTables) {
             self.init(services)
             var leaving: [Key: [ServiceID: Owner]] = [:]
@@ -58,9 +59,9 @@ enum PublishedPorts {
             }
         }
 
-        /// What is wrong with a port for a service, nil when it may have it.
+        /// Why the service cannot use the port; nil if it can.
         ///
-        /// Host ports of two services may be equal: they run on different nodes then.
+        /// Two services may use the same host-mode port; their tasks then run on different nodes.
         func conflict(of port: PortConfig, for service: ServiceID?) -> String? {
             let others = (owners[Key(port: port.publishedPort, protocol: port.protocol)] ?? [])
                 .filter { $0.service != service }
@@ -75,20 +76,20 @@ enum PublishedPorts {
             return owners[key]?.isEmpty ?? true && !claimed.contains(key)
         }
 
-        /// A service whose ports are still to be chosen claims only the numbers in its spec, not those that it had.
+        /// A service whose ports are not allocated yet claims only the numbers in its spec, not its previous ones.
         func isClaimed(_ port: PortConfig) -> Bool {
             claimed.contains(Key(port: port.publishedPort, protocol: port.protocol))
         }
     }
 
-    /// The service's ports with numbers: those asked for, those it had, and free ones.
+    /// The service's ports with numbers: the requested one, else the previous one, else a free one.
     static func choose(for service: Service, in book: Book) throws(Failure) -> [PortConfig] {
         var chosen: [PortConfig] = []
         var previous = service.ports
         for asked in service.spec.ports {
             var port = asked
             if asked.publishedPort == 0 {
-                // A number that another service has asked for since then would be refused.
+                // Do not keep a number that another service has requested in the meantime; it would be refused.
                 if let index = previous.firstIndex(where: { $0.isChoice(for: asked) && !book.isClaimed($0) }) {
                     port = previous.remove(at: index)
                 } else {
@@ -115,8 +116,8 @@ enum PublishedPorts {
         return number
     }
 
-    /// Whether a service waits for a port of another one that waits, by itself or through others, for one of its own. None would
-    /// get any as long as each keeps tasks until their successors have a port.
+    /// Whether the service is in a cycle of services that wait for each other's ports. This is a deadlock as long as
+    /// each keeps its tasks until their successors have a port.
     static func isInCircle(_ service: Service, _ tables: ClusterTables) -> Bool {
         func waits(_ service: Service) -> Bool { !service.hasChosenPorts }
         guard waits(service) else { return false }
@@ -144,7 +145,7 @@ enum PublishedPorts {
         }
     }
 
-    /// Whether the port is one of those that are asked for.
+    /// Whether the allocated port matches one of the requested ports.
     static func isAsked(_ port: PortConfig, of asked: [PortConfig]) -> Bool {
         asked.contains { port.isChoice(for: $0) }
     }

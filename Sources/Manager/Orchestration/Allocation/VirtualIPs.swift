@@ -3,12 +3,14 @@ public import ClusterState
 import Primitives
 
 extension AllocationLoop {
-    /// Addresses for each network of each service that wants them; they stay while the service is in the network.
+    /// Allocates virtual IPs in each network of each service that needs them. They are kept while the service is in the
+    /// network.
     ///
-    /// Where the rest is kept for tasks, the name leads to the tasks' addresses until there is room.
+    /// If the remaining addresses are reserved for tasks, the name resolves to the tasks' addresses until there is
+    /// room.
     func giveVirtualIPs(_ tables: ClusterTables, _ book: inout AddressBook, _ batch: inout ChangeBatch) {
         let services = tables.services.sorted.filter { $0.spec.virtualIPsPerNetwork > 0 || !$0.virtualIPs.isEmpty }
-        // Until all nodes translate them, names lead to the tasks' addresses.
+        // Until all nodes support virtual IPs, names resolve to the tasks' addresses.
         if services.isEmpty || StoredFeature.refusal(of: [.virtualIP], in: tables) != nil { return }
         let areStableNamesRead = StoredFeature.refusal(of: [.stableName], in: tables) == nil
         let ingress = tables.ingressNetwork
@@ -31,12 +33,12 @@ extension AllocationLoop {
                     service.virtualIPs.append(VirtualIP(network: network, address: address))
                 }
             }
-            // One that is not wanted any more is free from the next round on.
+            // A virtual IP that is no longer needed is free from the next run on.
             if service.virtualIPs != former { batch.add(.update(.service(service), bySpec: false)) }
         }
     }
 
-    /// Where a service that is about to be written gets no virtual IP for now.
+    /// The networks in which a service about to be written would get no virtual IP for now.
     public static func networksWithoutRoom(for service: Service, in tables: ClusterTables) -> [Network] {
         let missing = service.networksOfVirtualIPs(ingress: tables.ingressNetwork)
             .filter { network in !service.virtualIPs.contains { $0.network == network } }
@@ -49,12 +51,13 @@ extension AllocationLoop {
 }
 
 extension Network {
-    /// On a LAN each address is somebody's: names lead to tasks' own there.
+    /// A macvlan network has none, since each address on a LAN belongs to one host. Names resolve to the tasks'
+    /// addresses there.
     fileprivate var hasVirtualIPs: Bool { !isRemoved && spec.isOverlay }
 }
 
-/// The addresses that tasks are still to get. A task without one never starts; a service without a virtual IP is found
-/// by its tasks' addresses.
+/// The addresses that tasks still need. They take priority: a task cannot start without one, while a service without a
+/// virtual IP is reachable through its tasks' addresses.
 struct TaskReserve {
     private var wanted: [NetworkID: Int] = [:]
 
@@ -72,12 +75,13 @@ struct TaskReserve {
         }
     }
 
-    /// - Parameter isFirst: the service has no virtual IP there: further ones leave more room.
+    /// - Parameter isFirst: whether this is the service's first virtual IP in the network; further ones must leave more
+    ///   room.
     func leavesRoom(in network: NetworkID, _ book: AddressBook, isFirst: Bool) -> Bool {
         TaskReserve.mayLeaveRoom(in: network, book, isFirst: isFirst, wanted: wanted[network] ?? 0)
     }
 
-    /// Whether there is room beside so many tasks that are to come.
+    /// Whether a virtual IP still leaves room for `wanted` more tasks and the reserve.
     static func mayLeaveRoom(in network: NetworkID, _ book: AddressBook, isFirst: Bool, wanted: Int = 0) -> Bool {
         guard let (free, size) = book.room(in: network) else { return false }
         let share =
@@ -93,7 +97,8 @@ extension ServiceSpec {
 }
 
 extension Service {
-    /// Nil where the nodes decide. What a job has done needs no address any more; one with a schedule begins anew.
+    /// The number of concurrent tasks; nil if it depends on the nodes. A job's completed tasks need no address, but a
+    /// scheduled job starts over.
     fileprivate func tasksAtOnce(in tables: ClusterTables) -> UInt64? {
         switch spec.mode {
         case .replicated(let replicas): return replicas
@@ -107,11 +112,12 @@ extension Service {
 
     fileprivate func networksOfVirtualIPs(ingress: Network?) -> [NetworkID] {
         if spec.virtualIPsPerNetwork == 0 { return [] }
-        // Nobody looks up names in the ingress network: Docker's clients alone expect one there.
+        // No names are resolved in the ingress network; a virtual IP there exists only because Docker clients expect
+        // one.
         return networksOfTasks(ingress: spec.hasStableNames ? nil : ingress)
     }
 
-    /// Each once; as with Docker, the ingress network is the first.
+    /// Without duplicates. As in Docker, the ingress network comes first.
     fileprivate func networksOfTasks(ingress: Network?) -> [NetworkID] {
         let isPublished = spec.ports.contains { $0.mode == .ingress }
         var found: [NetworkID] = isPublished ? [ingress?.id].compactMap { $0 } : []

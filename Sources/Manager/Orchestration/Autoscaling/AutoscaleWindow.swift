@@ -1,13 +1,13 @@
 import Primitives
 
-/// What was wished for of late: replicas that were needed a moment ago are not taken away.
+/// Recent replica recommendations, which prevent scaling down below what was needed a moment ago.
 struct AutoscaleWindow: Hashable, Sendable {
     private struct Peak: Hashable, Sendable {
         var at: Timestamp
         var replicas: UInt64
     }
 
-    /// Oldest first, each above all behind it: a wish counts no more once one as high has followed.
+    /// Oldest first and strictly decreasing: a recommendation is dropped once an equal or higher one follows.
     private var peaks: [Peak] = []
 
     mutating func note(_ replicas: UInt64, at now: Timestamp) {
@@ -15,9 +15,9 @@ struct AutoscaleWindow: Hashable, Sendable {
         peaks.append(Peak(at: now, replicas: replicas))
     }
 
-    /// The highest wish of the last while; earlier ones are forgotten. Nil without any.
+    /// The highest recommendation within `length`; nil if there is none. Drops older ones.
     mutating func highest(of length: Duration, until now: Timestamp) -> UInt64? {
-        // The clock was put back: what lies ahead is of a moment ago.
+        // If the clock was set back, treat future times as now.
         for index in peaks.indices where peaks[index].at > now { peaks[index].at = now }
         peaks.removeAll { $0.at + length < now }
         return peaks.first?.replicas

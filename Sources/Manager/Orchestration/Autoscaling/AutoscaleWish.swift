@@ -1,15 +1,15 @@
 import ClusterModel
 
-/// How many replicas a service would have for what its tasks use now.
+/// The recommended number of replicas for a service's current resource usage.
 struct AutoscaleWish: Hashable, Sendable {
-    /// What the task of one slot uses.
+    /// The resource usage of one slot.
     struct Use: Hashable, Sendable {
         var nanoCPUs: Int64
         var memoryBytes: Int64
     }
 
     var replicas: UInt64
-    /// For people: what asks for the most.
+    /// For users: the resource that calls for the most replicas.
     var reason: String
 
     init(replicas: UInt64, reason: String) {
@@ -19,8 +19,8 @@ struct AutoscaleWish: Hashable, Sendable {
 
     /// - Parameters:
     ///   - current: the service's replicas.
-    ///   - used: of those slots of which it is known.
-    /// - Returns: nil where nothing is known.
+    ///   - used: the usage of the slots that have reported it.
+    /// - Returns: nil if no usage is known.
     init?(_ rule: AutoscaleRule, current: UInt64, used: [Use]) {
         guard !used.isEmpty else { return nil }
         var wishes: [AutoscaleWish] = []
@@ -34,13 +34,13 @@ struct AutoscaleWish: Hashable, Sendable {
         self = most
     }
 
-    /// For one kind of what tasks use.
+    /// The recommendation for one resource.
     private init(_ target: Int64, _ used: [Int64], _ current: UInt64, _ text: (Double) -> String) {
         let sum = used.reduce(0.0) { $0 + Double(max(0, $1)) }
-        // What is used, in tasks that use what they are to.
+        // The total usage, in tasks at the target.
         let needed = sum / Double(target)
-        // Tasks of which nothing is known have only just come, or their node is away. They are to do their part where there is too much to
-        // do, and count as busy where there is not.
+        // Tasks without a report have just started, or their node is unreachable. They count as idle when scaling up
+        // and as busy when scaling down.
         let unknown = Double(current) - Double(min(current, UInt64(used.count)))
         let (upper, lower) = (1 + AutoscaleRule.tolerance, 1 - AutoscaleRule.tolerance)
         if needed > Double(current) * upper {
@@ -66,8 +66,8 @@ struct AutoscaleWish: Hashable, Sendable {
 
     private static func memory(_ bytes: Double) -> String { "\(Int64((bytes / 1_048_576).rounded())) MiB" }
 
-    /// The next number on the way from one to another: at most twice as many or four more, and half of them at the least, so that a figure
-    /// that is wrong does not do much.
+    /// Limits one scaling step: up to twice as many or four more, down to half. This bounds the harm of a wrong
+    /// measurement.
     static func step(from current: UInt64, toward wanted: UInt64) -> UInt64 {
         if wanted > current { return min(wanted, max(current * 2, current + OrchestrationLimits.autoscaleStep)) }
         return max(wanted, (current + 1) / 2)

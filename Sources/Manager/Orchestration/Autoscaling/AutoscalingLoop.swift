@@ -2,11 +2,11 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Gives the services that ask for it as many replicas as is called for by what their tasks use.
+/// Adjusts the replicas of autoscaled services to their tasks' resource usage.
 ///
-/// The one writer of `Service.autoscale`, and beside people of the number of such a service's replicas. What tasks use is told to the
-/// leader and never stored. So a new one knows nothing of the minutes before: it takes the replicas that there are for what was wished for
-/// last.
+/// This is the only writer of `Service.autoscale` and, apart from users, of such a service's replica count. Usage is
+/// reported to the leader and never stored, so a new leader has no history: it treats the current replica count as the
+/// last recommendation.
 public struct AutoscalingLoop: ControlLoop {
     private struct Report: Sendable {
         var at: Timestamp
@@ -14,7 +14,7 @@ public struct AutoscalingLoop: ControlLoop {
     }
 
     fileprivate struct Watch: Sendable {
-        /// As they were at the last look, and as they are to be since.
+        /// The replica count at the last check, and the count proposed since.
         var replicas: UInt64 = 0
         var proposed: UInt64?
         var window = AutoscaleWindow()
@@ -22,13 +22,13 @@ public struct AutoscalingLoop: ControlLoop {
     }
 
     private var agenda = ServiceAgenda()
-    /// What each node has said last.
+    /// Each node's latest report.
     private var reports: [NodeID: Report] = [:]
     private var watches: [ServiceID: Watch] = [:]
 
     public init() {}
 
-    /// - Parameter usage: by the nodes that have said something new.
+    /// - Parameter usage: the new reports, by node.
     public mutating func take(_ usage: [NodeID: [TaskUsage]], at now: Timestamp) {
         for (node, tasks) in usage {
             reports[node] = Report(at: now, usage: Dictionary(tasks.map { ($0.task, $0) }) { _, last in last })
@@ -43,7 +43,7 @@ public struct AutoscalingLoop: ControlLoop {
         }
         var batch = ChangeBatch()
         for id in agenda.take(tables, changes, now: now) {
-            // Without any replica there is nothing to go by: somebody has stopped it.
+            // Zero replicas means that a user stopped the service, and there is no usage to measure.
             guard let service = tables.services[id], let rule = service.spec.autoscaling,
                 case .replicated(let current) = service.spec.mode, current > 0
             else {
@@ -64,7 +64,7 @@ public struct AutoscalingLoop: ControlLoop {
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
     }
 
-    /// Of each slot whose task has run for a while and is heard of: what a program does at its start says nothing.
+    /// The usage of each slot whose task has warmed up and has a recent report. Usage at startup is not representative.
     private func used(by service: Service, _ tables: ClusterTables, now: Timestamp) -> [AutoscaleWish.Use] {
         let heartbeats = (tables.cluster?.spec.heartbeatPeriod ?? .zero) * 3
         let patience = max(OrchestrationLimits.usagePatience, heartbeats)
@@ -74,7 +74,7 @@ public struct AutoscalingLoop: ControlLoop {
                 now <= report.at + patience,
                 task.status.timestamp.past(at: now) + OrchestrationLimits.warmUp <= now
             else { continue }
-            // While one task takes another one's place, they share the slot's work, and each has its memory.
+            // While one task replaces another, they share the slot's CPU load, but each has its own memory.
             let other = slots[task.slot]
             slots[task.slot] = AutoscaleWish.Use(
                 nanoCPUs: usage.nanoCPUs.saturatingAdd(other?.nanoCPUs ?? 0),
@@ -85,11 +85,11 @@ public struct AutoscalingLoop: ControlLoop {
 }
 
 extension AutoscalingLoop.Watch {
-    /// - Returns: how many replicas there are to be, and why; nil where it stays as it is.
+    /// - Returns: the new replica count and the reason; nil if it stays the same.
     fileprivate mutating func next(
         _ rule: AutoscaleRule, _ current: UInt64, now: Timestamp, used: () -> [AutoscaleWish.Use]
     ) -> AutoscaleWish? {
-        // A new leader, or somebody else has changed it: that was wished for.
+        // On a new leader or after a user's change, the current count is treated as a recommendation.
         if ![replicas, proposed].contains(current) { window.note(current, at: now) }
         (replicas, proposed) = (current, nil)
         let within = rule.clamped(current)
@@ -98,7 +98,7 @@ extension AutoscalingLoop.Watch {
             proposed = within
             return AutoscaleWish(replicas: within, reason: "the service must have \(bound) \(within)")
         }
-        // One further ahead than that is of a clock that was put back.
+        // A next check more than one interval ahead means that the clock was set back.
         guard nextLook <= now || nextLook > now + OrchestrationLimits.autoscaleLook else { return nil }
         nextLook = now + OrchestrationLimits.autoscaleLook
         let wish = AutoscaleWish(rule, current: current, used: used())

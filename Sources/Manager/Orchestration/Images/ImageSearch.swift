@@ -1,19 +1,20 @@
 public import ClusterModel
 public import ClusterState
 
-/// Which nodes may have an image that another one lacks, as far as the state tells.
+/// The nodes that, according to the state, may have an image that another node lacks.
 public struct ImageSearch: Hashable, Sendable {
-    /// `sha256:…` that the name means.
+    /// The `sha256:…` digest that the name resolves to.
     public var digest: String
-    /// Of a repository that was pushed to the cluster: no registry needs to have it.
+    /// Whether the repository was pushed to the cluster, in which case no registry may have it.
     public var isOfCluster: Bool
-    /// Nodes that have had a container of it, ordered by id.
+    /// Nodes that have had a container with this image, ordered by id.
     public var users: [NodeID]
-    /// Other managers, which keep what is pushed to the cluster; ordered by id.
+    /// The other managers, which keep images pushed to the cluster; ordered by id.
     public var keepers: [NodeID]
 
-    /// Nil for a tag that was not pushed here, and for what the node has no business with: who knows an image's digest may have it of all
-    /// nodes, so that it is told only of its own tasks', and of what was pushed for all.
+    /// Nil for a tag that was not pushed to the cluster, and for an image that the caller may not access. A digest
+    /// suffices to fetch an image from any node, so a worker learns only about its own tasks' images and those pushed
+    /// to the cluster.
     public init?(_ image: String, for caller: NodeID, in tables: ClusterTables) {
         guard let cluster = tables.cluster, let node = tables.nodes[caller] else { return nil }
         let pinned = image.lastIndex(of: "@").map { String(image[image.index(after: $0)...]) }
@@ -50,13 +51,14 @@ extension ContainerSpec {
 }
 
 extension ClusterTables {
-    /// What managers keep copies of, as `REPOSITORY@DIGEST`: of each repository that was pushed to the cluster the last push with all signatures
-    /// and the like, and what services run, or ran before their last update. Ordered.
+    /// The images that managers keep copies of, as sorted `REPOSITORY@DIGEST`. For each repository pushed to the
+    /// cluster: the last push, all signatures and similar artifacts, and the images in services' current and previous
+    /// specs.
     public var imagesToKeep: [String] {
         guard let images = cluster?.images, !images.isEmpty else { return [] }
         var kept: [String: Set<String>] = [:]
         for image in images.filter(\.isAboutAnother) + images.filter({ !$0.isAboutAnother }) {
-            // A repository may have nothing but these.
+            // Artifacts are listed first, since a repository may contain nothing else.
             kept[image.repository] = [image.digest]
         }
         for image in images where image.isAboutAnother { kept[image.repository]?.insert(image.digest) }

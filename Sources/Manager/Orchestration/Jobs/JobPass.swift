@@ -2,17 +2,17 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// One look at one job.
+/// One reconciliation of one job.
 struct JobPass {
     let service: Service
     let tables: ClusterTables
     let now: Timestamp
     let zones: TimeZones
-    /// Versions of runs: before it is run, those of the last look.
+    /// The versions of the runs in progress. Until `run(_:)` is called, those from the previous pass.
     private(set) var underWay: Set<UInt64>
     var batch: ChangeBatch
     private(set) var wakeAt: Timestamp?
-    /// Tasks that are still wanted of runs that are not, by slot.
+    /// Active tasks of superseded runs, by slot.
     private var superseded: [SlotKey: [ClusterTask]] = [:]
 
     init(
@@ -47,20 +47,20 @@ struct JobPass {
 
     private mutating func wake(at time: Timestamp) { wakeAt = min(time, wakeAt ?? time) }
 
-    // MARK: The schedule
+    // MARK: Schedule
 
-    /// - Returns: whether the service is written: all else follows from what is stored then.
+    /// - Returns: whether the service is updated. The rest of the pass then waits until that is stored.
     private mutating func followSchedule(_ runs: JobRuns) -> Bool {
         guard let schedule = service.spec.schedule, let former = service.job else { return false }
         var updated = service
         var job = former
         if let zone = zones(schedule.timeZone) {
             job.obstacle = ""
-            // Written by a clock ahead of this one's: nothing would start until this one has caught up.
+            // Written by a clock ahead of this one. Nothing would start until this clock caught up.
             if job.decidedUntil > now + OrchestrationLimits.scheduleClockTolerance { job.decidedUntil = now }
             if let due = schedule.times.next(after: job.decidedUntil, in: zone) {
                 if due <= now {
-                    // However many were missed meanwhile.
+                    // Start at most one run, however many were missed.
                     job.decidedUntil = now
                     if mayStart(schedule, runs) {
                         updated = ServiceUpdates.started(service, now: tables.startOfRun(of: service.spec, at: now))
@@ -88,14 +88,14 @@ struct JobPass {
         }
     }
 
-    /// Only a schedule lets one run go on beside the next.
+    /// Only a scheduled job's run may continue alongside the next one.
     private func mayGoOn(_ run: JobRun) -> Bool {
         guard let schedule = service.spec.schedule, schedule.concurrency != .replace, service.job?.startedAt != nil
         else { return false }
         return !run.isOver(service, tables)
     }
 
-    // MARK: A run
+    // MARK: Runs
 
     private mutating func drive(_ run: JobRun, _ random: inout SeededRandom) {
         var vacant: [SlotKey] = []
@@ -128,7 +128,8 @@ struct JobPass {
         }
     }
 
-    /// In the order of their numbers, those first whose task was lost: Docker's client counts on it that none is left out.
+    /// Fills slots in ascending order, those that lost their task first. The Docker client relies on there being no
+    /// gaps.
     private mutating func addSlots(
         _ room: Int, to run: JobRun, vacant: [SlotKey], wanted: UInt64, _ random: inout SeededRandom
     ) {
@@ -141,9 +142,9 @@ struct JobPass {
         for slot in slots.prefix(max(0, room)) where !batch.isFull { fill(slot, in: run.version, &random) }
     }
 
-    // MARK: A task
+    // MARK: Tasks
 
-    /// Where the slot's task of before still stops, the new one waits for that.
+    /// Creates the slot's task, which waits if the previous one is still stopping.
     private mutating func fill(_ slot: SlotKey, in run: UInt64, _ random: inout SeededRandom) {
         var task = makeTask(in: slot, of: run, &random)
         let former = superseded.removeValue(forKey: slot) ?? []
@@ -167,7 +168,7 @@ struct JobPass {
         var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
         guard run != service.taskVersion else { return task }
         task.serviceVersion = run
-        // Allocation gives ports to those of the newest run.
+        // Allocation assigns ports only to tasks of the newest run.
         task.ports = service.taskPorts
         return task
     }
@@ -182,7 +183,8 @@ struct JobPass {
         if earliest > now { wake(at: earliest) } else { batch.add(.update(task.desiring(.running))) }
     }
 
-    /// The slot's work is done after all, by a task that was taken for lost or told to stop: one that has not begun need not.
+    /// Stops tasks that have not started, because a task believed lost or told to stop has completed the slot's work
+    /// after all.
     private mutating func withdraw(_ tasks: [ClusterTask]) {
         for task in tasks where task.isActive && task.status.state < .starting {
             batch.add(.update(task.desiring(.shutdown)))

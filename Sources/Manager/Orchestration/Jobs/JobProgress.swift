@@ -2,21 +2,21 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// How far the newest run of a job is, for people.
+/// The progress of a job's newest run, as shown to users.
 public struct JobProgress: Hashable, Sendable {
     /// Slots whose work is done.
     public var complete = 0
     /// Slots that have a task which has not ended.
     public var underWay = 0
-    /// A task that failed for good.
+    /// A task that failed permanently.
     public var failure: ClusterTask?
-    /// Nothing of it runs, and nothing of it will.
+    /// Whether no task of the run is running or will run.
     public var isOver = true
-    /// Likewise of each run that a schedule lets go on beside it.
+    /// The same for all runs, including earlier ones that a schedule lets continue.
     public var areAllOver = true
 
     public init(_ service: Service, in tables: ClusterTables) {
-        // Whether a task is tried again does not depend on the time.
+        // Whether a task is retried does not depend on the time.
         let runs = JobRuns(service, tables, now: .zero)
         if let newest = runs.newest {
             complete = newest.completeSlots
@@ -27,20 +27,20 @@ public struct JobProgress: Hashable, Sendable {
         areAllOver = runs.unfinished(service, tables) == 0
     }
 
-    /// The job as it is when its user asks for the same again: one that failed for good is tried anew.
+    /// The job after its user submits the same spec again: a permanently failed job starts a new run.
     public func resumed(_ service: Service, now: Timestamp) -> Service {
         isOver && failure != nil && service.spec.schedule == nil ? ServiceUpdates.started(service, now: now) : service
     }
 }
 
 extension Service {
-    /// The service as its user's change leaves it, where it is a job and the change starts no run by itself.
+    /// Adjusts a job's runs after a user's change that does not start a run by itself.
     ///
-    /// - Parameter former: the service before.
+    /// - Parameter former: the service before the change.
     public func withRuns(of former: Service, in tables: ClusterTables, now: Timestamp) -> Service {
         guard spec.mode.isJob, taskVersion == former.taskVersion else { return self }
         let progress = JobProgress(former, in: tables)
-        // What a schedule has started and is over stays so: where there is more to do now, that is for the next run.
+        // A scheduled run that is over stays over; any additional work is left to the next run.
         guard spec.schedule != nil, progress.areAllOver, !JobProgress(self, in: tables).areAllOver else {
             return progress.resumed(self, now: now)
         }

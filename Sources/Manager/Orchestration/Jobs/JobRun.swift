@@ -2,17 +2,17 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// One run of a job, as its tasks tell it: those with the same `serviceVersion`.
+/// One run of a job, derived from its tasks with the same `serviceVersion`.
 struct JobRun {
-    /// What became of a slot.
+    /// The state of a slot.
     enum Outcome {
-        /// It has had no task, or the last one was stopped or lost before its end.
+        /// The slot has had no task, or its last one was stopped or lost before it finished.
         case vacant
         case underWay([ClusterTask])
         case complete
-        /// Its task failed and is tried again.
+        /// The slot's task failed and will be retried.
         case retry(ClusterTask, notBefore: Timestamp?)
-        /// Its task failed, and the restart policy leaves it so.
+        /// The slot's task failed, and the restart policy allows no retry.
         case failed(ClusterTask)
     }
 
@@ -32,13 +32,13 @@ struct JobRun {
     var completeSlots: Int { outcomes.values.count { if case .complete = $0 { true } else { false } } }
     var slotsUnderWay: Int { outcomes.values.count(where: \.isUnderWay) }
 
-    /// The first slot that failed for good.
+    /// The task of the first slot that failed permanently.
     var failure: ClusterTask? {
         for key in slots.keys { if case .failed(let task) = self[key] { return task } }
         return nil
     }
 
-    /// Whether nothing of it runs, and nothing of it will.
+    /// Whether no task of the run is running or will run.
     func isOver(_ service: Service, _ tables: ClusterTables) -> Bool {
         if outcomes.values.contains(where: \.isUnderWay) { return false }
         switch service.spec.mode {
@@ -50,7 +50,8 @@ struct JobRun {
         }
     }
 
-    /// Of a global job: nodes on which it has not ended, and could run now. Those that came after its start are not meant.
+    /// For a global job: the available nodes on which the run still needs a task. Nodes that joined after its start are
+    /// excluded.
     func nodesToDo(_ service: Service, _ tables: ClusterTables) -> [NodeID] {
         let isNewest = version == service.taskVersion
         return tables.nodes.sorted.filter { node in
@@ -88,7 +89,7 @@ extension JobRun.Outcome {
 
     fileprivate var isUnderWay: Bool { if case .underWay = self { true } else { false } }
 
-    /// Nothing more will come of it.
+    /// Whether the outcome is final.
     fileprivate var isSettled: Bool {
         switch self {
         case .complete, .failed: true
@@ -97,14 +98,15 @@ extension JobRun.Outcome {
     }
 }
 
-/// The runs of a job of which something is still wanted.
+/// A job's newest run, and its earlier runs that are still active.
 struct JobRuns {
-    /// Nil: it has never run.
+    /// Nil if the job has never run.
     let newest: JobRun?
     /// Oldest first.
     let earlier: [JobRun]
 
-    /// - Parameter underWay: versions of those that were under way before, whatever has become of their tasks.
+    /// - Parameter underWay: versions of runs that were in progress before; they are included regardless of their
+    ///   tasks' state.
     init(_ service: Service, _ tables: ClusterTables, now: Timestamp, underWay: Set<UInt64> = []) {
         let tasks = Dictionary(grouping: tables.tasks(of: service.id), by: \.serviceVersion)
         func run(_ version: UInt64) -> JobRun {
@@ -116,9 +118,9 @@ struct JobRuns {
         }.keys.sorted().map(run)
     }
 
-    /// How many are not over.
+    /// The number of runs that are not over.
     func unfinished(_ service: Service, _ tables: ClusterTables) -> Int {
-        // Without a newest one the others are all to be ended.
+        // Without a newest run, all earlier ones are being stopped.
         guard let newest else { return 0 }
         return (earlier + [newest]).count { !$0.isOver(service, tables) }
     }

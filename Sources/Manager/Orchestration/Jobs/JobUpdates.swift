@@ -3,8 +3,8 @@ public import ClusterState
 public import Primitives
 
 extension ClusterTables {
-    /// When a run begins that is asked for now. A global job leaves out nodes that came later, and the clock by which one of today came may
-    /// have been ahead of this one.
+    /// The start time of a run requested now. A global job skips nodes that joined after its start, and an existing
+    /// node's join time may come from a clock ahead of this one.
     public func startOfRun(of spec: ServiceSpec, at now: Timestamp) -> Timestamp {
         guard spec.mode.kind == .globalJob else { return now }
         var start = now
@@ -13,9 +13,9 @@ extension ClusterTables {
     }
 }
 
-/// What users' changes do to jobs, which have no rolling updates: all of one begins anew.
+/// Spec changes of jobs. Jobs have no rolling updates: the whole job runs again.
 extension ServiceUpdates {
-    /// A new service; a job begins at once, unless it has a schedule.
+    /// A new service. A job starts immediately unless it has a schedule.
     public static func created(_ id: ServiceID, _ spec: ServiceSpec, now: Timestamp) -> Service {
         var service = Service(id: id, spec: spec, taskVersion: 1)
         guard spec.mode.isJob else { return service }
@@ -31,8 +31,8 @@ extension ServiceUpdates {
         return result
     }
 
-    /// As in Docker, a job with another spec runs again, whatever is new in it. One with a schedule waits for that, unless it is forced;
-    /// what it has under way goes on.
+    /// As in Docker, any spec change runs a job again. A scheduled job waits for its schedule unless the update is
+    /// forced, and its current runs continue.
     static func updatedJob(_ service: Service, to spec: ServiceSpec, now: Timestamp) -> Service {
         var result = service
         result.spec = spec
@@ -46,8 +46,9 @@ extension ServiceUpdates {
         return started(result, now: now)
     }
 
-    /// A job without a schedule that goes back with its stack. Nobody has asked for its work, which may be a migration: what is done stays
-    /// done, and what still runs of the spec that is given up ends. The next run is one that somebody asks for.
+    /// Rolls back an unscheduled job with its stack without running it, since its work may be a migration that no user
+    /// requested. Completed work stays completed, and running tasks of the abandoned spec are stopped. The next run
+    /// must be requested explicitly.
     static func returnedWithStack(
         _ service: Service, to spec: ServiceSpec, in tables: ClusterTables, now: Timestamp
     ) -> Service {
@@ -61,7 +62,7 @@ extension ServiceUpdates {
         return result
     }
 
-    /// Whether two specs differ in nothing but the schedule, and in what is no part of what runs.
+    /// Whether two specs differ only in the schedule and in fields that do not affect the tasks.
     private static func runsSame(_ old: ServiceSpec, _ new: ServiceSpec) -> Bool {
         func comparable(_ spec: ServiceSpec) -> ServiceSpec {
             var spec = spec

@@ -2,14 +2,14 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Starts jobs when their schedule says so, and sees each run to its end.
+/// Starts scheduled jobs, and drives each run to completion.
 ///
-/// The one writer of jobs' tasks, but for what Nodes, Scheduling, Allocation and Reaping do with any task, and of `Service.job` but for
-/// what users ask for.
+/// This is the only writer of jobs' tasks, except for what Nodes, Scheduling, Allocation and Reaping do with any task.
+/// It is also the only writer of `Service.job`, except for users' requests.
 public struct JobsLoop: ControlLoop {
     private var agenda = ServiceAgenda()
-    /// Runs that were under way at the last look. Only refines what is stored: one whose tasks have all lost their nodes looks like one that
-    /// was stopped.
+    /// The runs in progress at the last pass. This only refines the stored state, in which a run whose tasks all lost
+    /// their nodes looks like a stopped one.
     private var underWay: [ServiceID: Set<UInt64>] = [:]
     private let zones: TimeZones
 

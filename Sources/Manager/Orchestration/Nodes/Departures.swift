@@ -2,22 +2,23 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// One look at the tasks of a drained node: they go on until their successor could start at once or, where their service wants the new one
-/// first, until it serves.
+/// One pass over the tasks of a drained node. Each keeps running until its successor is ready to start or, with
+/// start-first, until the successor serves.
 struct Departures {
     private let node: Node
     private let tables: ClusterTables
     private let now: Timestamp
     private let former: [TaskSlot: Timestamp]
     private let isFirstLook: Bool
-    /// Since when slots wait for a successor that serves. Only refines what is stored: a new leader counts from the successor's creation.
+    /// When each slot began waiting for its successor. This only refines the stored state: a new leader counts from the
+    /// successor's creation.
     private(set) var waiting: [TaskSlot: Timestamp] = [:]
-    /// When one of them has waited long enough.
+    /// The earliest time at which one of these waits ends.
     private(set) var wakeAt: Timestamp?
 
     /// - Parameters:
-    ///   - former: what the last look said of ``waiting``.
-    ///   - isFirstLook: of a leader, who does not know that.
+    ///   - former: ``waiting`` from the previous pass.
+    ///   - isFirstLook: whether this is a full rescan, as on a new leader, which has no such record.
     init(
         from node: Node, _ tables: ClusterTables, former: [TaskSlot: Timestamp], isFirstLook: Bool, now: Timestamp
     ) {
@@ -28,7 +29,8 @@ struct Departures {
         self.now = now
     }
 
-    /// How the nodes look for tasks that leave others. It is a look at all tasks, and so made once for all nodes that are drained at a time.
+    /// The room available for tasks that leave drained nodes. Computing it scans all tasks, so it is shared by all
+    /// nodes drained together.
     struct Outlook {
         private let tables: ClusterTables
         private let nodes: [NodeID]
@@ -39,8 +41,8 @@ struct Departures {
             (self.nodes, self.tables, self.now) = (nodes, tables, now)
         }
 
-        /// Whether a further task finds a node, or may find one in a moment: resources come back, and so does other services' company; ports
-        /// and constraints keep it away for good.
+        /// Whether another such task can be placed now or soon. Resource and affinity obstacles may clear up; ports and
+        /// constraints are treated as permanent.
         fileprivate mutating func mayPlace(_ task: ClusterTask) -> Bool {
             let round = round ?? SchedulingRound(tables, for: nodes.flatMap { tables.tasks(on: $0) }, now: now)
             self.round = round
@@ -49,7 +51,7 @@ struct Departures {
         }
     }
 
-    /// Whether a task goes on for now; the first look makes its successor.
+    /// Whether the task keeps running for now. The first call creates its successor.
     mutating func keep(
         _ task: ClusterTask, _ outlook: inout Outlook, _ batch: inout ChangeBatch, _ random: inout SeededRandom
     ) -> Bool {
@@ -72,13 +74,13 @@ struct Departures {
         }
         for other in others where other.awaitsPredecessor && !other.isUnassigned {
             if other.status.state == .ready, other.earliestStart(at: now) <= now { return false }
-            // Its image may have to be pulled.
+            // Allow time for an image pull.
             if !other.status.state.isTerminal { end = since + OrchestrationLimits.movePatience }
         }
         if end <= now { return false }
         if others.isEmpty {
             guard outlook.mayPlace(task) else { return false }
-            // The old one is written unchanged, so that its version is checked: another loop may have replaced it.
+            // Write the old task unchanged so that its version is checked: another loop may have replaced it.
             let successor = TaskFactory.successor(
                 of: task, service, on: node,
                 desired: service.spec.update.order == .startFirst ? .running : .preparing, now: now, random: &random)
@@ -89,7 +91,7 @@ struct Departures {
         return true
     }
 
-    /// Of two on drained nodes the newer one stays for now.
+    /// If both tasks are on drained nodes, the newer one stays for now.
     private func isSuccessor(_ other: ClusterTask, of task: ClusterTask) -> Bool {
         !tables.isLeaving(other) || (other.meta.createdAt, other.id) > (task.meta.createdAt, task.id)
     }

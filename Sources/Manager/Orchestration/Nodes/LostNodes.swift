@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 
 extension Node {
-    /// Until when the service waits for the node, which is down, and leaves its tasks there; nil where it does not.
+    /// Until when the service leaves its tasks on this down node; nil if it does not wait.
     func patience(of service: ServiceSpec?, now: Timestamp) -> Timestamp? {
         guard status.state == .down, spec.availability != .drain, let service,
             let patience = Disconnect.replaceAfter.duration(in: service.labels)
@@ -13,8 +13,8 @@ extension Node {
 }
 
 extension ClusterTables {
-    /// Whether the next task of the slot is to have the same volumes. It goes to the same node, and waits for that anyway, however long it is
-    /// away.
+    /// Whether the slot's next task needs this task's volumes. It must then run on the same node, and waits for it
+    /// however long it is down.
     func hasVolumes(_ task: ClusterTask) -> Bool {
         guard task.status.container != nil, let node = task.nodeID, nodes[node] != nil,
             let service = services[task.serviceID], volumeTie(of: service) == .firm
@@ -26,8 +26,8 @@ extension ClusterTables {
         return home(of: next) == node
     }
 
-    /// Until when a task that others of its slot are to follow may run on a node that is down. Its node stops it by itself before that, if the
-    /// service wants it so; an update or another number of replicas must not be faster.
+    /// Until when a predecessor in the slot may still be running on a down node. If the service is configured so, that
+    /// node stops the task by itself before then; an update or scaling must not start a successor earlier.
     func endOfFencing(in slot: [ClusterTask], of task: TaskID?, now: Timestamp) -> Timestamp? {
         let ends = slot.compactMap { other -> Timestamp? in
             guard other.id != task, !other.isActive, !other.isGone, let spec = services[other.serviceID]?.spec,

@@ -2,13 +2,13 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Takes tasks off nodes that are down, drained, removed or no longer fit, and gives up those that will never report.
+/// Stops tasks on nodes that are down, drained, removed or no longer fit, and orphans tasks that will never report.
 ///
-/// The one writer of that desired shutdown and of the state orphaned. Replicas makes the successors, but where a task goes on until
-/// its successor serves: see ``Departures``.
+/// This is the only writer of that desired shutdown and of the state orphaned. Replicas creates the successors, except
+/// when a task keeps running until its successor serves: see ``Departures``.
 public struct NodesLoop: ControlLoop {
     private var agenda = Agenda<NodeID>()
-    /// Slots whose task on the node waits for a successor, and since when.
+    /// For each node, the slots whose task waits for a successor, and since when.
     private var waiting: [NodeID: [TaskSlot: Timestamp]] = [:]
 
     public init() {}
@@ -44,7 +44,7 @@ public struct NodesLoop: ControlLoop {
                     continue
                 }
                 let placement = service?.task.placement
-                // The next one waits for the same node, and has to hear of the end of this one.
+                // Do not orphan it: its successor waits for the same node, and needs the report of this task's end.
                 let end = tables.hasVolumes(task) ? nil : orphaning
                 if let updated = NodesLoop.verdict(on: task, placement, node: node, orphaning: end, now: now) {
                     batch.add(.update(updated))
@@ -79,7 +79,7 @@ public struct NodesLoop: ControlLoop {
                 if let node = task.nodeID, NodesLoop.mayHaveToLeave(task, tables.nodes[node]) { touched.insert(node) }
             case (.service(let old), .service(let new))
             where old.spec.labels != new.spec.labels || old.spec.volumeTie != new.spec.volumeTie:
-                // They say how long a lost node is waited for.
+                // These settings determine how long to wait for a down node.
                 touched.formUnion(tables.tasks(of: new.id).compactMap(\.nodeID))
             default: break
             }
@@ -87,13 +87,13 @@ public struct NodesLoop: ControlLoop {
         return touched
     }
 
-    /// Whether a task that has just come to a node is to be looked at: the node may have changed since it was chosen.
+    /// Whether a newly assigned task needs a check: its node may have changed since it was chosen.
     private static func mayHaveToLeave(_ task: ClusterTask, _ node: Node?) -> Bool {
         guard let node else { return true }
         return node.status.state == .down || node.spec.availability == .drain || !node.satisfies(task.spec.placement)
     }
 
-    /// The task as it should be, nil when it may stay as it is.
+    /// The updated task; nil if it needs no change.
     private static func verdict(
         on task: ClusterTask, _ placement: Placement?, node: Node?, orphaning: Timestamp?, now: Timestamp
     ) -> ClusterTask? {
@@ -109,7 +109,8 @@ public struct NodesLoop: ControlLoop {
         return updated == task ? nil : updated
     }
 
-    /// - Parameter placement: of the service now. A task that it suits stays, whatever the service wanted when it was made.
+    /// - Parameter placement: the service's current placement. A task whose node satisfies it stays, even if its
+    ///   original placement is violated.
     private static func mustLeave(_ task: ClusterTask, _ placement: Placement?, _ node: Node) -> Bool {
         if node.status.state == .down || node.spec.availability == .drain { return true }
         return !node.satisfies(task.spec.placement) && !(placement.map(node.satisfies) ?? false)

@@ -2,14 +2,15 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Deletes tasks: those of removed services once nothing of them is left on their node, those that no agent ever heard of, and
-/// ended ones beyond the history limit, which holds for each slot, and for those together that a service has no more.
+/// Deletes tasks: those of removed services once they have ended, those that never reached an agent, and ended ones
+/// beyond the history limit. The limit applies to each slot, and to all of a service's former slots together.
 ///
-/// The one writer of deletions, and of the desired state `remove` of tasks whose service is gone.
+/// This is the only loop that deletes tasks, and the only writer of the desired state `remove` for tasks whose service
+/// is gone.
 public struct ReapingLoop: ControlLoop {
     private var services = ServiceAgenda()
     private var slots = Agenda<TaskSlot>()
-    /// Services each slot of which has an active task: what becomes of a task there concerns its slot alone.
+    /// Services in which every slot has an active task, so that a task change affects only its own slot.
     private var filled: Set<ServiceID> = []
 
     public init() {}
@@ -22,9 +23,10 @@ public struct ReapingLoop: ControlLoop {
             services.take(tables, changes, now: now, isNodeNews: { _ in false }) { [filled] before, after in
                 guard let task = after ?? before else { return false }
                 let isFilled = filled.contains(task.serviceID)
-                // One that goes on leaves all as it was. One more may leave no room for the ended ones of a slot that has none.
+                // A task that keeps running changes nothing. An additional task may close an empty slot, whose ended
+                // tasks can then be deleted.
                 if after?.standsForSlot == true, before?.standsForSlot ?? isFilled {
-                    // The last one was kept until then: ``awaitsVolumes(_:of:_:)``.
+                    // The previous task was kept until the new one had a container: ``awaitsVolumes(_:of:_:)``.
                     let hasTakenOver = before?.status.container == nil && after?.status.container != nil
                     guard hasTakenOver, isFilled, tables.taskHistoryLimit == 0 else { return false }
                 }
@@ -62,7 +64,7 @@ public struct ReapingLoop: ControlLoop {
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: wakes.min())
     }
 
-    /// - Returns: false where the slot has no active task, so that the others of its service count as well.
+    /// - Returns: false if the slot has no active task, in which case the whole service must be checked.
     private mutating func trim(
         _ slot: TaskSlot, _ tables: ClusterTables, _ now: Timestamp, _ batch: inout ChangeBatch
     ) -> Bool {
@@ -76,7 +78,7 @@ public struct ReapingLoop: ControlLoop {
         return true
     }
 
-    /// A task whose service was removed.
+    /// Stops or deletes a task whose service was removed.
     private static func clear(_ task: ClusterTask, _ tables: ClusterTables, _ batch: inout ChangeBatch) {
         let isNodeGone = task.nodeID.map { tables.nodes[$0] == nil } ?? true
         if task.status.state.isTerminal || task.isUnassigned || isNodeGone {
@@ -86,13 +88,13 @@ public struct ReapingLoop: ControlLoop {
         }
     }
 
-    /// - Returns: when a slot may have more to delete though nothing changes.
+    /// - Returns: when more tasks may become deletable without any change.
     private static func trim(
         _ slots: SlotTable, of service: Service, _ tables: ClusterTables, _ now: Timestamp, _ batch: inout ChangeBatch
     ) -> Timestamp? {
         var wakeAt: Timestamp?
         let activeSlots = slots.tasks.values.count { $0.contains(where: \.isActive) }
-        // The last ones of slots that are gone: people may want to read their logs.
+        // The last tasks of closed slots; users may want to read their logs.
         var last: [ClusterTask] = []
         for key in slots.keys {
             let isClosed =
@@ -104,12 +106,12 @@ public struct ReapingLoop: ControlLoop {
         return wakeAt
     }
 
-    /// One slot's tasks, oldest first.
+    /// Trims one slot's tasks, given oldest first.
     ///
     /// - Parameters:
-    ///   - isClosed: whether the service has the slot no more.
-    ///   - wakeAt: moved to when there may be more to delete.
-    /// - Returns: those of a closed slot that may be kept with the last ones of others.
+    ///   - isClosed: whether the service no longer has this slot.
+    ///   - wakeAt: lowered to the time at which more tasks may become deletable.
+    /// - Returns: the tasks of a closed slot that may be kept, under the limit shared by all closed slots.
     private static func trim(
         _ slot: [ClusterTask], isClosed: Bool, _ service: Service, _ tables: ClusterTables, _ now: Timestamp,
         _ wakeAt: inout Timestamp?, _ batch: inout ChangeBatch
@@ -138,22 +140,23 @@ public struct ReapingLoop: ControlLoop {
         return last
     }
 
-    /// Whether the next task of a slot is to have the volumes of the last one, and has no container yet. A node lets no prune take volumes of
-    /// tasks that it knows.
+    /// Whether the slot's next task needs the previous task's volumes and has no container yet. A node protects the
+    /// volumes of tasks it knows from pruning.
     private static func awaitsVolumes(_ slot: [ClusterTask], of service: Service, _ tables: ClusterTables) -> Bool {
         !slot.contains { $0.isActive && $0.status.container != nil } && tables.volumeTie(of: service) != .none
     }
 
     /// How many ended tasks of a slot are kept.
     ///
-    /// - Parameter wakeAt: moved to when it is fewer.
+    /// - Parameter wakeAt: lowered to the time at which this number drops.
     static func history(
         of slot: [ClusterTask], _ ended: Int, _ service: Service, _ tables: ClusterTables, _ now: Timestamp,
         _ wakeAt: inout Timestamp?
     ) -> UInt64 {
         let kept = historyLimit(service, tables)
         guard let newest = slot.lazy.filter(\.hasFailed).map(\.status.timestamp).max() else { return kept }
-        // The back-off is counted on the history too, and what waits for its next attempt does so because of the last.
+        // The restart backoff is computed from the history too, and a task waiting for its next attempt needs the last
+        // failure as its reason.
         let nextStart = slot.lazy.filter(\.isActive).map { $0.earliestStart(at: now) }.max() ?? .zero
         let end = max(newest + OrchestrationLimits.failureWindow, nextStart)
         let needed = UInt64(OrchestrationLimits.failuresBeforeBackoff + OrchestrationLimits.backoffDoublings)
@@ -173,7 +176,7 @@ public struct ReapingLoop: ControlLoop {
         }
     }
 
-    /// Restart attempts are counted on the history, so it must reach beyond their limit.
+    /// Restart attempts are counted from the history, so it must be longer than their limit.
     private static func historyLimit(_ service: Service, _ tables: ClusterTables) -> UInt64 {
         let attempts = service.spec.task.restart.maxAttempts
         return max(
@@ -186,7 +189,7 @@ public struct ReapingLoop: ControlLoop {
 }
 
 extension ClusterTask {
-    /// It is wanted, and has not ended.
+    /// Whether the task is active and has not ended.
     fileprivate var standsForSlot: Bool { isActive && !status.state.isTerminal }
 }
 

@@ -3,9 +3,10 @@ import ClusterState
 import Primitives
 
 extension ReapingLoop {
-    /// Of a job whole runs are kept, with what became of each slot; of one that goes on no end is forgotten, or it would run again.
+    /// Trims a job's history by whole runs, keeping each slot's outcome. A run in progress keeps all outcomes, or its
+    /// slots would run again.
     ///
-    /// - Returns: when there may be more to delete though nothing changes.
+    /// - Returns: when more tasks may become deletable without any change.
     static func trimRuns(
         _ tasks: [ClusterTask], of service: Service, _ tables: ClusterTables, _ now: Timestamp,
         _ batch: inout ChangeBatch

@@ -2,13 +2,13 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Replaces tasks by others on nodes where a new deployment would have them: where people ask for it, and for services that want it by
-/// themselves, once nothing has changed for a while.
+/// Moves tasks to the nodes where a new deployment would place them: on request, and for services with automatic
+/// rebalancing once nothing has changed for a while.
 ///
-/// The one writer of `Service.rebalance` but for its beginning, and of a task's successor in its slot meanwhile.
+/// This is the only writer of `Service.rebalance`, except for a requested start, and of the successors of moved tasks.
 public struct RebalanceLoop: ControlLoop {
     private var agenda = ServiceAgenda()
-    /// When services that are rebalanced by themselves were last looked at, which costs a look at all tasks.
+    /// When each automatically rebalanced service was last checked; a check scans all tasks.
     private var looks: [ServiceID: Timestamp] = [:]
 
     public init() {}
@@ -34,7 +34,8 @@ public struct RebalanceLoop: ControlLoop {
                 batch = pass.batch
                 agenda.wake(id, at: pass.wakeAt)
             case let rebalance:
-                // Where it was stopped, another loop's change may have come between.
+                // If the rebalance was stopped, a conflict with another loop may have left tasks waiting for a
+                // successor.
                 let left = rebalance == nil ? [] : tables.activeTasks(of: id).filter(\.awaitsSuccessor)
                 for task in left { batch.add(.update(task.withoutSuccessor)) }
                 if let pause = service.spec.rebalancePause, service.spec.mode.kind == .replicated {
@@ -46,7 +47,7 @@ public struct RebalanceLoop: ControlLoop {
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
     }
 
-    /// - Returns: when it is looked at again.
+    /// - Returns: when to check the service again.
     private mutating func begin(
         _ service: Service, after pause: Duration, _ tables: ClusterTables, _ now: Timestamp, _ batch: inout ChangeBatch
     ) -> Timestamp {
@@ -55,7 +56,7 @@ public struct RebalanceLoop: ControlLoop {
         if due > now { return due }
         looks[service.id] = now
         let isIdle = !service.isRollingOut && !service.isUpdatePaused && !tables.wouldFailAgain(service, now: now)
-        // Room may come where other services' tasks end, which nobody tells.
+        // Check periodically: other services' tasks may free up room without waking this service.
         guard isIdle, StoredFeature.refusal(of: [.rebalance], in: tables) == nil,
             !RebalancePlan(of: service, tables, limit: 1, now: now).moves.isEmpty
         else { return now + pause }
@@ -67,7 +68,7 @@ public struct RebalanceLoop: ControlLoop {
 }
 
 extension ClusterTables {
-    /// When nodes, or the service, last became other than they were: a node that comes and goes has nothing moved.
+    /// When the nodes or the service last changed. Waiting after that keeps a flapping node from causing moves.
     fileprivate func lastChange(of service: Service, now: Timestamp) -> Timestamp {
         var last = max(
             service.rebalance?.completedAt?.past(at: now) ?? .zero, lastChangeOfPlaces(for: service, now: now))
@@ -75,7 +76,7 @@ extension ClusterTables {
         return last
     }
 
-    /// Of nodes, or of what the service asks of them.
+    /// When the nodes or the service's requirements last changed.
     private func lastChangeOfPlaces(for service: Service, now: Timestamp) -> Timestamp {
         var last = service.update?.completedAt?.past(at: now) ?? .zero
         nodes.forEachUnordered { node in
@@ -84,8 +85,8 @@ extension ClusterTables {
         return last
     }
 
-    /// Whether the last rebalance was stopped of late and all is as it was: the next one would take a task that runs to where another one
-    /// failed.
+    /// Whether the last rebalance was stopped recently and nothing has changed since. The next one would move a running
+    /// task to where another failed.
     fileprivate func wouldFailAgain(_ service: Service, now: Timestamp) -> Bool {
         guard let last = service.rebalance, last.state == .stopped, let end = last.completedAt?.past(at: now) else {
             return false

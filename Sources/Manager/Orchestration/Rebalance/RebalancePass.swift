@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// One step of one service's rebalance: as many tasks at a time as its updates replace, in the same order and with the same pauses.
+/// One step of a service's rebalance. Uses the parallelism, order and delays of its update configuration.
 struct RebalancePass {
     private let service: Service
     private let rebalance: Rebalance
@@ -24,7 +24,7 @@ struct RebalancePass {
     mutating func run(_ random: inout SeededRandom) {
         guard case .replicated(let replicas) = service.spec.mode else { return end(.completed, "nothing to do") }
         if rebalance.startedAt > now {
-            // Written by a clock ahead of this one's: no task would count as moved.
+            // Written by a clock ahead of this one. No task would count as moved.
             var updated = service
             updated.rebalance?.startedAt = now
             return batch.add(.update(.service(updated), bySpec: false))
@@ -50,7 +50,7 @@ struct RebalancePass {
         }
     }
 
-    /// The next task of the slot goes to the node that has room for it.
+    /// Creates the task's successor, to be placed on the move's target node.
     private mutating func start(_ move: RebalancePlan.Move, _ random: inout SeededRandom) {
         var successor = TaskFactory.task(of: service, slot: move.task.slotKey, now: now, random: &random)
         successor.preferredNode = move.to
@@ -67,11 +67,12 @@ struct RebalancePass {
 
     // MARK: Slots
 
-    /// Whether a slot holds nobody up; a task whose successor has proven itself, or waits only for its end, is stopped.
+    /// Whether the slot no longer blocks further moves. Also stops a task whose successor has passed monitoring or is
+    /// ready to start.
     private mutating func isSettled(_ tasks: [ClusterTask]) -> Bool {
         let former = tasks.filter(\.awaitsSuccessor)
         guard let task = tasks.last(where: { !$0.awaitsSuccessor }) else {
-            // The next one's node is lost, or was drained.
+            // The successor's node is down or drained.
             endHandover(of: former)
             return false
         }
@@ -100,10 +101,11 @@ struct RebalancePass {
         for task in tasks { batch.add(.update(task.desiring(.shutdown))) }
     }
 
-    /// Made since the rebalance began: moved, or replaced for another reason, which is as good a one to wait for it.
+    /// Whether the task was created since the rebalance began. A task replaced for another reason is waited for just
+    /// like a moved one.
     private func isMoved(_ task: ClusterTask) -> Bool { task.meta.createdAt >= rebalance.startedAt }
 
-    // MARK: The end
+    // MARK: Completion and failure
 
     private func failure(_ slots: SlotTable) -> String? {
         func text(_ task: ClusterTask, _ what: String) -> String {
@@ -147,7 +149,8 @@ struct RebalancePass {
 }
 
 extension ClusterTask {
-    /// Of two tasks in a slot Replicas keeps the better one then, or an update neither.
+    /// The task with its handover cancelled. Of two tasks in a slot, Replicas then keeps the better one, or an update
+    /// replaces both.
     var withoutSuccessor: ClusterTask {
         var copy = self
         copy.awaitsSuccessor = false

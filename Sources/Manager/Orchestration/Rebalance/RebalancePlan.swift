@@ -2,7 +2,7 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// The tasks of a service that a new deployment would have elsewhere, as far as there is room for them there now.
+/// The tasks of a service that a new deployment would place elsewhere, limited to moves for which there is room now.
 public struct RebalancePlan: Hashable, Sendable {
     public struct Move: Hashable, Sendable {
         public let task: ClusterTask
@@ -13,12 +13,12 @@ public struct RebalancePlan: Hashable, Sendable {
     public let moves: [Move]
 
     /// - Parameters:
-    ///   - limit: of the moves.
-    ///   - ignoresRoom: also moves to nodes that have no room, to find out whether that is what is in the way.
+    ///   - limit: the maximum number of moves.
+    ///   - ignoresRoom: also include moves to nodes without room, to find out whether room is the obstacle.
     public init(
         of service: Service, _ tables: ClusterTables, limit: Int, ignoresRoom: Bool = false, now: Timestamp
     ) {
-        // A global service has no choice, and tasks that stay with their volumes have none.
+        // Tasks of a global service and tasks tied to their volumes cannot move.
         let active = (tables.volumeTie(of: service) == .firm ? [] : tables.activeTasks(of: service.id))
             .filter { $0.slot > 0 && !$0.status.state.isTerminal }
             .sorted { $0.id < $1.id }
@@ -26,7 +26,8 @@ public struct RebalancePlan: Hashable, Sendable {
             moves = []
             return
         }
-        // All are of the same spec, or an update comes first. But a task that suits its service's newer placement has stayed with the old one.
+        // All tasks have the same spec, or an update would come first. But a task that satisfies a newer placement
+        // still carries the old one.
         example.spec.placement = service.spec.task.placement
         example.serviceVersion = service.taskVersion
         if ignoresRoom { example.spec.reservations = Resources() }
@@ -46,7 +47,7 @@ public struct RebalancePlan: Hashable, Sendable {
         var balance = SpreadBalance(round.outlook(for: example))
         var moves: [Move] = []
         while moves.count < limit, let (from, to) = balance.nextMove {
-            // The youngest one has the least to lose.
+            // The newest task has the least to lose.
             let candidates = tasks[nodes[from]] ?? []
             guard let task = candidates.max(by: { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }) else {
                 break

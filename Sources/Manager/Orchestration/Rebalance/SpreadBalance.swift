@@ -1,15 +1,15 @@
 import ClusterModel
 
-/// How evenly a service's tasks are spread, by what the scheduler goes by.
+/// How evenly a service's tasks are spread, by the scheduler's criteria.
 struct SpreadBalance: Sendable {
     /// A node.
     struct Place: Sendable {
-        /// What it has of the labels over which tasks are spread.
+        /// The node's values of the spread labels.
         let branch: [String]
         fileprivate(set) var tasks: Int
-        /// Nil where there is no room for another one.
+        /// Nil if the node has no room for another task.
         let candidate: Candidate?
-        /// The service's tasks are not to be here.
+        /// Whether the node violates the service's affinity rules.
         let isWrong: Bool
 
         init(node: Node, spread: [String], tasks: Int, candidate: Candidate?, isWrong: Bool) {
@@ -21,7 +21,7 @@ struct SpreadBalance: Sendable {
     }
 
     private(set) var places: [Place]
-    /// Tasks below each beginning of a branch.
+    /// The number of tasks under each branch prefix.
     private var counts: [[String]: Int] = [:]
 
     init(_ places: [Place]) {
@@ -29,7 +29,7 @@ struct SpreadBalance: Sendable {
         for place in places { count(place.tasks, below: place.branch) }
     }
 
-    /// From where to where a task goes so that they are spread better; nil where a new deployment would do no better.
+    /// The next move that improves the spread; nil if a new deployment would do no better.
     var nextMove: (from: Int, to: Int)? {
         for from in sources {
             let better = places.indices.filter { isBetter($0, than: from) }
@@ -38,7 +38,7 @@ struct SpreadBalance: Sendable {
         return nil
     }
 
-    /// - Parameter place: the one that the task goes to, with the task.
+    /// - Parameter place: the destination, already including the moved task.
     mutating func move(from: Int, to: Int, making place: Place) {
         count(-1, below: places[from].branch)
         places[from].tasks -= 1
@@ -46,8 +46,8 @@ struct SpreadBalance: Sendable {
         places[to] = place
     }
 
-    /// Where a task may be one too many: wrong places, and of each branch the fullest one, since what is not better than that is better than
-    /// none there.
+    /// The places to move tasks from: wrong places, and the fullest of each branch. A destination that is no better
+    /// than the fullest is no better than any other in that branch.
     private var sources: [Int] {
         let taken = places.indices.filter { places[$0].tasks > 0 }
         var fullest: [[String]: Int] = [:]
@@ -59,7 +59,7 @@ struct SpreadBalance: Sendable {
         return taken.filter { places[$0].isWrong } + ordered.filter { !places[$0].isWrong }
     }
 
-    /// Whether a task of the one place is better off at the other.
+    /// Whether moving a task from `place` to `other` improves the spread.
     private func isBetter(_ other: Int, than place: Int) -> Bool {
         guard other != place, places[other].candidate != nil else { return false }
         if places[place].isWrong { return true }
@@ -70,14 +70,14 @@ struct SpreadBalance: Sendable {
         return there.tasks < here.tasks - 1
     }
 
-    /// Whether the scheduler would take the one first; both have room.
+    /// Whether the scheduler would prefer `one`. Both must have room.
     private func isNext(_ one: Int, before other: Int) -> Bool {
         if let isEmptier = isEmptier(one, than: other) { return isEmptier }
         guard let first = places[one].candidate, let second = places[other].candidate else { return one < other }
         return first < second
     }
 
-    /// By the service's tasks in their branches, then by their own; nil where these are the same.
+    /// Compares the service's task counts by branch, then by node; nil if they are equal.
     private func isEmptier(_ one: Int, than other: Int) -> Bool? {
         let (a, b) = (places[one], places[other])
         for depth in a.branch.indices where count(a, to: depth) != count(b, to: depth) {

@@ -2,13 +2,15 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Sees to it that a service has as many slots as it should: one task for each missing slot, none in surplus ones.
+/// Keeps a service at its desired number of slots: creates a task for each missing slot, and removes the tasks of
+/// surplus ones.
 ///
-/// The one writer of tasks in slots without an active task, of the desired state of surplus ones, and of `Service.homes`. A slot with an
-/// active task, whatever became of it, is the business of Restarts and Updates, and all of a job that of Jobs.
+/// This is the only writer of tasks in slots without an active task, of the desired state in surplus slots, and of
+/// `Service.homes`. Restarts and Updates handle slots with an active task, whatever its state; Jobs handles all of a
+/// job.
 public struct ReplicasLoop: ControlLoop {
     private var agenda = ServiceAgenda()
-    /// Replicated services without a slot of two tasks: what nodes are like says nothing of how many tasks they are to have.
+    /// Replicated services with one task per slot. Node changes do not affect how many tasks they need.
     private var plain: Set<ServiceID> = []
 
     public init() {}
@@ -37,9 +39,9 @@ public struct ReplicasLoop: ControlLoop {
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
     }
 
-    /// How far a task is on its way to run says nothing of how many there are.
+    /// Whether a task change can affect the number of tasks. Mere startup progress cannot.
     private static func isNews(_ before: ClusterTask?, _ after: ClusterTask?, _ tables: ClusterTables) -> Bool {
-        // One that is not wanted any more leaves nothing behind that is to be filled.
+        // Deleting an inactive task leaves no slot to fill.
         guard let after else { return before?.isActive == true }
         guard let before else { return true }
         let isWantedAsBefore =
@@ -50,17 +52,17 @@ public struct ReplicasLoop: ControlLoop {
         if isWantedAsBefore, !hasNode, !hasHome { return false }
         guard let service = tables.services[after.serviceID] else { return false }
         if isWantedAsBefore {
-            // One of an older version may be found to be as good as a new one, once it has a node.
+            // A task of an older version may turn out to be up to date once it has a node.
             let isOlder = hasNode && after.serviceVersion != service.taskVersion
             guard isOlder || hasHome && service.spec.isSticky else { return false }
         }
         guard case .replicated = service.spec.mode, !service.spec.isSticky else { return true }
-        // A slot with one task is as it is to be, whatever has become of that or of those before it.
+        // A slot with exactly one active task needs nothing, whatever the state of that task and its predecessors.
         return tables.tasks(in: TaskSlot(of: after)).count(where: \.isActive) != 1
     }
 }
 
-/// One look at one service.
+/// One reconciliation of one service.
 private struct Pass {
     let tables: ClusterTables
     let service: Service
@@ -95,7 +97,7 @@ private struct Pass {
         for slot in keys { removeTwins(active[slot]) }
     }
 
-    /// A slot's volumes are where its last container was.
+    /// Records each slot's home: its volumes are on the node of its last container.
     private mutating func noteHomes() {
         guard service.spec.isSticky || !service.homes.isEmpty else { return }
         var updated = service
@@ -107,7 +109,7 @@ private struct Pass {
         batch.add(.update(.service(updated), bySpec: false))
     }
 
-    /// Slots that were vacated come first, so that a task that moves keeps its number.
+    /// Vacated slots are filled first, so that a task that moves keeps its number.
     private mutating func addSlots(_ count: Int, taken: Set<SlotKey>, _ random: inout SeededRandom) {
         var vacated: Set<UInt64> = []
         for task in tables.tasks(of: service.id, desiring: .shutdown) where task.slot > 0 { vacated.insert(task.slot) }
@@ -121,8 +123,8 @@ private struct Pass {
         for slot in slots where !batch.isFull { fill(.number(slot), &random) }
     }
 
-    /// The task that was taken off its node may still be stopping: its successor waits, as in an update, unless the service wants the
-    /// new one first.
+    /// Creates the slot's task. Its predecessor may still be stopping, so it waits as in an update, unless the service
+    /// uses start-first.
     private mutating func fill(_ slot: SlotKey, _ random: inout SeededRandom) {
         var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
         let others = tables.tasks(in: TaskSlot(of: task))
@@ -138,11 +140,12 @@ private struct Pass {
         batch.add(.create(.task(task)))
     }
 
-    /// Kept are running slots before others, and of those the first on each node before the second on any.
+    /// The slots to remove. Running slots are kept in preference to others, and the first slot on each node in
+    /// preference to the second on any.
     private func surplus(of slots: [SlotKey], _ active: SlotTable, keeping wanted: Int) -> [SlotKey] {
         func isRunning(_ slot: SlotKey) -> Bool {
             active[slot].contains { task in
-                // What was said last of a node that is down may be long over.
+                // The last status from a down node may be long outdated.
                 let isLost = task.nodeID.flatMap { tables.nodes[$0] }?.status.state == .down
                 return task.status.state == .running && !isLost
             }
@@ -165,7 +168,7 @@ private struct Pass {
 
     private mutating func addNodes(_ active: SlotTable, _ random: inout SeededRandom) {
         for key in active.keys {
-            // Tasks that have not ended are given up by Nodes first.
+            // Nodes orphans the tasks that have not ended first.
             guard case .node(let id) = key, tables.nodes[id] == nil else { continue }
             remove(active[key].filter(\.status.state.isTerminal))
         }
@@ -184,7 +187,8 @@ private struct Pass {
         for task in tasks { batch.add(.update(task.desiring(.remove))) }
     }
 
-    /// Two tasks of today's spec in one slot are left where a node takes tasks again from which one was about to go; the better one stays.
+    /// Keeps the better of two up-to-date tasks in a slot. They occur when a node becomes active again while a task was
+    /// about to leave it.
     private mutating func removeTwins(_ tasks: [ClusterTask]) {
         if tasks.count < 2 { return }
         let current = tasks.filter {

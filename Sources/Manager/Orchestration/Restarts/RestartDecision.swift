@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// What the restart policy says about a task that ended by itself.
+/// The restart policy's decision for a task that ended by itself.
 enum RestartDecision: Hashable {
     /// The slot stays as it is until the spec changes.
     case rest
@@ -31,8 +31,8 @@ enum RestartDecision: Hashable {
 
     /// Restarts so far, within the policy's window if it has one.
     ///
-    /// The window is measured in time in which a task was meant to run: the pauses between restarts do not count, so
-    /// a window below the delay still ends the restarts (swarmkit issue 2936).
+    /// The window is measured in time during which a task was meant to run. Restart delays do not count, so a window
+    /// shorter than the delay still limits the restarts (swarmkit issue 2936).
     private static func restarts(_ ended: [ClusterTask], _ policy: RestartPolicy) -> UInt64 {
         // Tasks come oldest first; the first one was not a restart.
         guard policy.window > .zero else { return UInt64(max(0, ended.count - 1)) }
@@ -56,8 +56,8 @@ enum RestartDecision: Hashable {
         return min(base * (1 << min(excess, OrchestrationLimits.backoffDoublings)), ceiling)
     }
 
-    /// Failures within the window of time in which a task was meant to run: the pauses between restarts do not count,
-    /// or a long pause would end the row that made it long.
+    /// Failures within the window, measured in time during which a task was meant to run. Restart delays do not count,
+    /// or a long backoff would reset itself.
     private static func failuresInARow(_ ended: [ClusterTask]) -> Int {
         var count = 0
         var age = Duration.zero
@@ -71,12 +71,12 @@ enum RestartDecision: Hashable {
 }
 
 extension ClusterTask {
-    /// From when an ended task might start to its end.
+    /// The time from an ended task's earliest start to its end.
     fileprivate var runningTime: Duration {
         max(.zero, status.timestamp - max(meta.createdAt, notBefore ?? meta.createdAt))
     }
 
-    /// Completed, failed or was rejected: neither stopped by us nor lost with its node.
+    /// Whether the task ended by itself: neither stopped by a manager nor lost with its node.
     fileprivate var endedOnItsOwnAccount: Bool {
         switch status.state {
         case .complete, .failed, .rejected: true

@@ -2,10 +2,11 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Replaces tasks that ended by themselves, as their restart policy says, and lets prepared tasks start when their
-/// time has come and their predecessor is gone.
+/// Replaces tasks that ended by themselves according to their restart policy, and starts prepared tasks once their
+/// delay has passed and their predecessor is gone.
 ///
-/// The one writer of successors of ended tasks, and of the step from desired `ready` or `preparing` to `running`, but where they are of jobs.
+/// Except for jobs, this is the only writer of successors of ended tasks, and of the desired state's step from `ready`
+/// or `preparing` to `running`.
 public struct RestartsLoop: ControlLoop {
     private var agenda = SlotAgenda()
 
@@ -41,13 +42,13 @@ public struct RestartsLoop: ControlLoop {
     ) {
         let node = task.nodeID.flatMap { tables.nodes[$0] }
         let isOutdated = service.isOutdated(task, on: node)
-        // Those that are to leave a drained node wait for what this one becomes.
+        // Tasks leaving a drained node wait for this task's outcome.
         let active = slot.filter { $0.isActive && $0.id != task.id }
-        // An old one is started again until the new one is ready.
+        // An outdated task is restarted until its successor is ready.
         let others = active.filter { other in
             !tables.isLeaving(other) && !(isOutdated && other.awaitsPredecessor && other.status.state != .ready)
         }
-        // An old task beside its successor is the update's business, and one that was about to leave its node Replicas'.
+        // Updates handles an outdated task that has a successor; Replicas handles one that was about to leave its node.
         if others.contains(where: { isOutdated || !service.isOutdated($0, on: $0.nodeID.flatMap { tables.nodes[$0] }) })
         {
             return
@@ -59,7 +60,7 @@ public struct RestartsLoop: ControlLoop {
         guard case .restart(let notBefore) = RestartDecision(for: task, in: slot, policy: policy, now: now) else {
             return
         }
-        // One that ended before it ran may have waited for the one before it.
+        // A task that ended before it ran may have been waiting for a predecessor that is still there.
         var desired = notBefore == nil && !tables.hasPredecessor(in: slot, now: now) ? TaskState.running : .ready
         if task.awaitsPredecessor, !active.isEmpty { desired = .preparing }
         let successor = TaskFactory.successor(
@@ -72,7 +73,7 @@ public struct RestartsLoop: ControlLoop {
         _ batch: inout ChangeBatch
     ) {
         if task.awaitsPredecessor {
-            // The old one, or the one that was just made in its place, is told to stop by Updates or Nodes.
+            // Updates or Nodes stops the old task, or the one just created in its place.
             let isTaken = slot.contains { $0.isActive && !$0.status.state.isTerminal && !$0.awaitsPredecessor }
             if isTaken || task.status.state != .ready { return }
         }

@@ -2,11 +2,12 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// An agenda of slots: what happens to one task of a service concerns its slot alone.
+/// An agenda of slots: a task change affects only the task's slot.
 struct SlotAgenda: Sendable {
     private var agenda = Agenda<TaskSlot>()
 
-    /// The slots to look at, ordered. A service that changed concerns all of its slots, a node that is not as it was those that it has a task of.
+    /// The slots to check, sorted. A service change affects all its slots; a node change affects the slots with a task
+    /// on that node.
     mutating func take(_ tables: ClusterTables, _ changes: [StateChange]?, now: Timestamp) -> [TaskSlot] {
         var touched: Set<TaskSlot> = []
         var services: Set<ServiceID> = []
@@ -38,8 +39,9 @@ struct SlotAgenda: Sendable {
         return agenda.take(touched, now: now)
     }
 
-    /// One that is to run, and has not ended, calls for nothing itself; others of its slot may have waited for it. Each task changes half a
-    /// dozen times until it runs, and most are alone in their slots.
+    /// Whether a task change needs a check. A task that should run and has not ended needs nothing itself, but others
+    /// in its slot may be waiting for it. Each task changes half a dozen times before it runs, and most are alone in
+    /// their slot.
     private static func isNews(_ before: ClusterTask?, _ after: ClusterTask, _ tables: ClusterTables) -> Bool {
         guard after.desiredState == .running, !after.status.state.isTerminal else { return true }
         let isFurther =

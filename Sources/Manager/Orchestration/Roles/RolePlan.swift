@@ -3,33 +3,35 @@ public import ClusterState
 public import Consensus
 public import Primitives
 
-/// Brings Raft's members to what the nodes' specs say, one step at a time, and refuses what would cost the quorum.
+/// Reconciles the Raft membership with the nodes' specs one step at a time, and refuses changes that would lose the
+/// quorum.
 ///
-/// Pure: a function of the state and of what the leader knows of Raft. Managers enter Raft as learners where their nodes ask
-/// for their certificates; this lets them vote, takes them out, and back where somebody thought better of it. Those that come
-/// or go at the same time do so in one change, a joint one where that is more than one voter.
+/// A pure function of the state and the leader's view of Raft. Managers enter Raft as learners when they request their
+/// certificates. The plan promotes them, removes them, and re-adds them if a demotion is reverted. Simultaneous
+/// additions and removals form one change, which is joint if it affects more than one voter.
 public struct RolePlan: Sendable {
     public enum Step: Hashable, Sendable {
-        /// The leader itself is to go: another one leads first.
+        /// The leader itself is to be demoted, so it transfers leadership first.
         case handOver(to: RaftID)
-        /// Raft goes on with other members. Made of the membership that the plan was made of, or not at all.
+        /// Change the Raft membership. Valid only for the membership that the plan was computed from.
         case change([MembershipChange])
-        /// Raft does go on without it: its node is a worker.
+        /// The node's member has been removed from Raft: make the node a worker.
         case retire(NodeID)
     }
 
     public let roster: Roster
-    /// In force on the leader.
+    /// The membership in effect on the leader.
     public let membership: Membership
-    /// The leader.
+    /// The leader's raft id.
     private let own: RaftID
     private let active: Set<RaftID>
     private let ready: Set<RaftID>
 
     /// - Parameters:
     ///   - own: the leader.
-    ///   - active: members that the leader heard from lately.
-    ///   - ready: others that may vote or lead, as they lack at most ``OrchestrationLimits/followerLagEntries``.
+    ///   - active: members that the leader heard from recently.
+    ///   - ready: other members that may vote or lead, since they lag by at most
+    ///     ``OrchestrationLimits/followerLagEntries``.
     public init(
         roster: Roster, membership: Membership, own: RaftID, active: Set<RaftID>, ready: Set<RaftID> = []
     ) {
@@ -60,7 +62,7 @@ public struct RolePlan: Sendable {
             if let gone = leaving.first(where: { $0.member != own }) { return .retire(gone.node) }
         #endif
         if let gone = leaving.first(where: { !membership.contains($0.member) }) { return .retire(gone.node) }
-        // Raft leaves a joint membership by itself; whoever goes votes until then.
+        // Raft leaves a joint membership automatically; outgoing members vote until then.
         if membership.isJoint { return nil }
         let members = leaving.map(\.member)
         let changes = changes(leaving: members)
@@ -69,14 +71,15 @@ public struct RolePlan: Sendable {
         return membership.voters.first { $0 != own && ready.contains($0) && !members.contains($0) }.map(Step.handOver)
     }
 
-    /// Who comes and who goes now. Those that come are first, so that somebody votes at any time.
+    /// The members to add and remove now. Promotions come first, so that there is always a voter.
     private func changes(leaving: [RaftID]) -> [MembershipChange] {
         let promoted = membership.learners.filter { ready.contains($0) && !leaving.contains($0) }
         let isAffordable = lossOfQuorum(without: Set(leaving), with: promoted) == nil
         let removed = leaving.filter { $0 != own && (isAffordable || !membership.isVoter($0)) }
         var changes = promoted.map(MembershipChange.addVoter) + removed.map(MembershipChange.remove)
         #if !MUTANT_LEFT_OUTSIDE
-            // Its demotion was taken back when Raft had just gone on without it. It still has its log: it is no worker yet.
+            // The demotion was reverted just after Raft removed the member. It is not a worker yet, so it still has its
+            // log.
             let back = managers { $0.spec.role == .manager }.map(\.member).filter { !membership.contains($0) }
             changes += back.map(MembershipChange.addLearner)
         #endif
@@ -85,7 +88,7 @@ public struct RolePlan: Sendable {
 
     // MARK: Refusals
 
-    /// Why the managers cannot do without this one; nil when they can.
+    /// Why this member cannot be removed; nil if it can.
     public func refusal(without member: RaftID) -> Failure? { refusal(without: [member]) }
 
     private func refusal(without members: [RaftID]) -> Failure? {
@@ -93,7 +96,7 @@ public struct RolePlan: Sendable {
         return lossOfQuorum(without: Set(leaving.map(\.member) + members))
     }
 
-    /// What is wrong with the voters that would be left, judged by who was heard.
+    /// An error if the remaining voters would have no quorum, judged by which ones responded recently.
     private func lossOfQuorum(without gone: Set<RaftID>, with promoted: [RaftID] = []) -> Failure? {
         let rest = (membership.voters + promoted).filter { !gone.contains($0) }
         guard !rest.isEmpty else {
@@ -109,12 +112,12 @@ public struct RolePlan: Sendable {
         return nil
     }
 
-    /// Whether the transaction takes managers out, so that ``refusal(of:)`` has a say.
+    /// Whether the transaction removes managers, so that ``refusal(of:)`` must check it.
     public static func concerns(_ transaction: Transaction, _ roster: Roster) -> Bool {
         transaction.changes.contains { leaver(in: $0, roster) != nil }
     }
 
-    /// Why the transaction is not proposed at all. All that it takes out are judged as one.
+    /// Why the transaction must not be proposed; nil if it may. All managers that it removes are checked together.
     public func refusal(of transaction: Transaction) -> Failure? {
         var members: [RaftID] = []
         for change in transaction.changes {
@@ -144,7 +147,7 @@ public struct RolePlan: Sendable {
 }
 
 extension Roster {
-    /// What makes a worker of a node without which Raft goes on; nil where it is gone.
+    /// The change that makes a node a worker after its removal from Raft; nil if the node no longer exists.
     public func retirement(of id: NodeID) -> Change? {
         guard var node = nodes[id] else { return nil }
         node.manager = nil
@@ -152,18 +155,18 @@ extension Roster {
     }
 }
 
-/// The pace at which a leader goes by its plan, look after look.
+/// Paces the steps that a leader takes from its plan.
 ///
-/// A change of the members waits for one look more: who comes or goes together is asked for, and catches up, one after the
-/// other.
+/// A membership change waits for one more check, since managers that join or leave together are requested and catch up
+/// one after the other.
 public struct RolePace: Sendable {
     private var hasWaited = false
 
     public init() {}
 
-    /// The step that is taken now; nil where there is none, or where it waits.
+    /// The step to take now; nil if there is none or it has to wait.
     ///
-    /// - Parameter plan: nil while nothing may be done by it.
+    /// - Parameter plan: nil while role changes are paused.
     public mutating func next(of plan: RolePlan?) -> RolePlan.Step? {
         guard let step = plan?.next() else {
             hasWaited = false

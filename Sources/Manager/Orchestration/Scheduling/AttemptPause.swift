@@ -2,15 +2,15 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Holds a task back from its node until its time has come, where the one before it was refused there before it ran.
+/// Delays a task's assignment until its restart time if its predecessor was rejected before it ran.
 ///
-/// Others are prepared during their restart's delay. This one would only meet the same refusal, and so would the next.
+/// Other tasks are prepared during their restart delay. This one would only be rejected again, and so would the next.
 struct AttemptPause {
     let end: Timestamp
-    /// For people; its beginning is what Docker's client shows of it.
+    /// The message for users. The Docker client shows only its beginning.
     let text: String
 
-    /// Nil where nothing holds the task back.
+    /// Nil if the task need not wait.
     init?(before task: ClusterTask, _ tables: ClusterTables, now: Timestamp) {
         end = task.earliestStart(at: now)
         guard end > now else { return nil }
@@ -23,7 +23,7 @@ struct AttemptPause {
 }
 
 extension Timestamp {
-    /// For people: `14:03:20 UTC`, with the date where it is not within a day.
+    /// Formats as `14:03:20 UTC`, with the date if it is a day or more ahead.
     func clockTime(seenAt now: Timestamp) -> String {
         let (date, time) = (rfc3339.prefix(10), rfc3339.dropFirst(11).prefix(8))
         return (self < now + .seconds(24 * 3600) ? "" : "\(date) ") + "\(time) UTC"

@@ -1,16 +1,16 @@
 import ClusterModel
 import ClusterState
 
-/// Which services a service's tasks are to be beside, and which not.
+/// A service's affinities and anti-affinities to other services.
 struct Company: Sendable {
-    /// Each has to have a task on the node; nil where there is no such service.
+    /// Services that must each have a task on the node; `id` is nil if no such service exists.
     var wanted: [(name: String, id: ServiceID?)] = []
-    /// None may have one there.
+    /// Services that must have no task on the node.
     var unwanted: [(name: String, id: ServiceID)] = []
     var preferred: Set<ServiceID> = []
     var avoided: Set<ServiceID> = []
 
-    /// - Parameter loners: ``ClusterTables/loners``, which may keep the service away from theirs.
+    /// - Parameter loners: ``ClusterTables/loners``, whose anti-affinities may name this service.
     init(of service: Service, loners: [Service], _ tables: ClusterTables) {
         func others(_ affinity: Affinity) -> [Service] {
             affinity.names(in: service.spec.labels).compactMap { tables.service(named: $0, by: service.spec) }
@@ -32,18 +32,19 @@ struct Company: Sendable {
         avoided = Set((others(.preferWithout) + followers(.preferWithout)).map(\.id))
     }
 
-    /// Whose tasks matter to it.
+    /// All services whose tasks affect the placement.
     var services: Set<ServiceID> {
         avoided.union(preferred).union(wanted.compactMap(\.id)).union(unwanted.map(\.id))
     }
 
-    /// What nobody mends by waiting, for people.
+    /// A message suffix naming required services that do not exist, which waiting will not fix.
     var fault: String {
         let missing = wanted.filter { $0.id == nil }.map(\.name)
         return missing.isEmpty ? "" : "; there is no service \(missing.joined(separator: ", "))"
     }
 
-    /// The first rule that a node breaks. A task that is about to go is no company to look for, but still one to avoid.
+    /// The first rule that a node breaks. A task that is about to stop does not satisfy an affinity, but still violates
+    /// an anti-affinity.
     func obstacle(on load: NodeLoad) -> PlacementObstacle? {
         let missing = wanted.first { $0.id.map { load.tasks(of: $0) == 0 } ?? true }
         if let missing { return .lacksCompany(missing.name) }
@@ -61,7 +62,7 @@ extension ClusterTables {
         spec.namesakes(of: name).lazy.compactMap { service(named: $0) }.first
     }
 
-    /// Services that are to be apart from others, ordered by id.
+    /// Services with an anti-affinity, ordered by id.
     var loners: [Service] {
         var found: [Service] = []
         let labels = [Affinity.without.label, Affinity.preferWithout.label]

@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// Why a node cannot take a task, in the order in which it is found out.
+/// Why a node cannot take a task, in the order in which the checks run.
 public enum Filter: Int, CaseIterable, Comparable, Sendable {
     case ready, resources, constraints, platforms, versions, hostPorts, maxReplicas, affinity
 
@@ -22,12 +22,12 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
     }
 }
 
-/// What a task asks of its node: the same for all tasks of one version of a service.
+/// A task's requirements for its node; the same for all tasks of one service version.
 struct Demand: Sendable {
     let reservations: Resources
     let placement: Placement
     let hostPorts: [HostPort]
-    /// Of its node's swarmd; nil: any.
+    /// The oldest acceptable version of swarmd; nil for any.
     let oldestVersion: EngineVersion?
 
     init(_ task: ClusterTask) {
@@ -41,12 +41,12 @@ struct Demand: Sendable {
         oldestVersion = spec.oldestVersion
     }
 
-    /// The first reason against the node, nil when it fits.
+    /// The first filter that rejects the node; nil if it fits.
     ///
     /// - Parameter replicas: the service's tasks that the node has already.
     func obstacle(on load: NodeLoad, replicas: Int) -> Filter? { reason(on: load, replicas: replicas)?.filter }
 
-    /// The same with what it is.
+    /// Like `obstacle(on:replicas:)`, with details.
     func reason(on load: NodeLoad, replicas: Int) -> PlacementObstacle? {
         let node = load.node
         if !node.isAvailable { return .unavailable(node.status.state, node.spec.availability) }
@@ -70,8 +70,8 @@ extension Node {
 }
 
 extension TaskSpec {
-    /// The first version whose nodes start such containers; nil: all do. Managers of all versions store these specs, so this is no
-    /// ``StoredFeature``.
+    /// The oldest version that can start this container; nil if all can. Managers of all versions can store these
+    /// specs, so this is not a ``StoredFeature``.
     fileprivate var oldestVersion: EngineVersion? {
         let hasNoEntrypoint = container.command == [""]
         let hasInterfaceParameters = hasInterfaces && !container.interfaceParameters.isEmpty

@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// What of a node's generic resources no task has.
+/// A node's generic resources that are not assigned to a task.
 struct GenericPool: Sendable {
     private let all: [String: GenericResource.Amount]
     private var free: [String: GenericResource.Amount]
@@ -11,12 +11,12 @@ struct GenericPool: Sendable {
         free = self.all
     }
 
-    /// Below 0 where the node has fewer by now than its tasks have.
+    /// The free amount. Negative if the node now has fewer than its tasks hold.
     func count(of kind: String) -> Int64 {
         free[kind].map { GenericResource(kind: kind, amount: $0).count } ?? 0
     }
 
-    /// What a task gets that reserves these; there must be enough.
+    /// The resources to assign to a task with these reservations. Enough must be free.
     func choice(for wanted: [GenericResource]) -> [GenericResource] {
         wanted.filter { $0.count > 0 }.map { resource in
             guard case .named(let names)? = free[resource.kind] else { return resource }
@@ -25,7 +25,7 @@ struct GenericPool: Sendable {
         }
     }
 
-    /// Returns a task's resources for the one that waits for it, which gets the same names if it can.
+    /// Frees a task's resources for its waiting successor, which gets the same names if possible.
     mutating func giveBack(_ taken: [GenericResource]) {
         for resource in taken {
             switch (free[resource.kind], resource.amount, all[resource.kind]) {
@@ -39,7 +39,7 @@ struct GenericPool: Sendable {
         }
     }
 
-    /// Two tasks that never run at the same time need their resources once, and were counted twice. Names were not.
+    /// Corrects the double count for two tasks that never run at the same time. Named resources were not counted twice.
     mutating func giveBackCounts(_ one: [GenericResource], and other: [GenericResource]) {
         for resource in one {
             guard case .count(let count)? = free[resource.kind],
@@ -49,7 +49,7 @@ struct GenericPool: Sendable {
         }
     }
 
-    /// Takes out what a task has. The node may have been told of others since, or of fewer.
+    /// Subtracts a task's resources. The node may have been reconfigured with different or fewer ones since.
     mutating func take(_ taken: [GenericResource]) {
         for resource in taken {
             switch (free[resource.kind], resource.amount) {

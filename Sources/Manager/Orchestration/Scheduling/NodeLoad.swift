@@ -12,7 +12,7 @@ struct ServiceVersion: Hashable, Comparable, Sendable {
     static func < (a: Self, b: Self) -> Bool { (a.service, a.version) < (b.service, b.version) }
 }
 
-/// A node and what runs on it, as the scheduler counts.
+/// The scheduler's accounting of a node and its tasks.
 struct NodeLoad: Sendable {
     private struct Failure: Sendable {
         let version: ServiceVersion
@@ -23,17 +23,17 @@ struct NodeLoad: Sendable {
     let node: Node
     /// Reserved by tasks that have not ended.
     private(set) var reserved = Resources()
-    /// Tasks that are wanted here, of whatever service.
+    /// The number of active tasks of all services.
     private(set) var taskCount = 0
-    /// The same by service.
+    /// The number of active tasks by service.
     private var tasks: [ServiceID: Int] = [:]
-    /// Wanted tasks that are here and about to go: they do not count in the three above.
+    /// Active tasks that are about to stop, by service. They are not included in `taskCount` and `tasks`.
     private var leaving: [ServiceID: Int] = [:]
-    /// Of tasks that are still known.
+    /// Failures of tasks that are still in the store.
     private var failures: [Failure] = []
     private var hostPorts: [HostPort] = []
     private var generic: GenericPool
-    /// What its wanted tasks take, those that reserve nothing included.
+    /// The estimated usage of the active tasks, including those without reservations.
     private var estimate = Resources()
 
     init(_ node: Node) {
@@ -41,19 +41,19 @@ struct NodeLoad: Sendable {
         generic = GenericPool(node.description?.resources.generic ?? [])
     }
 
-    /// A node with all that the state knows of it.
+    /// Counts the node's tasks from the state.
     init(_ node: Node, _ tables: ClusterTables) {
         self.init(node)
         for task in tables.tasks(on: node.id) where !task.isUnassigned { add(task) }
     }
 
-    /// Wanted tasks of a service, without those that are about to go.
+    /// The service's active tasks, excluding those about to stop.
     func tasks(of service: ServiceID) -> Int { tasks[service] ?? 0 }
 
-    /// The same with them.
+    /// The service's active tasks, including those about to stop.
     func replicas(of service: ServiceID) -> Int { tasks(of: service) + (leaving[service] ?? 0) }
 
-    /// How often a version has failed here of late.
+    /// How often a service version has failed here recently.
     func failures(of version: ServiceVersion, now: Timestamp) -> Int {
         if failures.isEmpty { return 0 }
         let horizon = now - OrchestrationLimits.failureWindow
@@ -62,7 +62,7 @@ struct NodeLoad: Sendable {
         }
     }
 
-    /// One that is about to go does not count where tasks are spread; what it takes stays taken.
+    /// Excludes a task that is about to stop from spreading. Its resources stay reserved.
     mutating func release(_ task: ClusterTask) {
         taskCount -= 1
         tasks[task.serviceID, default: 0] -= 1
@@ -70,7 +70,7 @@ struct NodeLoad: Sendable {
         estimate.remove(task.spec)
     }
 
-    /// The node without tasks that are about to go, as one of them is seen by the task that waits for it.
+    /// The load without the given predecessors, as seen by the task that waits for them.
     func without(_ former: [ClusterTask]) -> NodeLoad {
         var load = self
         for task in former {
@@ -85,7 +85,8 @@ struct NodeLoad: Sendable {
         return load
     }
 
-    /// A task and the one that waits for it are both here, and never run at the same time: what both have counts once.
+    /// Counts shared resources only once for a task and its waiting successor on this node, which never run at the same
+    /// time.
     mutating func share(_ former: ClusterTask, with task: ClusterTask) {
         if former.isActive { leaving[former.serviceID, default: 0] -= 1 }
         let (one, other) = (former.spec.reservations, task.spec.reservations)
@@ -94,18 +95,19 @@ struct NodeLoad: Sendable {
         generic.giveBackCounts(former.genericResources, and: task.genericResources)
     }
 
-    /// Counts a task that is here, or is about to come.
+    /// Counts a task that is on this node or about to be assigned to it.
     mutating func add(_ task: ClusterTask) {
         guard task.takesResources else {
             if task.hasFailed {
-                // What a node refuses once it will refuse again, and attempts become rare: another node is next.
+                // A node that rejects a task will do so again, and backoff makes attempts rare, so try another node
+                // next.
                 let weight = task.status.state == .rejected ? OrchestrationLimits.failuresPerNode : 1
                 failures.append(
                     Failure(version: ServiceVersion(of: task), at: task.status.timestamp, weight: weight))
             }
             return
         }
-        // Saturating: a service may ask for all that a number can say.
+        // Saturating, since a service may reserve the maximum integer.
         reserved.nanoCPUs = reserved.nanoCPUs.saturatingAdd(task.spec.reservations.nanoCPUs)
         reserved.memoryBytes = reserved.memoryBytes.saturatingAdd(task.spec.reservations.memoryBytes)
         generic.take(task.genericResources)
@@ -117,14 +119,14 @@ struct NodeLoad: Sendable {
         hostPorts += HostPort.all(of: task.ports)
     }
 
-    /// How much of its processors or its memory is taken, whichever is more, in percent: what is closer together than that is the same.
+    /// The higher of CPU and memory usage, in whole percent, so that smaller differences compare as equal.
     var occupancy: Int64 {
         guard let total = node.description?.resources else { return 100 }
         return max(
             estimate.nanoCPUs / max(1, total.nanoCPUs / 100), estimate.memoryBytes / max(1, total.memoryBytes / 100))
     }
 
-    /// What there is too little of; nil where all of it is free.
+    /// The first resource that is insufficient; nil if everything fits.
     func shortage(of wanted: Resources) -> PlacementObstacle? {
         let total = node.description?.resources ?? Resources()
         let processors = total.nanoCPUs.saturatingSubtract(reserved.nanoCPUs)
@@ -142,7 +144,7 @@ struct NodeLoad: Sendable {
         return nil
     }
 
-    /// What of its generic resources a task gets that reserves these.
+    /// The generic resources to assign to a task with these reservations.
     func share(for wanted: [GenericResource]) -> [GenericResource] { generic.choice(for: wanted) }
 
     func isFree(_ port: HostPort) -> Bool { hostPorts.allSatisfy { !$0.collides(with: port) } }
@@ -161,8 +163,8 @@ extension Resources {
         memoryBytes = memoryBytes.saturatingSubtract(estimate.memoryBytes)
     }
 
-    /// A task that reserves nothing counts as a small one. As nothing it would make one node seem empty for ever, and all of them would
-    /// go there.
+    /// A task without reservations counts as a small task. If it counted as zero, one node would always look empty and
+    /// get all such tasks.
     private init(estimateOf spec: TaskSpec) {
         func amount(_ reserved: Int64, limit: Int64, usual: Int64) -> Int64 {
             reserved > 0 ? reserved : limit > 0 ? min(limit, usual) : usual

@@ -1,18 +1,19 @@
 import ClusterModel
 import ClusterState
 
-/// What the tasks on each node take, kept from one state to the next: a look at all tasks for each that waits would be most of the work.
+/// A cache of each node's load, updated incrementally. Scanning all tasks for each pending one would dominate
+/// scheduling time.
 struct NodeLoads: Sendable {
     private struct Entry: Sendable {
         var load: NodeLoad
-        /// Of the state that it was counted in.
+        /// The raft index of the state that the load was computed from.
         let index: UInt64
     }
 
-    /// Nodes that are not in here are counted when somebody asks.
+    /// Missing nodes are computed on demand.
     private var entries: [NodeID: Entry] = [:]
 
-    /// Takes in what has changed since the last call; nil: too much to tell.
+    /// Applies the changes since the last call; nil clears the cache.
     mutating func follow(_ changes: [StateChange]?) {
         guard let changes else {
             entries = [:]
@@ -32,7 +33,7 @@ struct NodeLoads: Sendable {
     private mutating func follow(_ before: ClusterTask, _ after: ClusterTask) {
         guard let node = after.countingNode else { return }
         if before.countingNode == nil, after.takesResources {
-            // It has just come. A state that was looked at later has it already.
+            // Newly assigned. An entry computed from a later state already includes the task.
             if let entry = entries[node], after.meta.version > entry.index { entries[node]?.load.add(after) }
         } else if !before.countsLike(after) {
             entries[node] = nil
@@ -51,10 +52,10 @@ struct NodeLoads: Sendable {
 }
 
 extension ClusterTask {
-    /// Where it counts: its agent may have heard of it.
+    /// The node whose load includes this task; nil until the task is assigned.
     fileprivate var countingNode: NodeID? { isUnassigned ? nil : nodeID }
 
-    /// Whether it is the same for its node's load.
+    /// Whether both tasks contribute the same to their node's load.
     fileprivate func countsLike(_ other: ClusterTask) -> Bool {
         nodeID == other.nodeID && isUnassigned == other.isUnassigned && takesResources == other.takesResources
             && isActive == other.isActive && ports == other.ports && genericResources == other.genericResources

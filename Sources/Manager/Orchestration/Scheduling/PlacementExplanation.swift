@@ -1,8 +1,8 @@
 public import ClusterModel
 
-/// What is in the way of a task on one node.
+/// Why a task cannot be placed on one node.
 public enum PlacementObstacle: Hashable, Sendable {
-    /// It is down, paused or drained.
+    /// The node is down, paused or drained.
     case unavailable(NodeState, NodeAvailability)
     /// Billionths of a processor.
     case processors(reserved: Int64, free: Int64)
@@ -14,7 +14,7 @@ public enum PlacementObstacle: Hashable, Sendable {
     case version(before: EngineVersion)
     case hostPort(UInt16, PortProtocol)
     case replicaLimit(UInt64)
-    /// The service's tasks are to be beside those of another one.
+    /// The node has no task of a service that an affinity requires.
     case lacksCompany(String)
     case unwantedCompany(String)
 
@@ -33,7 +33,7 @@ public enum PlacementObstacle: Hashable, Sendable {
 }
 
 extension PlacementObstacle: CustomStringConvertible {
-    /// For people, behind the node's name.
+    /// A message for users that follows the node's name.
     public var description: String {
         switch self {
         case .unavailable(.ready, .pause): "is paused"
@@ -61,7 +61,7 @@ extension PlacementObstacle: CustomStringConvertible {
         billionths.isMultiple(of: 1_000_000_000) ? "\(billionths / 1_000_000_000)" : "\(Double(billionths) / 1e9)"
     }
 
-    /// `64 GiB` and `7.8 GiB`; in MiB where that would hide the difference.
+    /// Formats as `64 GiB` and `7.8 GiB`, or in MiB if both would look the same.
     fileprivate static func memory(_ asked: Int64, _ free: Int64) -> (asked: String, free: String) {
         func text(_ bytes: Int64) -> String {
             let tenths = bytes / (1 << 30) * 10 + bytes % (1 << 30) * 10 / (1 << 30)
@@ -73,7 +73,7 @@ extension PlacementObstacle: CustomStringConvertible {
     }
 }
 
-/// Why a task finds no node: what is in its way on each.
+/// Why a task cannot be placed: the obstacle on each node.
 public struct PlacementExplanation: Hashable, Sendable, CustomStringConvertible {
     public struct Refusal: Hashable, Sendable {
         public let node: NodeID
@@ -88,22 +88,22 @@ public struct PlacementExplanation: Hashable, Sendable, CustomStringConvertible 
     /// In the order of the nodes' ids.
     public let refusals: [Refusal]
 
-    /// How many nodes each filter keeps the task from.
+    /// The number of nodes that each filter rejects.
     public var counts: [Filter: Int] { refusals.reduce(into: [:]) { $0[$1.obstacle.filter, default: 0] += 1 } }
 
-    /// The filters that refuse nodes, with how many and why; the one that refuses most comes first.
+    /// The filters that reject nodes, with count and message, sorted by descending count.
     var reasons: [(filter: Filter, nodes: Int, text: String)] {
         counts.sorted { a, b in a.value != b.value ? a.value > b.value : a.key < b.key }.map { filter, nodes in
             (filter, nodes, filter.explanation(nodes: nodes) + (filter == .resources ? ": " + shortages : ""))
         }
     }
 
-    /// As `service ps` has it.
+    /// The text that `service ps` shows.
     public var description: String {
         refusals.isEmpty ? "no suitable node" : "no suitable node (\(reasons.map(\.text).joined(separator: "; ")))"
     }
 
-    /// Whether two explanations differ at most in how much is free.
+    /// Whether two explanations differ only in the free amounts, if at all.
     static func isSame(_ one: String, _ other: String) -> Bool {
         func pieces(_ text: String) -> [Substring] {
             let parts = text.split(separator: "at most ", omittingEmptySubsequences: false)
@@ -112,7 +112,7 @@ public struct PlacementExplanation: Hashable, Sendable, CustomStringConvertible 
         return pieces(one) == pieces(other)
     }
 
-    /// The amount asked of each resource, and the most that a node has left.
+    /// The requested amount of each resource, and the most that any node has free.
     private var shortages: String {
         var processors: (asked: Int64, free: Int64)?
         var memory: (asked: Int64, free: Int64)?

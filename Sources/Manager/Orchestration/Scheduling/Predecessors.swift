@@ -1,20 +1,22 @@
 import ClusterModel
 import ClusterState
 
-/// The tasks that others wait for in their slots. What they hold on their node is free for the one that waits.
+/// The tasks that successors wait for in their slots. A predecessor's resources on its node count as free for its
+/// successor.
 struct Predecessors: Sendable {
     private var tasks: [TaskID: [ClusterTask]] = [:]
-    /// The tasks that have a successor, ordered by its id.
+    /// Each waiting successor with its predecessors, ordered by the successor's id.
     private(set) var pairs: [(successor: ClusterTask, former: [ClusterTask])] = []
 
     init(_ tables: ClusterTables) {
         for task in tables.tasks(desiring: .preparing).sorted(by: { $0.id < $1.id }) {
-            // One that has been told to stop is waited for, too.
+            // Predecessors that were told to stop are waited for too.
             let former = tables.tasks(in: TaskSlot(of: task)).filter {
                 $0.id != task.id && !$0.isUnassigned && $0.takesResources && !$0.awaitsPredecessor
             }
             if former.isEmpty {
-                // The one before it has ended by itself, and is started again until this one is ready: they never run at the same time either.
+                // The predecessor exited and is restarted until this task is ready. These two never run at the same
+                // time either.
                 for other in tables.tasks(in: TaskSlot(of: task))
                 where other.isActive && other.isUnassigned && !other.awaitsPredecessor && !task.isUnassigned {
                     tasks[other.id, default: []].append(task)

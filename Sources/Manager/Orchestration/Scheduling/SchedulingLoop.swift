@@ -2,8 +2,8 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Finds a node for each pending task: filters that explain themselves, then spread preferences, then the node with
-/// the fewest tasks of the service, then with the largest share of its processors and memory free.
+/// Finds a node for each pending task. Applies filters, which explain their rejections, then spread preferences; then
+/// picks the node with the fewest tasks of the service, then the one with the largest share of free CPU and memory.
 ///
 /// The one writer of `nodeID` in replicated services, of a task's generic resources, and of the step from pending to assigned.
 public struct SchedulingLoop: ControlLoop {
@@ -11,7 +11,7 @@ public struct SchedulingLoop: ControlLoop {
     private var loads = NodeLoads()
     /// The last round proposed something, which may have been refused.
     private var isUnsettled = false
-    /// When the first of those may go to a node that wait for their next attempt.
+    /// The earliest time at which a task waiting for its next attempt may be assigned.
     private var nextAttempt: Timestamp?
 
     public init() {}
@@ -38,7 +38,7 @@ public struct SchedulingLoop: ControlLoop {
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: nextAttempt)
     }
 
-    /// - Returns: the tasks that may go to a node now.
+    /// - Returns: the tasks that may be assigned now.
     private mutating func holdBack(
         _ tasks: [ClusterTask], _ tables: ClusterTables, _ now: Timestamp, _ batch: inout ChangeBatch
     ) -> [ClusterTask] {
@@ -51,7 +51,7 @@ public struct SchedulingLoop: ControlLoop {
         }
     }
 
-    /// Keeps the set of pending tasks; true when one that found no node may find one now.
+    /// Updates the set of pending tasks. Returns true if a task that found no node may find one now.
     private mutating func note(_ changes: [StateChange]?, _ tables: ClusterTables) -> Bool {
         guard let changes else {
             pending = []
@@ -63,7 +63,7 @@ public struct SchedulingLoop: ControlLoop {
             switch (change.before, change.after) {
             case (.task(let before), .task(let after)):
                 if after.isSchedulable {
-                    // What changed may be no more than our own explanation.
+                    // An already pending task may have changed only by this loop's own explanation.
                     if pending.insert(after.id).inserted { mayHaveRoom = true }
                 } else {
                     pending.remove(after.id)
@@ -79,7 +79,7 @@ public struct SchedulingLoop: ControlLoop {
                 mayHaveRoom = true
             case (.node, _), (_, .node), (.service, nil), (nil, .service): mayHaveRoom = true
             case (.service(let before), .service(let after)):
-                // They say beside whom its tasks are to be.
+                // These settings determine the tasks' affinities.
                 if before.spec.labels != after.spec.labels || before.spec.volumeTie != after.spec.volumeTie {
                     mayHaveRoom = true
                 }
@@ -94,25 +94,25 @@ extension ClusterTask {
     var isSchedulable: Bool { status.state == .pending && isActive }
 }
 
-/// One look at all pending tasks.
+/// One scheduling pass over all pending tasks.
 struct SchedulingRound {
     private let tables: ClusterTables
     private var loads: [NodeLoad]
     private let indexes: [NodeID: Int]
     private var companies: [ServiceID: Company] = [:]
-    /// Where tasks have to be, since their volumes are there.
+    /// The nodes that tasks must run on because their volumes are there.
     private var homes: [TaskID: NodeID] = [:]
-    /// Where replicas have theirs.
+    /// The nodes that replicas prefer because their volumes are there.
     private var preferredHomes: [TaskID: NodeID] = [:]
-    /// Where tasks of this round will make their volumes.
+    /// The nodes on which tasks assigned in this round will create their volumes.
     private var comingVolumes: [String: NodeID] = [:]
     private let predecessors: Predecessors
-    /// Tasks that do not count among their services' any more.
+    /// Tasks that no longer count towards their service's tasks on a node.
     private var released: Set<TaskID> = []
     private let now: Timestamp
     private var batch: ChangeBatch
 
-    /// - Parameter loads: of all nodes, ordered by id; nil: they are counted.
+    /// - Parameter loads: the loads of all nodes, ordered by id; nil to compute them.
     init(
         _ tables: ClusterTables, _ loads: [NodeLoad]? = nil, for tasks: [ClusterTask], now: Timestamp,
         batch: ChangeBatch = ChangeBatch()
@@ -136,7 +136,7 @@ struct SchedulingRound {
         }
     }
 
-    /// On their node a task and the one that it waits for take together what the larger one takes.
+    /// A task and its predecessor on the same node together use only as much as the larger one.
     private mutating func shareRoom(of task: ClusterTask) {
         guard let index = task.nodeID.flatMap({ indexes[$0] }) else { return }
         for former in predecessors.of(task, on: loads[index].node.id) { loads[index].share(former, with: task) }
@@ -172,7 +172,7 @@ struct SchedulingRound {
                 placeFixed(task)
             }
         }
-        // Those that go where others are come after them.
+        // Services with a required affinity are placed after the others.
         for follows in [false, true] {
             let chosen = groups.filter { (companies[$0.key.service]?.wanted.isEmpty == false) == follows }
             placeInTurns(chosen.mapValues { group in group.sorted { ($0.slot, $0.id) < ($1.slot, $1.id) }[...] })
@@ -180,14 +180,14 @@ struct SchedulingRound {
         return batch
     }
 
-    /// Each service gets a share of scarce room, one with few tasks first. If one got all the room of a node that returns, all its tasks might
-    /// be there, and would be lost with the node.
+    /// Places services round-robin, those with the fewest tasks first, so that each gets a share of scarce room. If one
+    /// took all the room on a returning node, all its tasks might end up there and be lost with that node.
     private mutating func placeInTurns(_ groups: [ServiceVersion: ArraySlice<ClusterTask>]) {
         func count(_ service: ServiceID) -> Int { loads.reduce(0) { $0 + $1.tasks(of: service) } }
         let isAlone = groups.count < 2
         let ordered = isAlone ? Array(groups.keys) : groups.keys.map { (count($0.service), $0) }.sorted(by: <).map(\.1)
         var left = groups
-        // It grows, since each turn of a service looks at all nodes.
+        // The share doubles, since each turn of a service scans all nodes.
         var share = isAlone ? Int.max : 1
         while !left.isEmpty {
             for version in ordered {
@@ -199,12 +199,12 @@ struct SchedulingRound {
         }
     }
 
-    /// Whether a further task of the service would find a node now, and if not what is in its way.
+    /// The obstacles to placing another task of the service, with node counts; nil if it can be placed.
     func obstacles(to demand: Demand, of service: ServiceID, on only: NodeID? = nil) -> [Filter: Int]? {
         explanation(of: demand, of: service, on: only)?.counts
     }
 
-    /// Why a further task of the service would find no node now; nil where one would take it.
+    /// Why another task of the service cannot be placed now; nil if it can.
     func explanation(of demand: Demand, of service: ServiceID, on only: NodeID? = nil) -> PlacementExplanation? {
         var refusals: [PlacementExplanation.Refusal] = []
         for (index, load) in loads.enumerated() where only == nil || load.node.id == only {
@@ -228,7 +228,7 @@ struct SchedulingRound {
         return PlacementExplanation(refusals: refusals).description + (companies[task.serviceID]?.fault ?? "")
     }
 
-    /// The state of the task before this one meanwhile.
+    /// A message suffix about the task's predecessor.
     private func noteOnPredecessor(of task: ClusterTask) -> String {
         if let note = tables.noteOnHandover(to: task, now: now) { return note }
         return predecessors.of(task).contains(where: \.isInPlace) ? "; the old task runs on" : ""
@@ -239,7 +239,7 @@ struct SchedulingRound {
             ?? companies[service]?.obstacle(on: loads[index])
     }
 
-    /// The same for a task that may wait for another one, whose room it gets.
+    /// The obstacle for a task, counting the resources of the predecessors it waits for as free.
     private func obstacle(to task: ClusterTask, _ index: Int) -> PlacementObstacle? {
         let former = predecessors.of(task, on: loads[index].node.id)
         if former.isEmpty { return obstacle(to: Demand(task), of: task.serviceID, index) }
@@ -248,7 +248,7 @@ struct SchedulingRound {
             ?? companies[task.serviceID]?.obstacle(on: load)
     }
 
-    /// The node of the task that this one waits for, where it has room for this one alone.
+    /// The predecessor's node, if the task fits there only by taking over the predecessor's resources.
     private func candidateInPlace(of task: ClusterTask) -> Candidate? {
         let places = Set(predecessors.of(task).compactMap(\.nodeID)).compactMap { indexes[$0] }
         let open = places.filter {
@@ -257,7 +257,7 @@ struct SchedulingRound {
         return open.map { candidate(ServiceVersion(of: task), $0) }.min()
     }
 
-    /// A global service's task has its node since it was made.
+    /// Places a global service's task, whose node was fixed at creation.
     private mutating func placeFixed(_ task: ClusterTask) {
         guard let index = task.nodeID.flatMap({ indexes[$0] }) else { return }
         if let obstacle = obstacle(to: task, index) {
@@ -270,7 +270,7 @@ struct SchedulingRound {
         }
     }
 
-    /// False for a task that has none, or whose home was removed.
+    /// Returns false if the task has no home or that node was removed.
     private mutating func placeAtHome(_ task: ClusterTask) -> Bool {
         guard let index = homes[task.id].flatMap({ indexes[$0] }) else { return false }
         if let obstacle = obstacle(to: task, index) {
@@ -284,7 +284,7 @@ struct SchedulingRound {
         return true
     }
 
-    /// Where its node has no room any more, it is placed like others.
+    /// Returns false if the preferred node has no room, so that the task is placed normally.
     private mutating func placePreferred(_ task: ClusterTask) -> Bool {
         guard let index = (task.preferredNode ?? preferredHomes[task.id]).flatMap({ indexes[$0] }) else { return false }
         if let obstacle = obstacle(to: task, index) {
@@ -294,13 +294,13 @@ struct SchedulingRound {
             batch.explain(task, text, now: now)
             return true
         }
-        // It fails there for a reason that others have not.
+        // Avoid a node on which this version keeps failing; other nodes may work.
         if task.preferredNode == nil, candidate(ServiceVersion(of: task), index).isFailing { return false }
         assign(task, to: index)
         return true
     }
 
-    /// Whether a node lacks what the slot's former task still has there.
+    /// Whether the node lacks only resources or ports that the slot's previous task may still hold there.
     private func isHeldByPredecessor(_ index: Int, of task: ClusterTask, _ obstacle: PlacementObstacle) -> Bool {
         guard [.resources, .hostPorts].contains(obstacle.filter) else { return false }
         return tables.tasks(in: TaskSlot(of: task)).contains {
@@ -308,8 +308,8 @@ struct SchedulingRound {
         }
     }
 
-    /// - Parameter limit: of the tasks that find a node.
-    /// - Returns: the tasks that are left then.
+    /// - Parameter limit: the maximum number of tasks to place.
+    /// - Returns: the tasks left over at the limit.
     private mutating func place(
         _ group: ArraySlice<ClusterTask>, _ version: ServiceVersion, atMost limit: Int
     ) -> ArraySlice<ClusterTask> {
@@ -377,7 +377,7 @@ struct SchedulingRound {
 }
 
 extension SchedulingRound {
-    /// How the nodes look for one more task like this one, in the order of their ids.
+    /// Each node's suitability for one more task like this one, ordered by node id.
     func outlook(for task: ClusterTask) -> [SpreadBalance.Place] { loads.indices.map { outlook(for: task, at: $0) } }
 
     func outlook(for task: ClusterTask, at index: Int) -> SpreadBalance.Place {
@@ -390,7 +390,7 @@ extension SchedulingRound {
             candidate: isOpen ? candidate : nil, isWrong: isWrong)
     }
 
-    /// Counts a task that is about to come to a node.
+    /// Counts a task that is about to be assigned to a node.
     mutating func expect(_ task: ClusterTask, on node: NodeID) {
         guard let index = indexes[node] else { return }
         var task = task
@@ -398,7 +398,7 @@ extension SchedulingRound {
         loads[index].add(task)
     }
 
-    /// Counts a task no more among its service's that is about to go; what it takes stays taken.
+    /// Stops counting a task that is about to stop towards its service. Its resources stay reserved.
     mutating func release(_ task: ClusterTask) {
         guard let index = task.nodeID.flatMap({ indexes[$0] }), released.insert(task.id).inserted else { return }
         loads[index].release(task)
@@ -406,7 +406,7 @@ extension SchedulingRound {
 }
 
 extension ClusterTables {
-    /// For people: until when the task before it goes on, on a drained node.
+    /// A message suffix that says until when the predecessor on a drained node keeps running.
     fileprivate func noteOnHandover(to task: ClusterTask, now: Timestamp) -> String? {
         guard tasks(in: TaskSlot(of: task)).contains(where: { $0.id != task.id && isDrained($0) }) else { return nil }
         let end = task.meta.createdAt + OrchestrationLimits.handoverPatience
@@ -415,7 +415,8 @@ extension ClusterTables {
 }
 
 extension ChangeBatch {
-    /// Why a task waits: written when it changes, not at every attempt. How much is free changes with each task that comes or goes.
+    /// Records why a task is pending, only if the reason changed. Changes of the free amounts are rate-limited, since
+    /// every task affects them.
     fileprivate mutating func explain(_ task: ClusterTask, _ text: String, now: Timestamp) {
         guard task.status.error != text, !isFull else { return }
         let isFresh = now < task.meta.updatedAt.past(at: now) + OrchestrationLimits.shortageInterval

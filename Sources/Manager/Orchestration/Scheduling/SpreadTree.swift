@@ -4,10 +4,10 @@ import Primitives
 
 /// How good a node is for one more task of a service; less is better.
 struct Candidate: Comparable, Sendable {
-    /// The service's version failed there often of late.
+    /// Whether this service version recently failed often on the node.
     let isFailing: Bool
     let serviceTasks: Int
-    /// ``Company/drawbacks(_:)``.
+    /// ``Company/drawbacks(on:)``.
     let drawbacks: Int
     /// ``NodeLoad/occupancy``.
     let occupancy: Int64
@@ -23,13 +23,13 @@ struct Candidate: Comparable, Sendable {
     }
 }
 
-/// Nodes sorted by the labels over which tasks are spread: at each level the branch with the fewest of the service's
-/// tasks is next, at the end the best node of the branch. Costs O(log nodes) for each task, not O(nodes).
+/// A tree of nodes by their spread labels. Selection descends into the branch with the fewest of the service's tasks at
+/// each level, then takes the best node of the leaf. Costs O(log nodes) per task, not O(nodes).
 struct SpreadTree {
     private struct Branch {
-        /// The service's tasks below, on nodes that have no room too.
+        /// The service's tasks in this subtree, including those on nodes without room.
         var tasks = 0
-        /// Candidates below.
+        /// The number of candidates in this subtree.
         var open = 0
         var parent: Int?
         /// Ordered by label value.
@@ -43,7 +43,7 @@ struct SpreadTree {
 
     init(preferences: [String]) { self.preferences = preferences }
 
-    /// Enters a node, in the order of the nodes, and as candidate if it has room.
+    /// Adds a node, with a candidate if it has room. Call in node order.
     mutating func add(_ node: Node, index: Int, serviceTasks: Int, candidate: Candidate?) {
         var position = 0
         for preference in preferences {
@@ -60,7 +60,7 @@ struct SpreadTree {
         walk(from: leaf) { $0.open += 1 }
     }
 
-    /// Takes the best candidate out and counts one more task there.
+    /// Removes and returns the best candidate, and counts one more task there.
     mutating func take() -> Candidate? {
         var position = 0
         guard branches[0].open > 0 else { return nil }
@@ -77,7 +77,7 @@ struct SpreadTree {
         return candidate
     }
 
-    /// The same where one more node has room, for this task alone.
+    /// Like `take()`, with an extra candidate that is valid only for this task.
     mutating func take(or own: Candidate?) -> Candidate? {
         guard let own else { return take() }
         put(own)
@@ -108,7 +108,7 @@ struct SpreadTree {
 }
 
 extension Node {
-    /// Of a label or property over which tasks are spread; a node without it is in the branch of the empty value.
+    /// The node's value of a spread label or property; empty if the node lacks it.
     func value(of preference: String) -> String {
         switch preference {
         case "node.id": return id.description

@@ -2,31 +2,31 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Whether the tasks of services would find nodes: the scheduler's own answer, on a state that is never stored.
+/// Finds out whether services' tasks can be placed, by running the real scheduler on a copy of the state.
 public struct TrialPlacement: Sendable {
-    /// What keeps nodes away from a task.
+    /// A filter that rejects nodes for a task.
     public struct Obstacle: Hashable, Sendable {
         /// The filter's name: `resources`.
         public var filter: String
         public var nodes: Int
-        /// For people: `insufficient resources on 2 nodes: 64 GiB of memory asked, at most 7.8 GiB free`.
+        /// The message for users: `insufficient resources on 2 nodes: 64 GiB of memory asked, at most 7.8 GiB free`.
         public var explanation: String
     }
 
     public struct Outcome: Hashable, Sendable {
         public var service: ServiceID
-        /// How many tasks it is to have; in a global service, on how many nodes.
+        /// The desired number of tasks; for a global service, the number of nodes.
         public var wanted = 0
-        /// Tasks of today that stay as they are.
+        /// Existing tasks that are kept.
         public var kept = 0
-        /// Tasks of today that are replaced.
+        /// Existing tasks that are replaced.
         public var replaced = 0
         /// New tasks that would find a node.
         public var placed: [NodeID: Int] = [:]
-        /// Why others would find none, what keeps most nodes away first.
+        /// Why the other tasks cannot be placed; the filter that rejects the most nodes comes first.
         public var obstacles: [Obstacle] = []
-        /// Why the first new tasks would have to wait although there is room once the old ones have gone: the service starts them before
-        /// it stops these.
+        /// Why the first new tasks of a start-first update would have to wait, although there is room once the old ones
+        /// are gone.
         public var obstaclesBesideOldTasks: [Obstacle] = []
 
         init(of service: ServiceID) { self.service = service }
@@ -34,17 +34,17 @@ public struct TrialPlacement: Sendable {
 
     private var tables: ClusterTables
     private let now: Timestamp
-    /// Ids that nobody sees: any will do.
+    /// The generated ids are never seen, so any seed will do.
     private var random = SeededRandom(seed: 1)
 
-    /// - Parameter tables: with the services as they would be, and the tasks of today.
+    /// - Parameter tables: the state with the proposed services and the existing tasks.
     public init(_ tables: ClusterTables, now: Timestamp) {
         self.tables = tables
         self.now = now
     }
 
     /// - Parameter services: in the order in which they would be deployed.
-    /// - Throws: ``Failure`` where they would have more new tasks than a trial may.
+    /// - Throws: ``Failure`` if the services need more new tasks than a trial allows.
     public mutating func outcomes(of services: [ServiceID]) throws(Failure) -> [Outcome] {
         for id in tables.servicesWithTasks.sorted() where tables.services[id] == nil { remove(tables.tasks(of: id)) }
         let deployed = services.compactMap { tables.services[$0] }.map { ($0, Slots(of: $0, in: tables)) }
@@ -61,9 +61,9 @@ public struct TrialPlacement: Sendable {
         return found
     }
 
-    /// Tries again the tasks that are to be beside those of a service behind theirs.
+    /// Retries tasks with an affinity to a service that was placed after theirs.
     ///
-    /// - Returns: whether one has found a node, which others may have waited for.
+    /// - Returns: whether any task was placed, which may unblock others.
     private mutating func placeCompanions(_ outcomes: inout [Outcome]) -> Bool {
         let filter = String(describing: Filter.affinity)
         var hasPlaced = false
@@ -93,7 +93,7 @@ public struct TrialPlacement: Sendable {
             var beside = self
             let obstacles = beside.place(Array(first)).first.flatMap { beside.explanation(for: $0) }
             let counts = obstacles?.counts ?? [:]
-            // For these the old ones are stopped first.
+            // For these obstacles, the update stops the old tasks first.
             if counts[.hostPorts] == nil, counts[.maxReplicas] == nil, tie != .firm,
                 !tables.handsOnVolumes(service)
             {
@@ -108,11 +108,11 @@ public struct TrialPlacement: Sendable {
         if let task = unplaced.first {
             outcome.obstacles = TrialPlacement.sorted(explanation(for: task))
             if tables.home(of: task) != nil, !outcome.obstacles.isEmpty {
-                // It says which node is waited for.
+                // This message names the node that the task waits for.
                 outcome.obstacles[0].explanation = task.status.error
             }
         } else if outcome.wanted == 0, service.spec.mode.kind == .global {
-            // No node is to have one: all of them have something against it.
+            // No node is eligible: report why each is rejected.
             let round = SchedulingRound(tables, for: [], now: now)
             let demand = Demand(service.spec.task, ports: service.spec.taskPorts)
             outcome.obstacles = TrialPlacement.sorted(round.explanation(of: demand, of: service.id))
@@ -124,25 +124,25 @@ public struct TrialPlacement: Sendable {
     private mutating func task(of service: Service, _ slot: SlotKey) -> ClusterTask {
         var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
         task.status.state = .pending
-        // Its ports are chosen only once it is stored.
+        // A service's ports are allocated only after it is stored.
         let isChosen = service.hasChosenPorts
         task.ports = isChosen ? service.taskPorts : service.spec.taskPorts
         return task
     }
 
-    /// - Returns: those that found no node.
+    /// - Returns: the tasks that could not be placed.
     private mutating func place(_ tasks: [ClusterTask]) -> [ClusterTask] {
         for task in tasks { apply(.create(.task(task))) }
         return schedule(tasks.compactMap { tables.tasks[$0.id] })
     }
 
-    /// - Returns: those that found no node.
+    /// - Returns: the tasks that could not be placed.
     private mutating func schedule(_ tasks: [ClusterTask]) -> [ClusterTask] {
         var waiting = tasks
         while !waiting.isEmpty {
             var round = SchedulingRound(tables, for: waiting, now: now)
             for change in round.run(waiting).transactions(at: now).flatMap(\.changes) { apply(change) }
-            // A round ends when it has enough.
+            // A round stops at its size limit.
             let left = waiting.compactMap { tables.tasks[$0.id] }.filter { $0.isUnassigned && $0.status.error.isEmpty }
             if left.count == waiting.count { break }
             waiting = left
@@ -160,7 +160,7 @@ public struct TrialPlacement: Sendable {
         for task in tasks { apply(.delete(.task(task.id), version: nil)) }
     }
 
-    /// They say where their volumes are.
+    /// Ends the tasks instead of deleting them, since they record where their volumes are.
     private mutating func end(_ tasks: [ClusterTask]) {
         for task in tasks {
             apply(.update(.task(task.desiring(.shutdown)), bySpec: false))
@@ -170,7 +170,7 @@ public struct TrialPlacement: Sendable {
         }
     }
 
-    /// One by one: a transaction has no more than some hundred.
+    /// Changes are applied singly, since a transaction is limited to a few hundred.
     private mutating func apply(_ change: Change) {
         _ = tables.apply(Transaction([change], time: now), at: tables.index + 1)
     }
@@ -182,21 +182,21 @@ public struct TrialPlacement: Sendable {
     }
 }
 
-/// What becomes of a service's tasks where its spec is today's.
+/// The effect of a service's new spec on its slots.
 private struct Slots {
-    /// Those whose task stays.
+    /// Slots whose task is kept.
     var kept = 0
-    /// Those whose task is of another spec.
+    /// Slots whose task is outdated.
     var replaced = 0
-    /// Those that get a new task.
+    /// Slots that get a new task.
     var open: [SlotKey] = []
-    /// Tasks that end, or look for a node already.
+    /// Tasks that will stop, or that have no node yet.
     var leaving: [ClusterTask] = []
 
     init(of service: Service, in tables: ClusterTables) {
         let active = SlotTable(tables.activeTasks(of: service.id))
         func isOutdated(_ task: ClusterTask) -> Bool {
-            // A job's next run does all anew.
+            // A job's next run repeats all slots.
             if service.spec.mode.isJob { return task.serviceVersion != service.taskVersion }
             return service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] })
         }
@@ -207,7 +207,7 @@ private struct Slots {
         let replicas: UInt64? =
             switch service.spec.mode {
             case .replicated(let replicas): replicas
-            // Those that run at a time.
+            // Only the tasks that run concurrently.
             case .replicatedJob(let completions, let concurrent): min(completions, concurrent)
             case .global, .globalJob: nil
             }

@@ -3,17 +3,17 @@ public import ClusterState
 import Primitives
 
 extension ClusterTables {
-    /// How a service's tasks keep to the nodes that have their volumes, with or without a name.
+    /// How strongly a service's tasks are tied to the nodes with their named or anonymous volumes.
     public func volumeTie(of service: Service) -> VolumeTie {
         let tie = service.spec.volumeTie
         return tie == .none && handsOnVolumes(service) ? service.spec.tieOfVolumes : tie
     }
 
-    /// Whether the next task of a slot gets volumes from the former one that two must not write to: those without a name, and those with one
-    /// where the image keeps its data. The former one has to end first then.
+    /// Whether a slot's next task inherits volumes that two tasks must not write concurrently: anonymous volumes, and
+    /// named ones at the image's data paths. The previous task must then end first.
     func handsOnVolumes(_ service: Service) -> Bool {
         guard service.spec.handsOnVolumes else { return false }
-        // Replicas that have one in common write to it together at any time.
+        // Replicas that share a volume always write to it concurrently anyway.
         let common =
             if case .replicated(2...) = service.spec.mode {
                 Set(service.spec.task.container.mounts.compactMap(\.folderName))
@@ -27,9 +27,9 @@ extension ClusterTables {
         return isFound
     }
 
-    /// The node that has the volumes of a task's slot, and that the task has to go to; nil where it may be anywhere.
+    /// The node that has the volumes of the task's slot, on which the task must run; nil if it may run anywhere.
     ///
-    /// - Parameter users: of this state, where homes of many tasks are looked for.
+    /// - Parameter users: precomputed for this state, when looking up the homes of many tasks.
     func home(of task: ClusterTask, _ users: VolumeUsers? = nil) -> NodeID? {
         #if MUTANT_VOLUME_LEFT_BEHIND
             return nil
@@ -37,27 +37,28 @@ extension ClusterTables {
         guard task.slot > 0, let service = services[task.serviceID], volumeTie(of: service) == .firm else { return nil }
         let spec = service.spec
         if spec.isSticky {
-            // What Replicas is about to write down counts already.
+            // Use the home that Replicas is about to record.
             let home = lastContainer(in: TaskSlot(of: task))?.nodeID ?? services[task.serviceID]?.homes[task.slot]
             if let home, nodes[home] != nil { return home }
         }
         return placeOfVolumes(of: task, among: spec.mode == .replicated(1) ? nil : users ?? VolumeUsers(self))
     }
 
-    /// The node that a replica goes back to while that takes it.
+    /// The node that a replica returns to, as long as it fits there.
     func preferredHome(of task: ClusterTask, _ users: VolumeUsers) -> NodeID? {
         guard task.slot > 0 else { return nil }
         return placeOfVolumes(of: task, among: users)
     }
 
-    /// Where the task of another service is about to make a volume that this one has, too: it is one for both if they are together.
+    /// The node on which another service's task is about to create a volume that this task also mounts. They share it
+    /// only on the same node.
     ///
-    /// - Parameter sent: nodes that volumes' names were just sent to.
+    /// - Parameter sent: the nodes just chosen for volumes, by name.
     func placeOfComingVolumes(of task: ClusterTask, _ sent: [String: NodeID]) -> NodeID? {
         guard services[task.serviceID]?.spec.volumeTie == .firm else { return nil }
         var names = Set(task.spec.container.mounts.compactMap(\.folderName))
         if names.isEmpty { return nil }
-        // What has a driver somewhere is no folder, whatever the service says.
+        // A volume that has a driver on any node is not a local directory, whatever the spec says.
         nodes.forEachUnordered { node in
             for volume in node.description?.volumes ?? [] where volume.isMounted { names.remove(volume.name) }
         }
@@ -78,7 +79,8 @@ extension ClusterTables {
             .max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
     }
 
-    /// - Parameter users: nil where the service has no other task, so that all volumes of these names are the task's.
+    /// - Parameter users: nil if the service has no other task, so that all volumes with these names belong to this
+    ///   task.
     private func placeOfVolumes(of task: ClusterTask, among users: VolumeUsers?) -> NodeID? {
         let names = task.spec.container.mounts.compactMap(\.folderName)
         let former = lastContainer(in: TaskSlot(of: task))
@@ -108,7 +110,7 @@ extension ClusterTables {
             let isOwn = place.isFormer || place.isOwn
             guard place.count > 0, users == nil || isOwn else { return }
             place.isFit = node.satisfies(task.spec.placement)
-            // Where the service was told to be elsewhere, only its own data holds it back.
+            // A node that violates the placement counts only if it has the slot's own data.
             guard place.isFit || isOwn else { return }
             best = best.map { max($0, place) } ?? place
         }
@@ -123,11 +125,11 @@ extension ClusterTables {
     }
 }
 
-/// Which nodes have volumes that a slot was the last one to use.
+/// For each slot, the nodes with volumes that it was the last to use.
 struct VolumeUsers {
     /// By `SERVICE.SLOT`.
     private var places: [String: [NodeID]] = [:]
-    /// Services that have volumes without a name.
+    /// Services that have anonymous volumes.
     private(set) var services: Set<ServiceID> = []
 
     init(_ tables: ClusterTables) {
@@ -148,9 +150,9 @@ private struct VolumePlace: Comparable {
     let node: NodeID
     /// Constraints and platform let the task run there.
     var isFit = false
-    /// The last container of the slot was there.
+    /// The slot's last container ran there.
     var isFormer = false
-    /// The slot was the last one to use them, even if it was of a service that was removed.
+    /// The slot was the last to use the volumes, possibly as part of a service that was removed since.
     var isOwn = false
     var count = 0
     var usedAt = Timestamp.zero
@@ -171,7 +173,7 @@ extension ClusterTask {
 }
 
 extension [NodeVolume] {
-    /// They are sorted.
+    /// Binary search; the volumes are sorted by name.
     fileprivate func folder(named name: String) -> NodeVolume? {
         var range = indices
         while let middle = range.isEmpty ? nil : range.lowerBound + range.count / 2 {

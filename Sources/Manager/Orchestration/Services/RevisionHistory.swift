@@ -2,21 +2,21 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// What a service or a stack was asked to be, from revision to revision: pure, for whoever changes one or goes back.
+/// The revisions of a service's or stack's specs. Pure; used for updates and rollbacks.
 ///
-/// The last ``OrchestrationLimits/revisions`` are kept. What is stored of a stack's is only what differs from the next one.
+/// The last ``OrchestrationLimits/revisions`` are kept. A stack's revision stores only what differs from the next one.
 public struct RevisionHistory: Sendable {
     public struct Entry: Hashable, Sendable {
         public var number: UInt64
-        /// Since when it was so.
+        /// When this revision took effect.
         public var since: Timestamp
         /// Ordered by name.
         public var services: [ServiceSpec]
 
-        /// How a stack begins: without a service.
+        /// A stack's initial state, without services.
         public static let beginning = Entry(number: 0, since: .zero, services: [])
 
-        /// Whether somebody who goes back to it would find the services as they are.
+        /// Whether a rollback to this revision would leave the given specs unchanged.
         public func isSame(as others: [ServiceSpec]) -> Bool {
             services.count == others.count && zip(services, others).allSatisfy { $0.isSameRevision(as: $1) }
         }
@@ -29,7 +29,7 @@ public struct RevisionHistory: Sendable {
     public init(of subject: Revision.Subject, in tables: ClusterTables) {
         self.subject = subject
         var next: [String: ServiceSpec] = [:]
-        // Two that were remembered at the same moment may have one number: the last of them counts.
+        // Two revisions written concurrently may have the same number; the last one wins.
         for revision in tables.revisions(of: subject).reversed() where revision.number != entries.last?.number {
             let services = revision.services + revision.unchanged.compactMap { next[$0] }
             next = Dictionary(services.map { ($0.name, $0) }) { first, _ in first }
@@ -39,22 +39,22 @@ public struct RevisionHistory: Sendable {
         entries.reverse()
     }
 
-    /// Takes down how the services are asked to be at a time, unless that is known already.
+    /// Appends a revision, unless the specs equal the latest one.
     ///
     /// - Parameter services: ordered by name.
     public mutating func note(_ services: [ServiceSpec], since: Timestamp) {
-        // What has never been there needs no revision.
+        // An empty history needs no revision for an empty stack.
         if entries.last?.isSame(as: services) ?? services.isEmpty { return }
         entries.append(Entry(number: (entries.last?.number ?? 0) + 1, since: since, services: services))
         entries.removeFirst(max(0, entries.count - OrchestrationLimits.revisions))
     }
 
-    /// Drops what came behind a revision.
+    /// Drops the revisions after `number`.
     public mutating func forget(after number: UInt64) { entries.removeAll { $0.number > number } }
 
-    /// What makes the stored revisions these.
+    /// The changes that make the stored revisions match this history.
     ///
-    /// - Parameter id: gives new ones theirs.
+    /// - Parameter id: generates ids for new revisions.
     public func changes(in tables: ClusterTables, id: () -> RevisionID) -> [Change] {
         let revisions = tables.revisions(of: subject)
         var stored = Dictionary(revisions.map { ($0.number, $0) }) { _, last in last }
@@ -85,7 +85,7 @@ public struct RevisionHistory: Sendable {
 }
 
 extension RevisionHistory {
-    /// What is remembered of a service beside its change; nothing while not all nodes read it.
+    /// The revision changes to store with a service update; empty until all nodes can read revisions.
     public static func changes(
         from former: Service, to service: Service, in tables: ClusterTables, now: Timestamp, id: () -> RevisionID
     ) -> [Change] {
@@ -97,13 +97,13 @@ extension RevisionHistory {
         return history.changes(in: tables, id: id)
     }
 
-    /// A service's history up to now, also where nothing of it is stored yet.
+    /// A service's history including its current spec, even if no revision is stored yet.
     public init(of service: Service, in tables: ClusterTables) {
         self.init(of: .service(service.id), in: tables)
         note([service.spec], since: entries.isEmpty ? service.meta.createdAt : service.changedAt)
     }
 
-    /// A stack's history up to now, also where nothing of it is stored yet.
+    /// A stack's history including its current specs, even if no revision is stored yet.
     public init(ofStack name: String, in tables: ClusterTables, now: Timestamp) {
         self.init(of: .stack(name), in: tables)
         note(tables.services(ofStack: name).map(\.spec), since: now)
@@ -111,8 +111,8 @@ extension RevisionHistory {
 }
 
 extension Service {
-    /// Since when it is asked to be as it is, where no revision says so: a service that goes back by itself, or with its stack, gets none
-    /// at that moment. It is written again as the rollback goes on, which is no change of what it is to be.
+    /// When the current spec took effect, if no revision records it: automatic and stack rollbacks create none. The
+    /// service is also written as the rollback progresses, which is not a spec change.
     fileprivate var changedAt: Timestamp {
         switch update?.state {
         case .rollbackStarted, .rollbackPaused, .rollbackCompleted: update?.startedAt ?? meta.updatedAt

@@ -2,18 +2,18 @@ public import ClusterModel
 import ClusterState
 public import Primitives
 
-/// What a change of a service's spec does to the service object: pure functions for whoever proposes the change.
+/// Pure functions that compute the service object for a spec change, for use by its proposer.
 public enum ServiceUpdates {
-    /// Whether tasks made for `old` are outdated under `new`. Labels of the service, the number of replicas and the
-    /// way of updating are not part of a task.
+    /// Whether tasks created for `old` are outdated under `new`. The service's labels, replica count and update
+    /// configuration are not part of a task.
     public static func taskVersionChanges(_ old: ServiceSpec, _ new: ServiceSpec) -> Bool {
         !old.task.makesSameTask(as: new.task) || old.endpointMode != new.endpointMode || old.ports != new.ports
     }
 
     /// The service with a new spec, to be proposed as `.update(_, bySpec: true)`.
     ///
-    /// A new task spec supersedes an update that is under way and starts afresh; the same spec again, or a new update
-    /// configuration, resumes a paused one. Scaling during an update leaves the update and what it would roll back to.
+    /// A new task spec supersedes an update in progress and starts over. The same spec again, or a new update
+    /// configuration, resumes a paused update. Scaling during an update preserves the update and its rollback target.
     public static func updated(_ service: Service, to spec: ServiceSpec, now: Timestamp) -> Service {
         if spec.mode.isJob { return updatedJob(service, to: spec, now: now) }
         var result = service
@@ -35,9 +35,11 @@ public enum ServiceUpdates {
         } else if spec != service.spec {
             result.previousSpec = service.spec
         }
-        // Docker's clients take what was completed before for the end of this change, and do not wait for its tasks.
+        // Docker clients would mistake an earlier completed update for the end of this change, and not wait for its
+        // tasks.
         if spec.mode != service.spec.mode, !isUnfinished { result.update = nil }
-        // Behind what failed before, also where this manager's clock is behind the leader's, which wrote that down.
+        // Resume after the earlier failures, even if this manager's clock is behind that of the leader that recorded
+        // them.
         let resumedAt = max(now, service.meta.updatedAt + .nanoseconds(1))
         if spec.mode == service.spec.mode {
             switch service.update?.state {
@@ -52,9 +54,9 @@ public enum ServiceUpdates {
         return result
     }
 
-    /// The service going back by itself from what has failed. What failed is nothing to return to.
+    /// The service after an automatic rollback. The failed spec is not kept as a rollback target.
     ///
-    /// - Throws: ``Failure`` where there is no previous spec, or one that needs what was removed since.
+    /// - Throws: ``Failure`` if there is no previous spec, or it refers to objects that were removed since.
     static func rolledBack(
         _ service: Service, in tables: ClusterTables, now: Timestamp, message: String
     ) throws(Failure) -> Service {
@@ -66,13 +68,13 @@ public enum ServiceUpdates {
         return result
     }
 
-    /// The service going back to what it was once, because somebody asks for it. The next rollback goes forward again, as in Docker.
+    /// The service after a requested rollback. A second rollback undoes the first, as in Docker.
     public static func returned(
         _ service: Service, to spec: ServiceSpec, now: Timestamp, message: String = "manually requested rollback"
     ) -> Service {
         if spec.mode.isJob {
             var spec = spec
-            // A run that somebody had asked for beside the schedule is not asked for again.
+            // Do not repeat a run that a user forced outside the schedule.
             if spec.schedule != nil { spec.task.forceUpdate = service.spec.task.forceUpdate }
             return updatedJob(service, to: spec, now: now)
         }
@@ -86,7 +88,7 @@ public enum ServiceUpdates {
         return result
     }
 
-    /// Grows with every change; the raft index at which it is applied is not known to the proposer.
+    /// Increases with every change. It cannot be the raft index of the change, which the proposer does not know.
     static func nextTaskVersion(_ service: Service) -> UInt64 {
         max(service.taskVersion, service.meta.version) + 1
     }

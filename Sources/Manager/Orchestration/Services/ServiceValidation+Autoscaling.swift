@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 
 extension ServiceValidation {
-    /// What is stored goes on: versions before this check took any label.
+    /// Unchanged labels are accepted, since older versions stored them unchecked.
     static func checkAutoscaling(
         _ spec: ServiceSpec, _ former: ServiceSpec?, _ tables: ClusterTables
     ) throws(Failure) {
@@ -23,7 +23,7 @@ extension ServiceValidation {
             )
         }
         try checkBounds(spec, rule, tables)
-        // Where only the bounds have changed, the number follows them by itself.
+        // If only the bounds changed, the autoscaler moves the replica count into them.
         if count > 0, !rule.replicas.contains(count), count != former?.replicas {
             throw refuse(
                 "service \"\(spec.name)\" autoscales: it has \(rule.replicas.lowerBound) to \(rule.replicas.upperBound) replicas, or 0 "
@@ -41,7 +41,7 @@ extension ServiceValidation {
                 "the label \(AutoscaleRule.Label.maximum.name): \(rule.replicas.upperBound) replicas are above the limit of \(limit)"
             )
         }
-        // `70` was meant as a percentage.
+        // Catches `70` meant as a percentage.
         let largest = tables.nodes.sorted.compactMap { $0.description?.resources.nanoCPUs }.max() ?? 0
         if let target = rule.nanoCPUs, largest > 0, target > largest {
             throw refuse(

@@ -2,7 +2,8 @@ import ClusterModel
 import Primitives
 
 extension ServiceValidation {
-    /// Every node would refuse the tasks. What is stored goes on: versions before this check left it to them.
+    /// Rejects names that every node would reject. Names already in the spec are accepted, since older versions left
+    /// this check to the nodes.
     static func checkKernelNames(_ container: ContainerSpec, _ existing: ContainerSpec?) throws(Failure) {
         let capabilities = Set((existing?.capabilitiesAdded ?? []) + (existing?.capabilitiesDropped ?? []))
         for name in container.capabilitiesAdded + container.capabilitiesDropped where !capabilities.contains(name) {

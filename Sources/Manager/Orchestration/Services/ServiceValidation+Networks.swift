@@ -42,7 +42,8 @@ extension ServiceValidation {
         try checkLAN(spec, tables)
     }
 
-    /// A node does not reach its own containers on a LAN, and answers to outer addresses would leave by the LAN's router.
+    /// A node cannot reach its own macvlan containers, and their replies to outside addresses would leave through the
+    /// LAN's router.
     private static func checkLAN(_ spec: ServiceSpec, _ tables: ClusterTables) throws(Failure) {
         let networks = spec.task.networks.compactMap { tables.networks[$0.network] }
         guard let macvlan = networks.first(where: { !$0.spec.isOverlay })?.spec.name else { return }
@@ -71,7 +72,8 @@ extension ServiceValidation {
         _ = try book.take(address, from: network.id)
     }
 
-    /// What cannot be had in the network host or none. Where Docker takes it, its tasks fail.
+    /// Rejects settings that cannot work in the network host or none. Docker accepts some of them, and the tasks then
+    /// fail.
     private static func checkCompany(_ spec: ServiceSpec) throws(Failure) {
         let isOfNode = spec.task.predefinedNetwork == .host
         let name = isOfNode ? "host" : "none"

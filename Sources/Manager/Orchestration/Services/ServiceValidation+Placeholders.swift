@@ -2,7 +2,8 @@ import ClusterModel
 import Primitives
 
 extension ServiceValidation {
-    /// As Docker refuses them. What is stored goes on: versions before this check left such texts to the program.
+    /// Rejects invalid templates, as Docker does. Those already in the spec are accepted, since older versions passed
+    /// them to the program as is.
     static func checkPlaceholders(_ spec: ServiceSpec, _ existing: ContainerSpec?) throws(Failure) {
         let templates = spec.task.container.templates
         if templates.isEmpty { return }
@@ -10,7 +11,7 @@ extension ServiceValidation {
         for text in templates where !known.contains(text) {
             if let fault = ContainerSpec.fault(inTemplate: text) { throw refuse("ContainerSpec: \(fault)") }
         }
-        // A text may ask for a long label many times.
+        // A template may expand a long label many times.
         let (bytes, limit) = (spec.task.estimatedBytes + spec.bytesOfLabelsInTask, OrchestrationLimits.taskSpecBytes)
         if bytes > limit {
             throw refuse(

@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 
 extension ServiceValidation {
-    /// What is stored goes on: versions before these checks took any label.
+    /// Unchanged labels are accepted, since older versions stored them unchecked.
     static func checkAffinity(
         _ spec: ServiceSpec, _ former: ServiceSpec?, _ tables: ClusterTables
     ) throws(Failure) {
@@ -91,7 +91,7 @@ extension ServiceValidation {
         throw refuse("the label \(label) is \"\(value)\": it may be \"\(StableNames.value)\", or left out")
     }
 
-    /// Labels of a service that containers are given by mistake: in stacks both are called labels.
+    /// Rejects service labels that were put on the container by mistake; stack files call both `labels`.
     static func checkContainerLabels(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
         let labels = spec.task.container.labels.keys.filter { name in
             name.hasPrefix(Affinity.labelPrefix) || name.hasPrefix(Disconnect.labelPrefix)
@@ -103,7 +103,7 @@ extension ServiceValidation {
             "the label \(label) has no effect on a container: give it to the service, by --label or deploy.labels")
     }
 
-    /// Services each of which waits for the next one, and the last for this.
+    /// A cycle of required affinities that leads back to this service; nil if there is none.
     private static func circle(from spec: ServiceSpec, _ tables: ClusterTables) -> [String]? {
         var ways = [[spec]]
         var seen: Set<String> = []

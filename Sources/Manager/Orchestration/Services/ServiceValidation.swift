@@ -2,7 +2,7 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// What a service may say: the one place for it. Texts are Docker's where it has one.
+/// All validation of service specs. Messages match Docker's where it has one.
 public enum ServiceValidation {
     /// Checks a spec by itself and against what is in the cluster.
     ///
@@ -32,7 +32,7 @@ public enum ServiceValidation {
         try checkNetworks(spec, existing, tables)
     }
 
-    /// The part of it that can be told without the cluster: before a registry is asked for the image.
+    /// The checks that need no cluster state. They run before the image is resolved at a registry.
     public static func validateAlone(_ spec: ServiceSpec) throws(Failure) {
         try checkName(spec.name)
         try checkMode(spec)
@@ -81,7 +81,7 @@ public enum ServiceValidation {
         }
     }
 
-    /// What is stored goes on: versions before jobs took any label.
+    /// Unchanged labels are accepted, since versions without jobs stored them unchecked.
     private static func checkSchedule(_ spec: ServiceSpec, _ existing: Service?) throws(Failure) {
         func own(_ labels: [String: String]) -> [String: String] {
             labels.filter { JobSchedule.isLabel($0.key) }
@@ -102,7 +102,7 @@ public enum ServiceValidation {
         }
     }
 
-    /// A spec that is too large would be accepted, and its tasks never made, or the service never updated.
+    /// Without this check, an oversized spec would be stored, but its tasks never created or the service never updated.
     private static func checkSize(_ spec: ServiceSpec) throws(Failure) {
         let bytes = spec.task.estimatedBytes
         let limit = OrchestrationLimits.taskSpecBytes
@@ -142,7 +142,7 @@ public enum ServiceValidation {
             }
         }
         for name in container.sysctls.keys.sorted() {
-            // Its dots are slashes below /proc/sys, its slashes dots (sysctl(8)).
+            // Dots in the name become slashes under /proc/sys, and slashes become dots (sysctl(8)).
             let parts = name.split(separator: ".", omittingEmptySubsequences: false)
             if parts.contains(where: { ["", "/", "//"].contains($0) }) {
                 throw refuse("ContainerSpec: \"\(name)\" is not the name of a kernel parameter")
@@ -152,7 +152,7 @@ public enum ServiceValidation {
         try checkTargets(container.configs, "config")
     }
 
-    /// What is stored goes on: versions before this check took any text.
+    /// Unchanged values are accepted, since older versions stored them unchecked.
     private static func checkNames(_ container: ContainerSpec, _ existing: ContainerSpec?) throws(Failure) {
         if container.dns != existing?.dns, let fault = container.dns.fault { throw refuse("ContainerSpec: \(fault)") }
         let lines = container.hosts.filter { $0.contains(where: \.isNewline) }
@@ -161,14 +161,14 @@ public enum ServiceValidation {
         }
     }
 
-    /// What is stored goes on: versions before this check took any driver.
+    /// An unchanged driver is accepted, since older versions stored it unchecked.
     private static func checkLogDriver(_ driver: LogDriver?, _ existing: Service?) throws(Failure) {
         guard let fault = driver?.fault, driver != existing?.spec.task.logDriver else { return }
         throw refuse("TaskTemplate.LogDriver: \(fault.text)")
     }
 
-    /// A volume that has been a folder has data in it, which a share or a plugin's volume of the same name would hide: before there were
-    /// drivers, what asked for one got a folder.
+    /// Rejects turning a local volume into a share or plugin volume of the same name, which would hide its data.
+    /// Versions without volume drivers created a local directory even if the spec named a driver.
     private static func checkVolumes(_ spec: ServiceSpec, _ existing: Service?) throws(Failure) {
         let former = existing?.spec.task.container.mounts ?? []
         for case .volume(let name, _, let definition) in spec.task.container.mounts.map(\.source)
@@ -284,7 +284,7 @@ public enum ServiceValidation {
         }
     }
 
-    /// A node publishes nothing where it does not understand the address. What is stored goes on.
+    /// A node would not publish a port whose address it cannot parse. An unchanged port is accepted.
     private static func checkAddress(_ port: PortConfig, _ existing: Service?) throws(Failure) {
         if port.binding != nil || existing?.spec.ports.contains(port) == true { return }
         throw refuse(
@@ -292,7 +292,7 @@ public enum ServiceValidation {
                 + "the nodes, or none for all of them")
     }
 
-    /// What is stored goes on: versions before this check took any label.
+    /// Unchanged labels are accepted, since older versions stored them unchecked.
     private static func checkClientAddress(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
         let (label, keep) = (ClientAddress.label, ClientAddress.keep)
         if let value = spec.labels[label], value != keep, value != former?.labels[label] {
@@ -315,7 +315,7 @@ public enum ServiceValidation {
 }
 
 extension Service {
-    /// With the numbers that were asked for where none were chosen yet: the port is promised.
+    /// The service with its requested port numbers, which are reserved even before they are allocated.
     fileprivate var withClaimedPorts: Service {
         var copy = self
         copy.ports = claimedPorts

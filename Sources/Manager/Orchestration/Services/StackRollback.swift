@@ -2,13 +2,13 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// A stack going back to what it was: all of it in one transaction, so that no half of it is left behind.
+/// Rolls back a whole stack in one transaction, so that it is never left half rolled back.
 public enum StackRollback {
     /// - Parameters:
-    ///   - services: as they were, ordered by name.
-    ///   - forgets: what the services are now has failed, and is nothing to go back to.
-    ///   - id: makes a new one, for services that are gone and for tasks.
-    /// - Throws: ``Failure`` where something that they need is not there any more.
+    ///   - services: the specs to restore, ordered by name.
+    ///   - forgets: whether the current specs have failed and must not be kept as a rollback target.
+    ///   - id: generates ids for recreated services and for tasks.
+    /// - Throws: ``Failure`` if an object that the specs refer to no longer exists.
     public static func changes(
         of stack: String, to services: [ServiceSpec], forgets: Bool, message: String, in tables: ClusterTables,
         now: Timestamp, id: () -> ServiceID
@@ -29,7 +29,7 @@ public enum StackRollback {
                 if let present { removals.append(present) }
                 let former = present == nil ? tables.formerID(ofService: spec.name) : nil
                 var created = ServiceUpdates.created(former ?? id(), spec, now: now)
-                // It has run already, when it was made first.
+                // A job already ran when it was first created.
                 created.job?.startedAt = nil
                 creations.append(.create(.service(created)))
                 continue
@@ -45,12 +45,12 @@ public enum StackRollback {
             updates.append(.update(.service(returned), bySpec: true))
             updates += completedWork(of: returned, in: tables, id: id)
         }
-        // What goes frees names and ports for what comes.
+        // Removals come first, to free names and ports.
         return removals.map { .delete(.service($0.id), version: $0.meta.version) } + updates + creations
     }
 
-    /// Work that is done once, as a migration that other services wait for, is not done again because its service goes back to the spec
-    /// that it was done for: a task that is complete stands for each such slot.
+    /// Creates a completed task for each slot whose one-time work, such as a migration that other services wait for,
+    /// was already done with the restored spec. The work is then not repeated.
     private static func completedWork(
         of service: Service, in tables: ClusterTables, id: () -> ServiceID
     ) -> [Change] {
@@ -71,7 +71,8 @@ public enum StackRollback {
 }
 
 extension ClusterTables {
-    /// The id of the removed service whose volumes without a name are still there: a service that comes back under it gets them again.
+    /// The id of a removed service whose anonymous volumes still exist. A service recreated with this id gets them
+    /// back.
     func formerID(ofService name: String) -> ServiceID? {
         var found: (usedAt: Timestamp, id: ServiceID)?
         nodes.forEachUnordered { node in
@@ -86,14 +87,15 @@ extension ClusterTables {
 }
 
 extension NodeVolume {
-    /// Its last user is called `SERVICE.SLOT`.
+    /// `usedBy` has the form `SERVICE.SLOT`.
     fileprivate func isOf(service name: String) -> Bool {
         usedBy.split(separator: ".").dropLast().joined(separator: ".") == name
     }
 }
 
 extension ServiceSpec {
-    /// The newest account of a registry is the one that still counts, and no task is replaced for having been replaced by force.
+    /// Keeps the current registry credentials, since only the newest are valid, and the current force counter, so that
+    /// it replaces no tasks.
     public func keepingWhatIsNoRevision(of present: ServiceSpec) -> ServiceSpec {
         var spec = self
         spec.task.forceUpdate = present.task.forceUpdate
@@ -101,9 +103,9 @@ extension ServiceSpec {
         return spec
     }
 
-    /// The spec with the secrets and configs that have the same names now where those that it had are gone.
+    /// The spec with removed secrets and configs replaced by the current ones of the same name.
     ///
-    /// - Throws: ``Failure`` with code `failedPrecondition`, naming what is not there any more.
+    /// - Throws: ``Failure`` with code `failedPrecondition`, naming the missing object.
     public func withReferences(in tables: ClusterTables) throws(Failure) -> ServiceSpec {
         var spec = self
         for (index, secret) in task.container.secrets.enumerated() where tables.secrets[secret.id] == nil {

@@ -2,14 +2,16 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// The version that worked, while an update is paused: the new one has failed in one slot, and would fail in the others, too.
+/// The last working version of a service whose update is paused. The new version failed in one slot and would fail in
+/// the others too.
 struct FormerVersion {
     private let service: Service
     private let tables: ClusterTables
     /// Tasks of an older version that serve, in no particular order.
     private let serving: [ClusterTask]
 
-    /// - Returns: nil where no update is paused, and where the version before this one is the one that failed, as after an automatic rollback.
+    /// - Returns: nil if no update is paused, or if the previous version is the one that failed, as after an automatic
+    ///   rollback.
     init?(of service: Service, _ tables: ClusterTables) {
         guard service.isUpdatePaused, !(service.isRollingBack && service.previousSpec == nil) else { return nil }
         self.service = service
@@ -19,20 +21,21 @@ struct FormerVersion {
         }
     }
 
-    /// The task to make again in a slot that has none; nil where that gets one of the new version.
+    /// The task to recreate in an empty slot; nil if the slot should get the new version.
     ///
-    /// It is the slot's own last task or, in a slot that had none since, one that serves in another slot.
+    /// This is the slot's own last task or, if it has none, a task that serves in another slot.
     func task(forEmptySlot tasks: [ClusterTask]) -> ClusterTask? {
         let last = tasks.filter { $0.desiredState != .remove && $0.status.state != .rejected }.max(by: isOlder)
         guard let last else { return serving.max(by: isOlder) }
         return isOutdated(last) ? current(last) : nil
     }
 
-    /// The task to make again in a slot where the new version failed; nil where none is known to work, or its work is done.
+    /// The task to recreate in a slot where the new version failed; nil if none is known to work, or the slot's work is
+    /// done.
     func task(replacingFailed slot: SlotKey, _ tasks: [ClusterTask], random: inout SeededRandom) -> ClusterTask? {
         let former = tasks.filter { $0.desiredState != .remove && isOutdated($0) }.sorted(by: isOlder)
         if let last = former.last, last.status.state == .complete, last.spec.restart.condition != .any { return nil }
-        // One that was told to stop had run until then.
+        // A task that was told to stop was running until then.
         let worked = former.last { $0.status.state == .running || $0.status.state == .shutdown }
         let found = worked.flatMap(current) ?? serving.max(by: isOlder) ?? previousTask(in: slot, &random)
         guard var task = found else { return nil }
@@ -43,13 +46,13 @@ struct FormerVersion {
         return task
     }
 
-    /// A slot that was gone for a while may have tasks of a version that is older still.
+    /// A slot that was unused for a while may have tasks of an even older version.
     private func current(_ task: ClusterTask) -> ClusterTask? {
         if serving.isEmpty || serving.contains(where: { $0.serviceVersion == task.serviceVersion }) { return task }
         return serving.max(by: isOlder)
     }
 
-    /// Made from the previous spec, where no task of it is left: the cluster may keep no history.
+    /// Builds a task from the previous spec if none is left, since the cluster may keep no task history.
     private func previousTask(in slot: SlotKey, _ random: inout SeededRandom) -> ClusterTask? {
         guard !service.isRollingBack, service.taskVersion > 0, let previous = service.previousSpec,
             ServiceUpdates.taskVersionChanges(previous, service.spec), previous.task.restart.condition == .any,

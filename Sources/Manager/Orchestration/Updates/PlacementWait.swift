@@ -2,10 +2,10 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// How long an update waits for a place for one of its tasks.
+/// How long an update waits for one of its tasks to be placed.
 ///
-/// What others hold that are told to stop, a host's port, a published one or a node's memory, may be all that it waits for: until they
-/// have ended, in the time that their services give them for that, the patience with it does not begin.
+/// The task may only be waiting for a host port, published port or memory that stopping tasks still hold. The timeout
+/// starts only after those have ended, within their stop grace period.
 struct PlacementWait {
     private let service: ServiceID
     private let ports: [PortConfig]
@@ -14,7 +14,7 @@ struct PlacementWait {
 
     init(of task: ClusterTask, _ service: Service, since: Timestamp, now: Timestamp) {
         self.service = service.id
-        // It gets its ports once they are free.
+        // A task gets its ports only once they are free.
         ports = task.ports.isEmpty ? service.spec.taskPorts : task.ports
         self.since = since
         self.now = now
@@ -26,14 +26,15 @@ struct PlacementWait {
             if tables.isStopping(other) {
                 free = max(free, max(since, other.meta.updatedAt.past(at: now)) + other.spec.container.stopGracePeriod)
             } else if other.status.state.isTerminal, !other.hasFailed, other.status.state != .complete {
-                // One that ended by itself does not count: a service that does so again and again would move this for ever.
+                // Tasks that ended by themselves do not count, or a crash loop would extend the deadline forever.
                 free = max(free, other.status.timestamp.past(at: now))
             }
         }
         return free + OrchestrationLimits.placementPatience
     }
 
-    /// Tasks of before that have one of its ports, or had it: in host mode on some node, else in another service.
+    /// Stopping or stopped tasks that hold or held one of the ports: in host mode on any node, otherwise in another
+    /// service.
     func holders(in tables: ClusterTables) -> [ClusterTask] {
         if ports.isEmpty { return [] }
         return [TaskState.shutdown, .remove].flatMap { tables.tasks(desiring: $0) }.filter { other in

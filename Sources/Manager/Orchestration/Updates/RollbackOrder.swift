@@ -3,19 +3,21 @@ import ClusterState
 import Primitives
 
 extension ServiceSpec {
-    /// Written by `swarmctl stack deploy`: the services of the stack that this one waits for, with commas between them.
+    /// Set by `swarmctl stack deploy`: a comma-separated list of the stack's services that this one waits for.
     static let dependenciesLabel = "swarm.depends-on"
 
-    /// As they are named: ``namesakes(of:)``.
+    /// The names as written; resolve them with ``namesakes(of:)``.
     fileprivate var dependencies: [Substring] {
         labels[ServiceSpec.dependenciesLabel]?.split(separator: ",") ?? []
     }
 }
 
 extension ClusterTables {
-    /// A service that goes back at the same time, as with its stack, that this one depends on, and whose tasks do not serve yet.
+    /// A dependency of this service that is also rolling back, as in a stack rollback, and whose tasks do not serve
+    /// yet.
     ///
-    /// One whose rollback is over or paused holds nobody up, nor does any for longer than ``OrchestrationLimits/rollbackOrderTimeout``.
+    /// A completed or paused rollback is not waited for, and none for longer than
+    /// ``OrchestrationLimits/rollbackOrderTimeout``.
     func awaitedRollback(of service: Service, now: Timestamp) -> Service? {
         guard service.update?.state == .rollbackStarted, let start = service.update?.startedAt,
             now - start < OrchestrationLimits.rollbackOrderTimeout
@@ -25,7 +27,8 @@ extension ClusterTables {
         while let other = waiting.popLast() {
             guard seen.insert(other.id).inserted else { continue }
             if other.update?.state == .rollbackStarted, !isBack(other) { return other }
-            // A migration between this service and its database is not run again, and has nothing to go back to.
+            // Follow indirect dependencies: a migration between this service and its database is not rerun and has
+            // nothing to roll back.
             waiting += dependencies(of: other)
         }
         return nil

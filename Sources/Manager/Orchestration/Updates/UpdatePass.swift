@@ -9,7 +9,7 @@ struct UpdatePass {
     var progress: UpdateProgress
     let now: Timestamp
     var batch: ChangeBatch
-    /// Slots whose new task could start, and whose old one stays for now: too many others do not serve.
+    /// Slots whose new task could start, but whose old task stays because too many other slots do not serve.
     private var heldBack = 0
 
     init(service: Service, tables: ClusterTables, progress: UpdateProgress, now: Timestamp, batch: ChangeBatch) {
@@ -30,7 +30,7 @@ struct UpdatePass {
             return
         }
         if let update = service.update, update.startedAt > now {
-            // Written by a clock ahead of this one's: no task would count as made since then, nor its failure.
+            // Written by a clock ahead of this one. No task, and no failure, would count as part of this update.
             return write(update.state, update.message, startedAt: now)
         }
         if let failed = progress.failures.first, isTooMuch(progress.failures.count), stop(because: failed) { return }
@@ -47,7 +47,7 @@ struct UpdatePass {
             && Double(failures) / Double(max(1, progress.wanted)) > config.maxFailureRatio
     }
 
-    /// Takes the failure action; false when the update goes on.
+    /// Performs the failure action. Returns false if the update continues.
     private mutating func stop(because slot: UpdateProgress.Slot) -> Bool {
         guard let failure = slot.failure else { return false }
         let reason =
@@ -72,8 +72,8 @@ struct UpdatePass {
 
     // MARK: Replacing
 
-    /// Where a newer spec came while a slot had two tasks, start-first, only the better one is still of use. One that is about to leave
-    /// a drained node is Nodes' business.
+    /// If a newer spec arrived while a start-first slot had two tasks, keeps only the better one. Nodes handles a task
+    /// that is about to leave a drained node.
     private mutating func dropSuperseded() {
         for slot in progress.slots where slot.current.isEmpty && slot.outdated.count > 1 {
             let staying = slot.outdated.filter { !tables.isLeaving($0) }
@@ -82,8 +82,8 @@ struct UpdatePass {
         }
     }
 
-    /// While the update is paused, slots stay with the version that worked, and get it back where the new one failed. A new task that the
-    /// old one has already been stopped for is started.
+    /// While the update is paused, slots keep the working version, and revert to it where the new one failed. A new
+    /// task whose predecessor was already stopped is still started.
     private mutating func keepFormerVersion(_ random: inout SeededRandom) {
         let isWanted = progress.slots.contains(where: \.isGivenBack)
         let former = isWanted ? FormerVersion(of: service, tables) : nil
@@ -110,7 +110,7 @@ struct UpdatePass {
         replace(slot.current, with: TaskFactory.again(task, slot: slot.key, now: now, random: &random))
     }
 
-    /// Stops old tasks whose successors are ready to start, but no more than the update may take away at a time.
+    /// Stops old tasks whose successors are ready to start, as far as the parallelism allows.
     private mutating func relievePredecessors() {
         let up = progress.slots.count { $0.isServing || $0.isAtRest || $0.failure != nil }
         var spare = parallelism - max(0, progress.wanted - up)
@@ -127,7 +127,8 @@ struct UpdatePass {
                 continue
             }
             if slot.isOutdatedServing {
-                // The new one would wait for what still stops, as before a rollback that follows at once, and nobody would serve meanwhile.
+                // The new task would wait for a task that is still stopping, as in an immediate rollback, and nothing
+                // would serve in the meantime.
                 if tables.tasks(in: TaskSlot(of: task)).contains(where: tables.isStopping) { continue }
                 if spare <= 0 {
                     heldBack += 1
@@ -139,7 +140,8 @@ struct UpdatePass {
         }
     }
 
-    /// Whether a new task lacks only an address that the old one has: the service's own, or the last one of a network.
+    /// Whether a new task lacks only an address that the old one holds: the service's static address, or a network's
+    /// last free one.
     private func isAddressLeft(to task: ClusterTask, in slot: UpdateProgress.Slot) -> Bool {
         guard task.status.state == .new, !task.status.error.isEmpty, service.hasChosenPorts else { return false }
         let wanted = task.spec.networks.map(\.network).filter { PredefinedNetwork($0) == nil }
@@ -150,8 +152,8 @@ struct UpdatePass {
         return SchedulingRound(tables, for: [task], now: now).hasPlace(for: task)
     }
 
-    /// Stops outdated tasks that have a successor: one that has proven itself, or failed where failures are tolerated. Where others wait
-    /// for their turn, the room is theirs as soon as the successor serves.
+    /// Stops outdated tasks whose successor has passed monitoring, or has failed if failures are tolerated. If other
+    /// slots are waiting, the old task frees its resources as soon as the successor serves.
     private mutating func finishTransitions(toleratingFailures: Bool) {
         let isRoomWanted = toleratingFailures && progress.slots.contains(where: \.isUntouched)
         for slot in progress.slots
@@ -167,7 +169,7 @@ struct UpdatePass {
         }
     }
 
-    /// Starts on as many slots as the parallelism leaves room for.
+    /// Starts updating as many slots as the parallelism allows.
     private mutating func startBatch(_ random: inout SeededRandom) {
         var todo = progress.slots.filter(\.isUntouched)
         if todo.isEmpty { return }
@@ -181,7 +183,7 @@ struct UpdatePass {
                 .updating,
                 "update in progress: all tasks are stopped first, because services wait for each other's ports")
         }
-        // Slots that serve nobody come first: replacing them takes nothing away.
+        // Slots that do not serve come first, since replacing them costs no capacity.
         todo = todo.filter { !$0.isOutdatedServing } + todo.filter(\.isOutdatedServing)
         var room = parallelism - busySlots()
         let serving = progress.slots.count { slot in
@@ -213,12 +215,12 @@ struct UpdatePass {
         if let note { write(.updating, "update in progress: \(note)") }
     }
 
-    /// When others may follow a slot; nil while its new task does not serve yet. Whether it goes on serving is watched meanwhile.
+    /// When the next slot may follow this one; nil while its new task does not serve. Monitoring continues in parallel.
     private func endOfTurn(_ slot: UpdateProgress.Slot) -> Timestamp? {
         slot.upSince.map { isOfThisUpdate(slot) ? $0 + config.delay : $0 }
     }
 
-    /// Slots whose new task does not serve yet, or serves for less than the delay.
+    /// The number of slots whose new task does not serve yet, or has served for less than the delay.
     private mutating func busySlots() -> Int {
         var count = -heldBack
         for slot in progress.slots where !slot.current.isEmpty {
@@ -234,7 +236,7 @@ struct UpdatePass {
         slot.outdated.contains(where: \.isInPlace)
     }
 
-    /// The new task is prepared meanwhile and started when the old one is gone.
+    /// Stops the old task immediately. The new one is prepared in the meantime and starts when the old one is gone.
     private mutating func stopAtOnce(_ slot: UpdateProgress.Slot, _ random: inout SeededRandom) {
         replace(slot.outdated, with: TaskFactory.task(of: service, slot: slot.key, now: now, random: &random))
     }
@@ -250,10 +252,11 @@ struct UpdatePass {
         batch.add(tasks.map { .update($0.desiring(.shutdown)) } + [.create(.task(successor))])
     }
 
-    /// Gives the slot a new task while the old one runs on: one that runs at once, or one that waits for the old one.
+    /// Adds a new task to the slot while the old one keeps running. The new one either starts immediately or waits for
+    /// the old one.
     ///
-    /// The old task is written unchanged, so that its version is checked: had another loop just replaced it, there
-    /// would be one task too many. It has a second one beside it only where it is about to leave a drained node.
+    /// The old task is written unchanged so that its version is checked: if another loop had just replaced it, there
+    /// would be one task too many. A slot has a second old task only if one is about to leave a drained node.
     private mutating func add(
         to slot: UpdateProgress.Slot, desiring state: TaskState, _ random: inout SeededRandom
     ) {
@@ -265,18 +268,18 @@ struct UpdatePass {
         batch.add(slot.outdated.map { .update($0.id == kept?.id ? $0 : $0.dropped) } + [.create(.task(task))])
     }
 
-    /// Why a slot's new task must not start, or never could, while its old one is there: volumes that it takes over, host ports and replica
-    /// limits. The old task is stopped first there.
+    /// Why each slot's new task must not or cannot start while its old one runs: inherited volumes, host ports or
+    /// replica limits. These slots fall back to stop-first.
     private func startFirstObstruction() -> [SlotKey: String] {
         guard config.order == .startFirst else { return [:] }
-        // A new task beside the old one would begin with an empty volume.
+        // A new task started alongside the old one would get an empty volume.
         if tables.handsOnVolumes(service) {
             let reason = "tasks are stopped first, because each hands its volume on to the next one"
             return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
         }
         let ports = service.ports.isEmpty ? service.spec.taskPorts : service.taskPorts
         let demand = Demand(service.spec.task, ports: ports)
-        // The new task of a slot with a home has to be beside the old one.
+        // In a slot with a home, the new task must run on the same node as the old one.
         let isTied = service.spec.volumeTie == .firm
         guard !demand.hostPorts.isEmpty || demand.placement.maxReplicasPerNode > 0 || isTied else { return [:] }
         let probes = progress.slots.flatMap(\.outdated)
@@ -296,7 +299,7 @@ struct UpdatePass {
     // MARK: Status
 
     private mutating func completeIfDone() {
-        // Where failures are tolerated, the old task runs on beside a new one that cannot start.
+        // If failures are tolerated, the old task keeps running next to a new one that cannot start.
         let isLeft = progress.slots.contains { !$0.outdated.isEmpty && !($0.isBeingPrepared && $0.failure != nil) }
         guard !isLeft, progress.slots.allSatisfy({ $0.settledAt != nil || !isOfThisUpdate($0) }) else { return }
         if service.isRollingBack {
@@ -306,7 +309,7 @@ struct UpdatePass {
         }
     }
 
-    /// Slots whose tasks are of an older version with today's content were not replaced.
+    /// False for slots that were not replaced because their older version has the current content.
     private func isOfThisUpdate(_ slot: UpdateProgress.Slot) -> Bool {
         slot.current.contains { $0.serviceVersion == service.taskVersion }
     }
@@ -319,13 +322,13 @@ struct UpdatePass {
             message: message)
         var updated = service
         updated.update = status
-        // Rollbacks and updates are told apart by their state, which a note must not change.
+        // The state distinguishes rollbacks from updates, so a new message must not change it.
         if service.isRollingBack, state == .updating { updated.update?.state = .rollbackStarted }
         if updated != service { batch.add(.update(.service(updated), bySpec: false)) }
     }
 }
 
 extension ClusterTask {
-    /// Told to stop. One that was never started is removed: nobody is to go back to it.
+    /// The task, told to stop. One that never started is removed, so that it is never used as a fallback.
     fileprivate var dropped: ClusterTask { desiring(awaitsPredecessor ? .remove : .shutdown) }
 }

@@ -2,12 +2,12 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// What a leader saw of the new tasks of an update. Only refines what follows from the stored state.
+/// The leader's observations of an update's new tasks. They only refine what the stored state implies.
 struct UpdateMemory: Sendable {
-    /// New tasks that outlived the monitoring time: a later failure is not the update's. One that is unknown here,
-    /// after a change of leader, counts as a failure, which errs on the safe side.
+    /// New tasks that outlived the monitoring period, so that a later failure does not count against the update. After
+    /// a leader change such a failure does count, which errs on the safe side.
     var survivors: Set<TaskID> = []
-    /// When a task was first seen serving, by the leader's clock: nodes' clocks are not to be relied on.
+    /// When each task was first seen serving, by the leader's clock, since nodes' clocks are unreliable.
     var seenServing: [TaskID: Timestamp] = [:]
     /// When a task was first seen running without being ready, by the same clock.
     var seenUnready: [TaskID: Timestamp] = [:]
@@ -15,43 +15,46 @@ struct UpdateMemory: Sendable {
     var isEmpty: Bool { survivors.isEmpty && seenServing.isEmpty && seenUnready.isEmpty }
 }
 
-/// Where a service's update stands, derived from its tasks.
+/// The progress of a service's update, derived from its tasks.
 struct UpdateProgress {
     /// One slot's part in the update.
     struct Slot {
         var key: SlotKey
         /// Active tasks of an older spec.
         var outdated: [ClusterTask] = []
-        /// Active tasks of today's spec.
+        /// Active tasks of the current spec.
         var current: [ClusterTask] = []
-        /// When a task of today's spec began to serve, ended for good, or failed: others need not wait for this slot any longer.
+        /// When a current task began to serve, ended permanently, or failed. Other slots need not wait for this one
+        /// after that.
         var upSince: Timestamp?
-        /// When a task of today's spec had served for the monitoring time, or ended for good.
+        /// When a current task completed its monitoring period, or ended permanently.
         var settledAt: Timestamp?
-        /// When a serving task of today's spec has, or will have, served for the monitoring time.
+        /// When a serving current task completed or will complete its monitoring period.
         var provenAt: Timestamp?
-        /// Its task of today's spec ended, and gets no successor.
+        /// Whether the current task has ended and gets no successor.
         var isAtRest = false
-        /// The newest failure of today's version in this update.
+        /// The latest failure of the current version in this update.
         var failure: (task: ClusterTask, why: String, at: Timestamp)?
-        /// The update is paused, and its version failed here last: the former one takes the slot back.
+        /// Whether the slot reverts to the former version, because the update is paused and the new version failed here
+        /// last.
         var isGivenBack = false
 
         var isServing: Bool { (outdated + current).contains(where: \.status.isServing) }
-        /// Its new task waits for the old one, which runs on until the new one is ready.
+        /// Whether the new task waits for the old one, which keeps running until the new one is ready.
         var isBeingPrepared: Bool {
             !outdated.isEmpty && !current.isEmpty && current.allSatisfy(\.awaitsPredecessor)
         }
-        /// Its turn is still to come.
+        /// Whether the update has not reached this slot yet.
         var isUntouched: Bool { !outdated.isEmpty && current.isEmpty }
-        /// Stopping its outdated tasks takes something away.
+        /// Whether stopping the outdated tasks reduces capacity.
         var isOutdatedServing: Bool { outdated.contains(where: \.status.isServing) }
     }
 
     private(set) var slots: [Slot] = []
-    /// Slots that the service should have.
+    /// The number of slots that the service should have.
     private(set) var wanted: Int
-    /// Replicated tasks of today's version alone: none of them is outdated, whatever its node is like.
+    /// Whether the service is replicated and has only tasks of the current version, so that no node change can make one
+    /// outdated.
     private(set) var isUniform: Bool
     private(set) var memory = UpdateMemory()
     var wakeAt: Timestamp?
@@ -68,7 +71,7 @@ struct UpdateProgress {
                 for task in tasks[key] where known.survivors.contains(task.id) { memory.survivors.insert(task.id) }
             }
             if case .node(let id) = key {
-                // What becomes of tasks on other nodes, Nodes and Replicas decide.
+                // Nodes and Replicas handle tasks on ineligible nodes.
                 guard let node = tables.nodes[id], node.isAvailable, node.satisfies(service.spec.task.placement) else {
                     continue
                 }
@@ -103,14 +106,15 @@ struct UpdateProgress {
         }
     }
 
-    /// When the task began to be as it is, by the leader's clock. The first look of a leader goes by what is stored: the node's
-    /// time, and the leader's when the task was last written.
+    /// When the task entered its current state, by the leader's clock. A leader's first pass uses stored times: the
+    /// node's status time, and the leader's time of the task's last write.
     private func since(_ task: ClusterTask, now: Timestamp, seen: [TaskID: Timestamp]?) -> Timestamp {
         if let seen { return min(now, seen[task.id] ?? now) }
         return min(now, max(task.status.timestamp, task.meta.updatedAt))
     }
 
-    /// Ended for good before this update was resumed: it is replaced like an old one, as nobody else would.
+    /// Whether the task ended permanently before this update was resumed. It is replaced like an outdated one, since no
+    /// other loop would.
     private func isLeftBehind(
         _ task: ClusterTask, in slot: [ClusterTask], _ service: Service, _ now: Timestamp
     ) -> Bool {
@@ -137,14 +141,14 @@ struct UpdateProgress {
                     wake(at: settledAt)
                 }
             } else if let since = memory.seenUnready[task.id], let readiness = task.spec.container.readiness {
-                // It runs on, and whoever waited for it would wait for ever.
+                // An unready task keeps running, so without a deadline the update would wait forever.
                 let deadline = max(since, startedAt) + readiness.patience
                 if deadline <= now { slot.failure = (task, task.status.error, deadline) } else { wake(at: deadline) }
             } else if task.isUnassigned {
                 let since = max(task.meta.createdAt.past(at: now), task.earliestStart(at: now), startedAt)
                 let wait = PlacementWait(of: task, service, since: since, now: now)
                 var deadline = wait.deadline(behind: tasks, tables)
-                // Those of other slots and services are looked at only where it matters.
+                // Check the tasks of other slots and services only once the deadline has passed.
                 if deadline <= now { deadline = max(deadline, wait.deadline(behind: wait.holders(in: tables), tables)) }
                 if deadline <= now {
                     let why = task.status.error.isEmpty ? "it was not placed in time" : task.status.error
@@ -160,7 +164,7 @@ struct UpdateProgress {
         for task in tasks where service.hasFailedUpdate(task) && !memory.survivors.contains(task.id) {
             slot.failure = (task, task.status.error, task.status.timestamp.past(at: now))
         }
-        // A failure that was tolerated does not hold the others up.
+        // A tolerated failure does not block the other slots.
         if slot.settledAt == nil { slot.settledAt = slot.failure?.at }
         slot.upSince = [slot.upSince, slot.settledAt, slot.failure?.at].compactMap { $0 }.min()
         if service.isUpdatePaused, let failed = slot.failure?.task, !slot.current.contains(where: \.status.isServing) {
@@ -169,13 +173,13 @@ struct UpdateProgress {
         }
     }
 
-    /// Ended, and not this update's failure.
+    /// Whether an ended task does not count as a failure of this update.
     private func isAtRest(_ task: ClusterTask, _ service: Service) -> Bool {
         if task.serviceVersion != service.taskVersion { return true }
         return task.status.state == .complete && service.spec.task.restart.condition != .any
     }
 
-    /// Ended after its monitoring, and the restart policy leaves it so.
+    /// Whether the task ended after its monitoring period and the restart policy does not replace it.
     private func rests(_ task: ClusterTask, in slot: [ClusterTask], _ service: Service, _ now: Timestamp) -> Bool {
         memory.survivors.contains(task.id)
             && RestartDecision(for: task, in: slot, policy: service.spec.task.restart, now: now) == .rest

@@ -2,17 +2,17 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Rolls a new spec out over a service's tasks, and back again where the user wants that on failure.
+/// Rolls out a new spec to a service's tasks, and rolls it back on failure if so configured.
 ///
-/// The one writer of `Service.update` (but that the API clears it with a new spec and resumes what is paused), of `Service.spec`
-/// in an automatic rollback, and of successors of outdated tasks. Where an update stands is read from the tasks and the stored status
-/// each time; a new leader goes on from there.
+/// This is the only writer of `Service.update` (except that the API clears it for a new spec and resumes a paused
+/// update), of `Service.spec` in an automatic rollback, and of successors of outdated tasks. Progress is derived from
+/// the tasks and the stored status on every run, so a new leader continues from there.
 public struct UpdatesLoop: ControlLoop {
     private var agenda = ServiceAgenda()
     private var memories: [ServiceID: UpdateMemory] = [:]
-    /// Services without an update and without tasks of before: as long as they are not changed, there is nothing to do for them.
+    /// Services with no update and no outdated tasks. They need no work until they change.
     private var settled: Set<ServiceID> = []
-    /// Those of them all tasks of which are of today's version: they stay whatever becomes of their nodes.
+    /// The settled services whose tasks all have the current version, so that node changes do not affect them.
     private var uniform: Set<ServiceID> = []
 
     public init() {}
@@ -60,15 +60,16 @@ extension Service {
     var isRollingOut: Bool { update?.state == .updating || update?.state == .rollbackStarted }
     var isRollingBack: Bool { update?.state == .rollbackStarted || update?.state == .rollbackPaused }
     var isUpdatePaused: Bool { update?.state == .paused || update?.state == .rollbackPaused }
-    /// The configuration of the update that is under way.
+    /// The configuration of the update or rollback in progress.
     var updateConfig: UpdateConfig { isRollingBack ? spec.rollback : spec.update }
 
-    /// Whether a task of the version that is being rolled out failed, or ended though it was meant to go on.
+    /// Whether a task of the version being rolled out failed, or exited although it was meant to keep running.
     func isEarlyEnd(_ task: ClusterTask) -> Bool { isRollingOut && hasFailedUpdate(task) }
 
-    /// The same also of an update that is paused or over.
+    /// Like `isEarlyEnd(_:)`, but also for a paused or finished update.
     ///
-    /// Times of nodes and managers differ a little: a task made since the start counts by whatever clock it ended.
+    /// Nodes' and managers' clocks differ slightly, so a task created since the start counts regardless of its end
+    /// time.
     func hasFailedUpdate(_ task: ClusterTask) -> Bool {
         guard let startedAt = update?.startedAt, task.serviceVersion == taskVersion,
             task.meta.createdAt >= startedAt || task.status.timestamp >= startedAt
@@ -76,7 +77,7 @@ extension Service {
         return hasEndedBadly(task)
     }
 
-    /// Failed, or ended though it was meant to go on.
+    /// Whether the task failed, or exited although it was meant to keep running.
     func hasEndedBadly(_ task: ClusterTask) -> Bool {
         task.hasFailed || (task.status.state == .complete && spec.task.restart.condition == .any)
     }
