@@ -4,7 +4,7 @@ import Consensus
 extension Simulation {
     private static let interval: Microseconds = 100_000
 
-    /// Faults and what operators do come on as the options say until the calm begins.
+    /// Injects faults and operator actions at the options' rates until the calm phase begins.
     func planFaults() {
         scheduler.after(Self.interval) { [self] in
             if isCalm { return }
@@ -23,7 +23,7 @@ extension Simulation {
 
     private func isDue(_ rate: Int) -> Bool { chance.perMinute(rate, every: Self.interval) }
 
-    /// Rates are the cluster's: each manager has its share.
+    /// Rates are per cluster, so they are divided among the managers.
     private func isDue(_ rate: Int, for manager: SimulatedManager) -> Bool {
         chance.perMinute(rate, every: Self.interval / managers.count)
     }
@@ -61,7 +61,8 @@ extension Simulation {
         }
     }
 
-    /// The first moments of a term are the hardest: what the log holds of earlier terms is neither safe nor gone.
+    /// Crashes or isolates a new leader. The start of a term is the hardest case: entries of earlier terms are neither
+    /// committed nor discarded.
     func troubleNewLeader(_ process: ManagerProcess) {
         if isCalm { return }
         if chance.percent(options.newLeaderCrashPercent) {
@@ -98,7 +99,7 @@ extension Simulation {
             trace("manager \(manager.id) stands still")
             process.pausedUntil = now + chance.pick(100_000...4_000_000)
         }
-        // A lease is the leader's: it must not outlive a suspension.
+        // With leases, suspend the leader: its lease must not survive a suspension.
         if isDue(options.suspensions, for: manager) {
             suspend(options.usesLeases ? leader.flatMap { self.manager($0.id) } ?? manager : manager)
         }
@@ -162,7 +163,7 @@ extension Simulation {
 
     // MARK: Operators
 
-    /// Somebody leads now: perhaps because it was asked to.
+    /// Counts an election as a leader transfer if one to this member was just requested.
     func noteTransfer(to id: RaftID) {
         guard let transfer, transfer.to == id, transfer.at + 1_000_000 > now else { return }
         coverage.note(.leadershipTransferred)

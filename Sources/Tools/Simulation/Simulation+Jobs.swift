@@ -3,7 +3,7 @@ import ClusterState
 import Orchestration
 import Primitives
 
-/// Jobs among the services: their containers end well after a while.
+/// Jobs, whose containers exit successfully after a while.
 extension Simulation {
     static let jobImage = "job"
 
@@ -19,10 +19,10 @@ extension Simulation {
         return ServiceUpdates.created(ServiceID(value: UInt128(1_000 + number)), spec, now: time)
     }
 
-    /// Why a job is not done; nil where it is.
+    /// Why a job is not done; nil if it is.
     func problem(ofJob service: Service, _ tables: ClusterTables) -> String? {
         let tasks = tables.tasks(of: service.id).filter { task in
-            // What was to be done on a node that was removed is done nowhere.
+            // A global job's slot on a removed node is never completed.
             task.serviceVersion == service.taskVersion
                 && (task.slot > 0 || task.nodeID.map { tables.nodes[$0] != nil } ?? false)
         }

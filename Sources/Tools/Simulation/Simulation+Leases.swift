@@ -1,7 +1,7 @@
 import Consensus
 
-/// The hardest moment for lease reads: one voter has just promised the leader its vote and restarts, when another one, which
-/// does not hear the leader, asks for it. The leader hears nobody any more and reads by its lease.
+/// The hardest case for lease reads: a voter restarts right after promising the leader not to vote, just as another
+/// voter, cut off from the leader, requests its vote. The leader is then isolated and serves reads from its lease.
 struct LeaseTrap {
     let leader: ManagerProcess
     let voter: SimulatedManager
@@ -11,7 +11,7 @@ struct LeaseTrap {
 }
 
 extension Simulation {
-    /// Parts the candidate from the leader: it campaigns when it has heard nothing for an election timeout.
+    /// Cuts the candidate off from the leader, so that it campaigns after an election timeout.
     func armLeaseTrap() {
         guard network.isWhole, let leader, leader.node.membership.voters.count == 3 else { return }
         let others = leader.node.membership.voters.filter { $0 != leader.id }.shuffled(using: &chance.random)
@@ -24,7 +24,7 @@ extension Simulation {
         leaseTrap = LeaseTrap(leader: leader, voter: voter, candidate: candidate)
     }
 
-    /// The candidate asks for the vote: it may arrive when the voter is there again.
+    /// Restarts the voter when the candidate requests its vote. The request may arrive after the restart.
     func springLeaseTrap(by message: Message) {
         guard let trap = leaseTrap, trap.sprungAt == nil, case .requestVote = message.payload,
             message.from == trap.candidate,
@@ -43,7 +43,7 @@ extension Simulation {
         }
     }
 
-    /// Two leaders for a moment: clients write through the new one and read from the old one.
+    /// While two leaders may coexist, has clients write through the new one and read from the old one.
     func hurryClients(to rival: RaftID) {
         guard let trap = leaseTrap, trap.candidate == rival, let sprungAt = trap.sprungAt, now < sprungAt + 400_000
         else {

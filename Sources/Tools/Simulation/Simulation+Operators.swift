@@ -4,11 +4,11 @@ import ClusterState
 import Orchestration
 import Primitives
 
-/// What people do with services and nodes, and what they may expect of it.
+/// Operator actions on services and nodes, and checks of their expected results.
 extension Simulation {
     private static let interval: Microseconds = 500_000
     private static let network = NetworkID(value: 3)
-    /// Networks that come and go. A few names, so that one that goes leaves its numbers to the next.
+    /// Networks that are created and removed. There are few, so that a removed network's VNI and subnet get reused.
     private static let spareNetworks = ["net-1", "net-2", "net-3"]
 
     static func nodeID(_ number: Int) -> NodeID { NodeID(value: UInt128(100 + number)) }
@@ -27,7 +27,7 @@ extension Simulation {
             propose(foundation, through: process)
         } else if let newcomer = agents.first(where: { tables.nodes[$0.id] == nil && !tables.roster.isRevoked($0.id) })
         {
-            // A node that was removed comes back as another one.
+            // A removed node rejoins under a new id.
             propose([.create(.node(Node(id: newcomer.id, spec: NodeSpec(role: .worker))))], through: process)
         } else if isCalm {
             propose(restorations(tables), through: process)
@@ -39,7 +39,7 @@ extension Simulation {
         }
     }
 
-    /// - Parameter interest: what it counts as once it is made.
+    /// - Parameter interest: the coverage case to count once the changes are applied.
     func propose(_ changes: [Change], through process: ManagerProcess, as interest: Interest? = nil) {
         if changes.isEmpty { return }
         let transaction = Transaction(changes, time: wallClock(of: process.id)).checked(in: process.tables)
@@ -48,7 +48,7 @@ extension Simulation {
         }
     }
 
-    /// By force: the machine does not know yet. Later it is emptied, and joins again.
+    /// Force-removes a node without its machine knowing. The machine is later wiped and joins again.
     private func remove(_ agent: SimulatedAgent, through process: ManagerProcess) {
         let removal = Transaction([.delete(.node(agent.id), version: nil)], time: wallClock(of: process.id))
         process.propose(removal)
@@ -63,7 +63,7 @@ extension Simulation {
     }
 
     private var foundation: [Change] {
-        // Few addresses: one that is freed too early is soon given out again.
+        // A small subnet, so that an address freed too early is soon allocated again.
         var spec = NetworkSpec(name: "net")
         spec.subnet = IPv4Network("10.20.0.0/27")
         let pools = [IPv4Network("10.0.0.0/8")].compactMap { $0 }
@@ -78,9 +78,9 @@ extension Simulation {
         ] + nodes
     }
 
-    // MARK: In the phase of faults
+    // MARK: Fault phase
 
-    /// - Returns: what is asked for, and what it counts as.
+    /// - Returns: the changes to propose, and the coverage case they count as.
     private func operation(_ tables: ClusterTables) -> ([Change], Interest?) {
         if options.networkPercent > 0, chance.percent(options.networkPercent) { return (networkChange(tables), nil) }
         let services = tables.services.sorted
@@ -115,13 +115,13 @@ extension Simulation {
         }
     }
 
-    /// One more network, or one less: only one that no service uses can be removed.
+    /// Creates or removes a network. Only one that no service uses can be removed.
     private func networkChange(_ tables: ClusterTables) -> [Change] {
         let spares = spareNetworks(tables)
         let unused = spares.filter { network in
             !tables.services.sorted.contains { $0.spec.task.networks.contains { $0.network == network.id } }
         }
-        // Rather one whose last tasks still stop.
+        // Prefer a network whose last tasks are still stopping.
         let left = unused.filter { network in
             tables.tasks.sorted.contains { task in
                 !task.status.state.isTerminal && task.networks.contains { $0.network == network.id }
@@ -160,7 +160,7 @@ extension Simulation {
         return Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
     }
 
-    /// One that no service has; maybe one had it.
+    /// Gives the spec a volume that no service uses now; a removed service may have used it.
     private func giveVolume(to spec: inout ServiceSpec, _ tables: ClusterTables) {
         let taken = tables.services.sorted.compactMap { $0.spec.task.container.mounts.first?.folderName }
         guard let name = chance.pick(["volume-1", "volume-2", "volume-3"].filter { !taken.contains($0) }) else {
@@ -175,7 +175,7 @@ extension Simulation {
         return UpdateConfig(
             parallelism: UInt64(chance.pick(1...3)), delay: .milliseconds(chance.pick([0, 500]) ?? 0),
             failureAction: action, monitor: .milliseconds(chance.pick([0, 1_500]) ?? 0),
-            // Continuing past failures piles up tasks that are started first: a failed one is still wanted.
+            // No start-first with `continue`: failed tasks stay active and would pile up.
             order: action != .continue && chance.percent(50) ? .startFirst : .stopFirst)
     }
 
@@ -194,17 +194,17 @@ extension Simulation {
         return [.update(.service(ServiceUpdates.updated(service, to: spec, now: time)), bySpec: true)]
     }
 
-    /// By the operators' clock.
+    /// The operators' wall clock.
     var time: Timestamp { Timestamp(nanoseconds: Int64(1_700_000_000_000_000 + now) * 1000) }
 
-    // MARK: In the calm phase
+    // MARK: Calm phase
 
-    /// All nodes take tasks again, and every service gets an image that works and a network that is there.
+    /// Reactivates all nodes, and gives every service a working image and an existing network.
     private func restorations(_ tables: ClusterTables) -> [Change] {
         var changes = workers(tables).flatMap { set(.active, $0) }
         for service in tables.services.sorted {
             let isStuck = [.paused, .rollbackPaused].contains(service.update?.state)
-            // Removed while the service was on its way.
+            // The network was removed while the service's creation was in flight.
             let isCutOff = service.spec.task.networks.contains { tables.networks[$0.network]?.isRemoved ?? true }
             let image = service.spec.mode.isJob ? Self.jobImage : "good"
             if service.spec.task.container.image != image || isStuck || isCutOff {
@@ -217,7 +217,7 @@ extension Simulation {
         return changes
     }
 
-    /// What is not as it was asked for; nil when all is.
+    /// Describes a difference between the desired and the actual state; nil if there is none.
     var servicesProblem: String? {
         if agents.isEmpty { return nil }
         guard let tables = leader?.tables, tables.cluster != nil else { return "there is no cluster yet" }

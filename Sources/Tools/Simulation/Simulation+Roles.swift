@@ -4,21 +4,21 @@ import Consensus
 import Orchestration
 import Primitives
 
-/// What operators want of the managers: one such wish at a time, of several nodes at once.
+/// An operator's change of the managers. One is in progress at a time, and it may cover several nodes.
 struct RoleChange {
-    /// What the nodes' specs are to say.
+    /// The roles to write to the nodes' specs.
     var wanted: [(machine: ManagerMachine, role: NodeRole)] = []
-    /// Whoever is to be a worker stays a manager until the others have begun.
+    /// Whether demotions wait until the promoted managers have started.
     var isCareful = false
     /// A machine whose disk is lost.
     var lost: ManagerMachine?
 }
 
-/// The way from the nodes' specs to Raft's members, in runs without other changes of the members. Operators change specs and
-/// disks are lost; `RolePlan` on the leader and the nodes themselves do the rest.
+/// Role changes through the nodes' specs, in runs without other membership changes. Operators change specs and disks
+/// are lost; `RolePlan` on the leader and the nodes themselves do the rest.
 extension Simulation {
     private static let interval: Microseconds = 50_000
-    /// Nodes above it are managers' machines; they run no tasks.
+    /// Nodes from this number on are managers' machines; they run no tasks.
     private static let firstMachine = 10_000
 
     func planRoles() {
@@ -43,7 +43,7 @@ extension Simulation {
         }
     }
 
-    /// Drained, and down: no loop has to do with them.
+    /// Creates the machines' nodes as drained and down, so that the loops ignore them. Returns whether all exist.
     private func foundNodes(through leader: ManagerProcess) -> Bool {
         let missing = machines.filter { leader.tables.nodes[$0.node] == nil }
         if missing.isEmpty { return true }
@@ -67,7 +67,7 @@ extension Simulation {
 
     // MARK: The nodes
 
-    /// What a node does about what it is to be, as `MembershipKeeper` and `IdentityService` do.
+    /// Moves a machine towards its node's desired role, as `MembershipKeeper` and `IdentityService` do.
     private func follow(_ machine: ManagerMachine, _ leader: ManagerProcess) throws {
         guard let node = leader.tables.nodes[machine.node] else { return }
         if let lost = machine.lost {
@@ -81,7 +81,7 @@ extension Simulation {
             }
             guard machine.isNew(member) else { return }
             if let former = machine.manager {
-                // Promoted again before it noticed that Raft had gone on without it. It does so in a while.
+                // Promoted again before it noticed its removal from Raft. It notices after a random delay.
                 guard isCalm || chance.percent(20) else { return }
                 coverage.note(.promotedAgainAtOnce)
                 machine.wipe()
@@ -90,7 +90,7 @@ extension Simulation {
             trace("node \(machine.node.value) is a manager now: \(member)")
             machine.begin(try addManager(member, founders: []))
         } else if node.manager == nil, let manager = machine.manager, isCalm || chance.percent(20) {
-            // It may have gone on for a while as a member that it is no more.
+            // It may have kept running as a removed member for a while.
             trace("manager \(manager.id) is a worker now")
             machine.wipe()
             retire(manager)
@@ -130,13 +130,14 @@ extension Simulation {
         }
     }
 
-    /// False where the certainty that what was committed is still there, or the quorum, would go with it.
+    /// Returns false and does nothing if the loss could cost committed entries or the quorum.
     @discardableResult
     func loseDisk(of manager: SimulatedManager) throws -> Bool {
         guard roleChange == nil, let leader, isSettled(leader), leader.node.membership.voters.count >= 3,
             let machine = machines.first(where: { $0.manager === manager })
         else { return false }
-        // Whoever has not heard yet that a voter was added asks the voters of before, of whom the lost one may be needed.
+        // A member that has not learned of a new voter still uses the old membership, whose quorum may need the lost
+        // member.
         let heirs = managers.filter { $0 !== manager && $0.process?.node.membership == leader.node.membership }
         guard MembershipChecker.decides(Set(heirs.map(\.id)), in: leader.node.membership) else { return false }
         trace("manager \(manager.id) loses its disk")
@@ -148,7 +149,7 @@ extension Simulation {
         return true
     }
 
-    /// Some managers are to be workers, some workers managers.
+    /// Picks managers to demote and workers to promote.
     private func changeSpecs() {
         guard let leader, isSettled(leader) else { return }
         let managers = machines.filter { $0.manager != nil }.shuffled(using: &chance.random)
@@ -162,7 +163,7 @@ extension Simulation {
             isCareful: chance.percent(50))
     }
 
-    /// Each spec is asked for, one after the other, until it says so: it may be refused or lost.
+    /// Proposes each spec change in turn until it is stored, since a proposal may be refused or lost.
     private func advance(_ roles: RoleKeeper, _ leader: ManagerProcess) {
         takeDemotionsBack(leader)
         guard let change = roleChange else { return }
@@ -178,16 +179,16 @@ extension Simulation {
         node.spec.role = next.role
         let transaction = Transaction([.update(.node(node), bySpec: true)], time: wallClock(of: leader.id))
         let isRefused = roles.propose(transaction) { [self] in
-            // The next one follows at once, as with several nodes in one command.
+            // The next change follows immediately, as with several nodes in one command.
             scheduler.after(chance.pick(100...20_000)) { [self] in
                 if self.leader === leader, leader.roles === roles { advance(roles, leader) }
             }
         }
-        // Whoever waits for a sign of life of the others gives up in the end.
+        // An operator whose change keeps being refused eventually gives up.
         if isRefused, chance.percent(20) { roleChange?.wanted.removeAll { $0.machine === next.machine } }
     }
 
-    /// Somebody thinks better of it, when Raft may already go on without the manager, and its node may not know.
+    /// Randomly reverts demotions, possibly after Raft has removed the manager and before its node knows.
     private func takeDemotionsBack(_ leader: ManagerProcess) {
         for (index, wish) in (roleChange?.wanted ?? []).enumerated() where wish.role == .worker {
             guard let node = leader.tables.nodes[wish.machine.node], node.spec.role == .worker,
@@ -209,7 +210,7 @@ extension Simulation {
         }
     }
 
-    /// Whether nothing more is to be done about the managers.
+    /// Whether all role changes are finished.
     var rolesAreSettled: Bool {
         guard !machines.isEmpty else { return true }
         return calmRoleChanges == 0 && roleChange == nil && leader.map(isSettled) ?? false

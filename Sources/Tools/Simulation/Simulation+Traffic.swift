@@ -15,7 +15,7 @@ extension Simulation {
             lost: { [self] in report(unreachable: message) })
     }
 
-    /// Now and then the sender's transport notices.
+    /// The sender's transport notices only some of the losses.
     private func report(unreachable message: Message) {
         guard chance.percent(30), let sender = manager(message.from)?.process else { return }
         coverage.note(.peerReportedUnreachable)

@@ -4,22 +4,22 @@ import ClusterState
 import Consensus
 import Primitives
 
-/// What a run came to.
+/// The result of a run.
 public struct SimulationResult: Sendable {
     public var seed: UInt64
     public var violation: Violation?
     public var coverage: Coverage
     public var simulated: Microseconds
-    /// Of all that was applied: two runs of one seed are the same run.
+    /// A hash of all applied entries. Two runs with the same seed must have the same digest.
     public var digest: UInt64
 }
 
-/// A cluster in one thread under one seed: first a phase of faults, then a calm phase in which it must come to rest.
+/// A whole cluster in one thread, driven by one seed: a fault phase, then a calm phase in which it must converge.
 public final class Simulation {
-    /// After the faults: until clients stop, and until all must be settled.
+    /// The time after the faults until clients stop, and the time limit for convergence.
     private static let clientsAfterFaults: Microseconds = 4_000_000
     private static let calm: Microseconds = 40_000_000
-    /// With services: backoffs, updates and nodes that were lost take their time.
+    /// Longer with services, to allow for backoffs, updates and lost nodes.
     private static let calmWithServices: Microseconds = 400_000_000
 
     let options: SimulationOptions
@@ -32,7 +32,7 @@ public final class Simulation {
     var checker = RaftChecker()
     var clusterChecker = ClusterChecker()
     var withdrawalChecker = WithdrawalChecker()
-    /// Registers that somebody has made, perhaps.
+    /// Registers with a write of unknown outcome that is about to be retried.
     var doubted: Set<Int> = []
     var history: History
     let coverage = CoverageCounter()
@@ -46,13 +46,13 @@ public final class Simulation {
     private var probe: Probe?
     private var retired: [SimulatedManager] = []
     private var lastManagerID: RaftID = 0
-    /// In runs in which the nodes' specs say who is a manager.
+    /// Used in runs where the nodes' specs determine the managers.
     var machines: [ManagerMachine] = []
     var roleChange: RoleChange?
-    /// Still to be made when nothing fails any more.
+    /// Role changes still to make in the calm phase.
     var calmRoleChanges = 2
     var leaseTrap: LeaseTrap?
-    /// The last one that was asked for.
+    /// The last requested leader transfer.
     var transfer: (to: RaftID, at: Microseconds)?
 
     private enum Probe {
@@ -61,8 +61,8 @@ public final class Simulation {
     }
 
     /// - Parameters:
-    ///   - faultSeconds: how long the phase of faults is, instead of what the seed says.
-    ///   - story: gets each line of what happens.
+    ///   - faultSeconds: overrides the seed's length of the fault phase.
+    ///   - story: receives each trace line.
     public init(seed: UInt64, faultSeconds: Int? = nil, story: ((String) -> Void)? = nil) {
         chance = Chance(runOf: seed)
         var options = SimulationOptions(seed: seed)
@@ -119,14 +119,14 @@ public final class Simulation {
         try comeToRest()
         coverage.note(.clusterConverged)
         if !agents.isEmpty { coverage.note(.servicesConverged) }
-        // Nothing else happens now that would tell of it as well.
+        // End containers in the quiet cluster, where no other event could trigger their replacement.
         if !agents.filter({ $0.endContainer() }).isEmpty { try comeToRest() }
         try history.check(coverage)
     }
 
     private func comeToRest() throws {
         let end = now + calm
-        // Looked at now and then: it is a look at everything.
+        // Check only periodically, since the check scans everything.
         while now < end, !(isConverged && servicesProblem == nil) { try run(until: now + 250_000) }
         try requireConvergence()
     }
@@ -178,20 +178,20 @@ public final class Simulation {
         return manager
     }
 
-    /// The last membership that anybody has applied.
+    /// The newest membership that any member has applied.
     var membership: Membership { memberships.current }
 
-    /// Nothing of it is left.
+    /// Removes a manager permanently.
     func retire(_ manager: SimulatedManager) {
         manager.process?.end()
         manager.process = nil
         manager.retire()
-        // Its process refers to it, and may still have something under way.
+        // Keep it alive: its process refers to it and may still have events scheduled.
         retired.append(manager)
         managers.removeAll { $0 === manager }
     }
 
-    /// The machine of a worker that was removed joins as another node.
+    /// Rejoins a removed worker's machine as a new node.
     func replaceAgent(_ id: NodeID) {
         guard let index = agents.firstIndex(where: { $0.id == id }) else { return }
         agents[index].retire()
@@ -249,7 +249,7 @@ public final class Simulation {
         restartLater(manager, after: delay)
     }
 
-    /// The process ended because its disk failed.
+    /// Handles a process that stopped because its disk failed.
     func ended(_ manager: SimulatedManager, _ failure: Failure) throws {
         switch manager.disk.trouble {
         case .powerLost?:
@@ -324,7 +324,7 @@ public final class Simulation {
         managers.compactMap(\.process).filter { $0.node.role == .leader }.max { $0.node.term < $1.node.term }
     }
 
-    /// A write goes through the leader, and all members have it.
+    /// Whether a probe write has gone through the leader and reached all members.
     private var isConverged: Bool {
         guard rolesAreSettled, let leader, let index = probedIndex(leader) else { return false }
         return leader.node.membership.members.allSatisfy { id in

@@ -1,8 +1,8 @@
-/// What the command line asks for.
+/// The parsed command line.
 enum Request: Equatable {
     case seeds(first: UInt64, count: UInt64, stopsAtFailure: Bool)
     case one(seed: UInt64, faultSeconds: Int?, isTraced: Bool)
-    /// A part of the seeds, for the process that started this one.
+    /// Runs a share of the seeds for the parent process.
     case worker(first: UInt64, count: UInt64)
     case help
 }

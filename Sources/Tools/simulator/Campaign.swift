@@ -1,7 +1,7 @@
 import Glibc
 import Simulation
 
-/// Many seeds, a process for each processor: they share nothing, and one that crashes takes no other with it.
+/// Runs many seeds with one process per CPU. The processes share nothing, so a crash affects no other.
 struct Campaign {
     private static let batch: UInt64 = 25
 
@@ -50,7 +50,7 @@ struct Campaign {
     private mutating func start(from: UInt64, to end: UInt64) {
         var pipe: [Int32] = [0, 0]
         guard Glibc.pipe(&pipe) == 0 else { Self.giveUp("no pipe for a worker", errno) }
-        // Another child that held the writing end would keep this one's output open.
+        // If another child inherited the write end, this pipe would never reach EOF.
         for descriptor in pipe { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
@@ -66,14 +66,14 @@ struct Campaign {
         children.append(Child(process: process, output: pipe[0], end: end))
     }
 
-    /// The machine lacks something: no seed has failed, and none can be tried. Workers end with their output.
+    /// Exits because the system is out of resources; no seed has failed. Workers exit when their pipe closes.
     private static func giveUp(_ what: String, _ number: Int32) -> Never {
         var line = "simulator: \(what): \(String(cString: strerror(number)))\n"
         line.withUTF8 { _ = write(2, $0.baseAddress, $0.count) }
         exit(ExitCode.resources)
     }
 
-    /// Waits for what any child says.
+    /// Waits for output from any child.
     private mutating func listen() {
         var descriptors = children.map { pollfd(fd: $0.output, events: Int16(POLLIN), revents: 0) }
         guard poll(&descriptors, nfds_t(descriptors.count), -1) > 0 else { return }
@@ -115,7 +115,7 @@ struct Campaign {
         if seed + 1 < child.end { start(from: seed + 1, to: child.end) } else { startNext() }
     }
 
-    /// The one that runs: another build would show another run.
+    /// The path of the running executable, since another build would produce a different run.
     private static let program = Self.path(of: "/proc/self/exe") ?? "simulator"
 
     private static func path(of link: String) -> String? {
@@ -124,7 +124,7 @@ struct Campaign {
         return count > 0 ? String(decoding: buffer.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self) : nil
     }
 
-    /// The others are of no interest any more when one is enough.
+    /// Reports a failed seed, and with `stopsAtFailure` kills the remaining workers.
     private mutating func fail(_ seed: UInt64, _ failure: CampaignReport.Failure, _ text: String) {
         report.onFailed(failure)
         print("seed \(seed) failed: \(text)")

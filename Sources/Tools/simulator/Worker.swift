@@ -1,8 +1,7 @@
 import Glibc
 import Simulation
 
-/// Runs some seeds and tells of each on standard output, a line before it and a line after it: a seed that crashes the
-/// process is the one that was begun last.
+/// Runs seeds and prints a line before and after each, so that a crash can be attributed to the seed begun last.
 enum Worker {
     enum Line {
         case begun(seed: UInt64)

@@ -1,7 +1,7 @@
 import Glibc
 import Simulation
 
-/// Of sysexits.h; a seed's and a campaign's are in ``CampaignReport``.
+/// Exit codes from sysexits.h. Those for seed and campaign results are in ``CampaignReport``.
 enum ExitCode {
     static let usage: Int32 = 64
     /// EX_OSERR.

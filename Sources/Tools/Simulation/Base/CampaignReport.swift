@@ -1,18 +1,18 @@
-/// What many seeds came to, and whether that is well.
+/// The combined result of many seeds.
 public struct CampaignReport: Sendable {
     /// Why a seed failed; the values are the program's exit codes, the worst one first.
     public enum Failure: Int32, Sendable {
-        /// Something happened that must never happen.
+        /// A safety invariant was violated.
         case safety = 1
-        /// Something did not happen that must happen when nothing fails any more.
+        /// The cluster did not make the required progress after the faults ended.
         case liveness = 2
         /// The program itself crashed.
         case crash = 4
     }
 
-    /// The exit code where something never occurred.
+    /// The exit code if a coverage case never occurred.
     public static let incomplete: Int32 = 3
-    /// From so many seeds on everything must have occurred.
+    /// With at least this many seeds, every coverage case must have occurred.
     public static let completeCount: UInt64 = 1_000
 
     private let count: UInt64
@@ -25,7 +25,7 @@ public struct CampaignReport: Sendable {
         self.count = count
     }
 
-    /// - Parameter counts: of ``Coverage``.
+    /// - Parameter counts: the seed's ``Coverage`` counts.
     public mutating func onPassed(simulated time: Microseconds, counts: [Int]) {
         simulated += time
         coverage.add(counts)
@@ -33,17 +33,17 @@ public struct CampaignReport: Sendable {
 
     public mutating func onFailed(_ failure: Failure) { failures.append(failure) }
 
-    /// What never occurred, where so many seeds ran that it should have.
+    /// The coverage cases that never occurred, if enough seeds ran to expect them.
     public var missing: [String] { count >= Self.completeCount ? coverage.missing : [] }
 
-    /// 0 where all is well.
+    /// 0 on success.
     public var exitCode: Int32 {
         failures.map(\.rawValue).min() ?? (missing.isEmpty ? 0 : Self.incomplete)
     }
 
-    /// The table of what occurred how often; the last line is JSON.
+    /// The coverage table and a summary; the last line is JSON.
     ///
-    /// - Parameter seconds: of real time.
+    /// - Parameter seconds: the elapsed real time.
     public func lines(seconds: Double) -> [String] {
         var lines = coverage.lines.map { $0.group.padded(10) + " " + $0.name.padded(28) + " \($0.count)" }
         if !missing.isEmpty { lines.append("never occurred in \(count) seeds: \(missing.joined(separator: ", "))") }

@@ -1,6 +1,6 @@
 import Primitives
 
-/// A stream of randomness. A run has one, so that a seed is the whole run.
+/// The random source of a run. There is only one, so the seed determines the whole run.
 final class Chance {
     var random: SeededRandom
 
@@ -8,15 +8,15 @@ final class Chance {
         random = SeededRandom(seed: seed)
     }
 
-    /// What happens in a run. Its options come from a stream of their own: one that is added later, and is 0, leaves the run
-    /// as it is.
+    /// The stream for a run's events. The options are drawn from a separate stream, so adding an option whose value is
+    /// 0 does not change the run.
     convenience init(runOf seed: UInt64) {
         self.init(seed: seed ^ 0x5349_4d55_4c41_5445)
     }
 
     func percent(_ percent: Int) -> Bool { Int.random(in: 0..<100, using: &random) < percent }
     func perMille(_ perMille: Int) -> Bool { perMille > 0 && Int.random(in: 0..<1000, using: &random) < perMille }
-    /// True `rate` times a minute when asked every `interval`.
+    /// Returns true `rate` times per minute on average, if called every `interval`.
     func perMinute(_ rate: Int, every interval: Microseconds) -> Bool {
         rate > 0 && Int.random(in: 0..<60_000_000, using: &random) < rate * interval
     }

@@ -1,4 +1,4 @@
-/// What can go wrong in a run.
+/// The faults that a run can inject.
 public enum Fault: Int, CaseIterable, Sendable {
     case messageLost, messageLate, messageReordered, messageDoubled, messageBlocked, peerReportedUnreachable,
         snapshotTransferFailed
@@ -12,12 +12,12 @@ public enum Fault: Int, CaseIterable, Sendable {
     case agentPartedFromManager, agentSessionHalfOpen, agentWithdrawalLate
 }
 
-/// What a member asked its shell to do.
+/// The kinds of directive that a member gives its shell.
 public enum DirectiveKind: Int, CaseIterable, Sendable {
     case status, send, persist, persistTruncating, persistSnapshot, sendSnapshot, installSnapshot, apply, serveReads
 }
 
-/// Situations in which a checker had something to decide: a run without them proves nothing.
+/// Situations in which a checker had something to check. A run without them proves nothing.
 public enum Interest: Int, CaseIterable, Sendable {
     case leaderElected, leaderHadToHoldHistory, rivalJudged, sameEntryAppliedElsewhere, sameEntryWrittenElsewhere,
         statesCompared, stateComparedAfterSnapshot
@@ -42,7 +42,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case clusterConverged, servicesConverged
 }
 
-/// How often everything happened.
+/// Counts of faults, directives and checked situations.
 public struct Coverage: Sendable {
     public private(set) var faults = [Int](repeating: 0, count: Fault.allCases.count)
     public private(set) var directives = [Int](repeating: 0, count: DirectiveKind.allCases.count)
@@ -59,20 +59,20 @@ public struct Coverage: Sendable {
 
     public static func += (sum: inout Coverage, other: Coverage) { sum.add(other.counts) }
 
-    /// Name and count of everything, in a fixed order.
+    /// The name and count of every item, in a fixed order.
     public var lines: [(group: String, name: String, count: Int)] {
         Fault.allCases.map { ("fault", "\($0)", faults[$0.rawValue]) }
             + DirectiveKind.allCases.map { ("directive", "\($0)", directives[$0.rawValue]) }
             + Interest.allCases.map { ("case", "\($0)", interests[$0.rawValue]) }
     }
 
-    /// What has never happened.
+    /// The items that never occurred.
     public var missing: [String] { lines.filter { $0.count == 0 }.map { "\($0.group) \($0.name)" } }
 
-    /// The counts alone, for another process.
+    /// Only the counts, for passing to another process.
     public var counts: [Int] { faults + directives + interests }
 
-    /// Adds what another process counted; anything that is not of this shape is not counted.
+    /// Adds another process's counts; ignores an array of the wrong length.
     public mutating func add(_ counts: [Int]) {
         guard counts.count == self.counts.count else { return }
         for index in faults.indices { faults[index] += counts[index] }

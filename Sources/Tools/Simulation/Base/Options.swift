@@ -1,22 +1,22 @@
-/// Everything about a run, drawn from its seed. A kind of fault is left out of many runs, so that no fault hides another's
-/// effects (swarm testing).
+/// The parameters of a run, drawn from its seed. Each kind of fault is disabled in many runs, so that no fault masks
+/// another's effects (swarm testing).
 public struct SimulationOptions: Sendable {
     public let seed: UInt64
-    /// Voters at the beginning.
+    /// The initial number of voters.
     public let managers: Int
     /// Managers that may join later.
     public let joiners: Int
-    /// Learners become voters as soon as they have the log; otherwise when an operator says so.
+    /// Whether learners are promoted as soon as they have caught up, rather than by an operator.
     public let promotesLearners: Bool
     public let clients: Int
     public let keys: Int
     public internal(set) var faultSeconds: Int
-    /// Machines that run tasks; 0: the run is about the managers alone, and no control loops run.
+    /// Machines that run tasks. With 0, the run tests only the managers and no control loops run.
     public let workers: Int
     public let services: Int
-    /// The states of all managers are compared at every index that this divides.
+    /// The managers' states are compared at every multiple of this index.
     var entriesBetweenComparisons: UInt64 { workers > 0 ? 64 : 16 }
-    /// Of operators on services and nodes, a minute.
+    /// Operator actions on services and nodes, per minute.
     public let operations: Int
     public let heartbeatSeconds: Int
     public let taskFailuresPerMille: Int
@@ -40,7 +40,7 @@ public struct SimulationOptions: Sendable {
     public let doublePerMille: Int
     public let latePerMille: Int
 
-    // Times a minute.
+    // Rates per minute.
     public let partitions: Int
     public let kills: Int
     public let pauses: Int
@@ -55,36 +55,36 @@ public struct SimulationOptions: Sendable {
     public let suspensions: Int
     public let usesLeases: Bool
     public let appendBytes: Int
-    /// How many of those that have just been elected die soon.
+    /// The percentage of newly elected leaders that crash soon after.
     public let newLeaderCrashPercent: Int
-    /// How many of those that have just been elected are cut off at once, or a moment later.
+    /// The percentage of newly elected leaders that are cut off immediately or shortly after.
     public let newLeaderCutOffPercent: Int
     public let membershipChanges: Int
     public let transfers: Int
-    /// Each clock runs by up to so much too fast or too slow.
+    /// The maximum drift of each clock, in either direction.
     public let driftPerMille: Int
-    /// Links between an agent and one manager.
+    /// Partitions between an agent and one manager, per minute.
     public let agentPartitions: Int
     public let nodeRemovals: Int
-    /// Managers that lose their disk, and nodes that are promoted and demoted; in runs without other changes of the members.
+    /// Disk losses, promotions and demotions per minute. Only in runs without other membership changes.
     public let replacements: Int
-    /// Workers at the beginning that may become managers, in those runs.
+    /// Initial workers that may become managers, in runs with replacements.
     public let spareMachines: Int
-    /// Leaders make Raft's members what the nodes' specs say, and let learners vote that have the log.
+    /// Whether leaders reconcile the Raft membership with the nodes' specs and promote learners that have caught up.
     var keepsRoles: Bool { promotesLearners || replacements > 0 }
-    /// How many restarts take less than the time for which a vote may be promised.
+    /// The percentage of restarts that are shorter than the time for which a lease can bind a vote.
     public let quickRestartPercent: Int
-    /// Of a voter at the moment when another one that does not hear the leader asks for its vote.
+    /// Restarts of a voter just as another voter, cut off from the leader, requests its vote.
     public let restartsUnderLease: Int
-    /// The longest rest between two operations on the disk of a snapshot that is written beside the log.
+    /// The longest pause between two disk operations of a background snapshot write.
     public let snapshotPaceMicroseconds: Int
-    /// How many of what operators do is about networks.
+    /// The percentage of operator actions that concern networks.
     public let networkPercent: Int
-    /// How many of the services that operators make are jobs.
+    /// The percentage of new services that are jobs.
     public let jobPercent: Int
-    /// How many of the other services have one task with a volume.
+    /// The percentage of the other services that have one task with a volume.
     public let volumePercent: Int
-    /// How many of the messages that take a task from a machine's clients are carried out seconds later.
+    /// The percentage of endpoint withdrawals that a machine applies seconds late.
     public let lateWithdrawalPercent: Int
 
     public init(seed: UInt64) {

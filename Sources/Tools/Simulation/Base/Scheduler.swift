@@ -3,7 +3,7 @@ import HeapModule
 /// Virtual time since the run began.
 public typealias Microseconds = Int
 
-/// The one queue of a run: what happens next, and the clock that it moves. Events of the same time keep their order.
+/// A run's event queue and virtual clock. Events due at the same time run in insertion order.
 final class Scheduler {
     private struct Event: Comparable {
         let time: Microseconds
@@ -23,7 +23,7 @@ final class Scheduler {
         events.insert(Event(time: now + max(0, delay), number: count, action: action))
     }
 
-    /// Lets everything happen that is due until `end`, or until `isOver`.
+    /// Runs all events due until `end`, or until `isOver` returns true.
     func run(until end: Microseconds, isOver: () -> Bool = { false }) throws {
         while let next = events.min, next.time <= end {
             events.removeMin()

@@ -1,22 +1,22 @@
 import DurableLog
 import Primitives
 
-/// What a second thread does to a folder beside the first one.
+/// A disk operation of a second, background thread.
 enum DiskOperation {
     case create(String, bytes: Int)
     case write(String, [UInt8], offset: Int)
     case sync(String)
 }
 
-/// One manager's folder. It loses what was not synced when the power goes, each write in whole, in part or not at all, and
-/// each name likewise; a process that is killed leaves it as it is.
+/// One manager's log directory. On power loss, each unsynced write survives wholly, partly or not at all, and each
+/// unsynced directory change may be lost. Killing the process loses nothing.
 final class SimulatedDisk: LogFiles {
     /// Why the last operation failed.
     enum Trouble { case powerLost, full }
 
     private enum Change {
         case write([UInt8], offset: Int)
-        /// Cut off, or made longer with zeros.
+        /// Truncate, or extend with zeros.
         case resize(Int)
 
         func apply(to bytes: inout [UInt8]) {
@@ -35,12 +35,12 @@ final class SimulatedDisk: LogFiles {
         }
     }
 
-    /// A file, whatever its names are.
+    /// A file's content, independent of its names.
     private final class Content {
         var bytes: [UInt8] = []
         var durable: [UInt8] = []
         var pending: [Change] = []
-        /// Where the synced writes stand, in order.
+        /// The byte ranges of the synced writes, in order.
         var written: [Range<Int>] = []
     }
 
@@ -50,22 +50,22 @@ final class SimulatedDisk: LogFiles {
     private let coverage: CoverageCounter
     private var files: [String: Content] = [:]
     private var durableNames: [String: Content] = [:]
-    /// What changed in the folder since its last sync: the content that each name stands for now, nil where it is gone.
+    /// Directory changes since the last sync: each name's new content, or nil if it was removed.
     private var pendingNames: [[(name: String, content: Content?)]] = []
 
-    /// Operations until the power goes; nil: never.
+    /// Operations left until the power fails; nil for never.
     var operationsLeft: Int?
     var isFull = false
-    /// A full disk still takes what a file has room for.
+    /// Whether a full disk still accepts writes into preallocated space.
     var keepsReserved = false
     var syncMicroseconds: Microseconds
     private let usualSyncMicroseconds: Microseconds
-    /// The time that operations took since it was last set to 0.
+    /// The time spent on operations since this was last reset to 0.
     var spent: Microseconds = 0
     var trouble: Trouble?
-    /// Tails that were cut off.
+    /// The number of truncations.
     var cuts = 0
-    /// While operations are only noted.
+    /// Non-nil while operations are recorded instead of performed.
     private var postponed: [DiskOperation]?
     private var damage: (content: Content, offset: Int, bit: UInt8)?
 
@@ -78,7 +78,7 @@ final class SimulatedDisk: LogFiles {
 
     // MARK: Faults
 
-    /// Leaves what may be on the disk when the power comes back.
+    /// Simulates a power loss, leaving one of the possible disk states.
     func cutPower() {
         for name in durableNames.keys.sorted() { if let content = durableNames[name] { settle(content) } }
         for (_, content) in pendingNames.joined() { if let content { settle(content) } }
@@ -97,7 +97,7 @@ final class SimulatedDisk: LogFiles {
         trouble = nil
     }
 
-    /// What becomes of the writes since the last sync.
+    /// Decides the fate of each write since the last sync.
     private func settle(_ content: Content) {
         for change in content.pending {
             switch change {
@@ -116,7 +116,7 @@ final class SimulatedDisk: LogFiles {
             coverage.note(.unsyncedWriteSurvived)
             Change.write(new, offset: offset).apply(to: &content.durable)
         default:
-            // Sectors in any order, none in part.
+            // Any subset of the sectors is written, each atomically.
             coverage.note(.tornWrite)
             var start = offset
             while start < offset + new.count {
@@ -130,15 +130,15 @@ final class SimulatedDisk: LogFiles {
         }
     }
 
-    /// Turns one bit of what was once written whole, or of the newest snapshot. Only while the power is off.
+    /// Flips one bit in a completed log write or in the newest snapshot. Call only while the power is off.
     ///
-    /// - Returns: where; nil if there is no such place.
+    /// - Returns: the location; nil if there is nothing to corrupt.
     func corrupt() -> String? {
         guard damage == nil else { return nil }
         let names = files.keys.sorted()
         var places: [(String, Content, Range<Int>)] = []
         for name in names where name.hasPrefix("log-") {
-            // A segment that has no more than its header is made anew.
+            // Skip a segment that has only its header, since recovery would recreate it.
             guard let content = files[name], content.written.count > 1 else { continue }
             for range in content.written { places.append((name, content, range)) }
         }
@@ -161,7 +161,7 @@ final class SimulatedDisk: LogFiles {
 
     var isDamaged: Bool { damage != nil }
 
-    /// As from a backup.
+    /// Undoes the corruption, as a restore from backup would.
     func repair() {
         guard let (content, offset, bit) = damage else { return }
         content.bytes[offset] ^= bit
@@ -169,9 +169,10 @@ final class SimulatedDisk: LogFiles {
         damage = nil
     }
 
-    // MARK: A second thread
+    // MARK: Background writes
 
-    /// What `body` asks for, without doing it: a thread of its own does it, one after the other, while this one goes on.
+    /// Records the operations of `body` without performing them, so that a simulated background thread can perform them
+    /// one by one.
     func postpone(_ body: () throws(Failure) -> Void) throws(Failure) -> [DiskOperation] {
         postponed = []
         defer { postponed = nil }
@@ -179,7 +180,7 @@ final class SimulatedDisk: LogFiles {
         return postponed ?? []
     }
 
-    /// - Returns: how long it took, which is no time of the first thread's.
+    /// - Returns: the operation's duration, which is not charged to the main thread.
     func perform(_ operation: DiskOperation) throws(Failure) -> Microseconds {
         let before = spent
         defer { spent = before }
@@ -262,7 +263,7 @@ final class SimulatedDisk: LogFiles {
         try spend()
         let reserved = keepsReserved ? max(0, try content(name).bytes.count - offset) : 0
         if isFull, bytes.count > reserved {
-            // What fits is there, in whole sectors.
+            // Write the part that fits, in whole sectors.
             let end = (offset + chance.pick(reserved...bytes.count)) / Self.sectorBytes * Self.sectorBytes
             try change(name, .write(Array(bytes.prefix(max(reserved, end - offset))), offset: offset))
             try requireSpace()
@@ -279,7 +280,7 @@ final class SimulatedDisk: LogFiles {
             switch change {
             case .write(let bytes, let offset):
                 let range = offset..<offset + bytes.count
-                // The end is written again when the log is opened.
+                // The last write is repeated when the log is opened; do not record it twice.
                 if bytes.contains(where: { $0 != 0 }), content.written.last != range { content.written.append(range) }
             case .resize(let count): content.written.removeAll { $0.upperBound > count }
             }

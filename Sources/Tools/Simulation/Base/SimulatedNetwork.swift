@@ -7,15 +7,15 @@ final class SimulatedNetwork {
         let to: RaftID
     }
 
-    /// Who cannot reach whom.
+    /// The shape of a network partition.
     enum Partition {
-        /// Two sides that do not hear each other.
+        /// Two sides that cannot reach each other.
         case split([RaftID], [RaftID])
-        /// The first do not reach the second, which reach them.
+        /// The first side cannot reach the second, but the reverse works.
         case oneWay([RaftID], [RaftID])
-        /// Two sides, and one member that hears both.
+        /// Two sides, and one member that reaches both.
         case bridge([RaftID], [RaftID], by: RaftID)
-        /// Everybody hears two neighbours alone.
+        /// Each member reaches only its two neighbors.
         case ring([RaftID])
 
         fileprivate var fault: Fault {
@@ -38,9 +38,9 @@ final class SimulatedNetwork {
     private var numbersSent: [Link: Int] = [:]
     private var newestNumber: [Link: Int] = [:]
     var isCalm = false
-    /// How many there have been.
+    /// The number of partitions so far.
     private(set) var partitions = 0
-    /// The present one, as long as it has kept nothing from anybody.
+    /// The current partition, until it has blocked its first message.
     private var partitionUnmet: Fault?
 
     init(
@@ -56,7 +56,7 @@ final class SimulatedNetwork {
 
     func heal() { blocked = [] }
 
-    /// - Parameter fault: what it counts as once it keeps a message from somebody; nil: as its shape.
+    /// - Parameter fault: the fault to count once the partition blocks a message; nil to use its shape.
     func part(_ partition: Partition, as fault: Fault? = nil) {
         func cut(_ one: [RaftID], _ other: [RaftID]) {
             for from in one { for to in other { blocked.insert(Link(from: from, to: to)) } }
@@ -86,9 +86,9 @@ final class SimulatedNetwork {
     func isOpen(from: RaftID, to: RaftID) -> Bool { blocked.isEmpty || !blocked.contains(Link(from: from, to: to)) }
 
     /// - Parameters:
-    ///   - wait: until it leaves.
-    ///   - arrive: at the receiver; perhaps more than once.
-    ///   - lost: on the way.
+    ///   - wait: the delay before the message is sent.
+    ///   - arrive: called on delivery, possibly more than once.
+    ///   - lost: called if the message is dropped.
     func transmit(
         from: RaftID, to: RaftID, after wait: Microseconds, extra: Microseconds = 0,
         arrive: @escaping () throws -> Void, lost: @escaping () -> Void

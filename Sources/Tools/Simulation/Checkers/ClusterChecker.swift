@@ -2,9 +2,9 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Watches the state that the managers agree on, change by change, and knows nothing of the control loops.
+/// Checks the replicated state change by change, without knowledge of the control loops.
 struct ClusterChecker {
-    /// What has one owner at a time.
+    /// A resource that has one owner at a time.
     private enum Good: Hashable, CustomStringConvertible {
         case vni(UInt32)
         case address(IPv4Address)
@@ -43,7 +43,7 @@ struct ClusterChecker {
         }
     }
 
-    /// Who had it last.
+    /// The last owner of each resource.
     private var owners: [Good: Owner] = [:]
     private var nodes = NodeHistory()
     private var handovers = HandoverChecker()
@@ -105,7 +105,7 @@ struct ClusterChecker {
         if new.status.state < old.status.state {
             throw .safety("task \(new.id) went back from \(old.status.state) to \(new.status.state)")
         }
-        // Managers say themselves that nobody knows of it any more.
+        // Managers may still mark an ended task as orphaned.
         if old.status.state.isTerminal, new.status.state != old.status.state, new.status.state != .orphaned {
             throw .safety("task \(new.id) had ended as \(old.status.state), and is \(new.status.state) now")
         }
@@ -116,7 +116,8 @@ struct ClusterChecker {
         coverage.note(.taskWentOn)
     }
 
-    /// Addresses, VXLAN network identifiers and published ports have one owner, subnets have nothing in common.
+    /// Checks that addresses, VXLAN network identifiers and published ports have one owner, and that subnets do not
+    /// overlap.
     private mutating func checkAddresses(_ tables: ClusterTables, _ coverage: CoverageCounter) throws(Violation) {
         coverage.note(.addressesChecked)
         var taken: Set<Good> = []
@@ -152,7 +153,7 @@ struct ClusterChecker {
         }
     }
 
-    /// Clients may keep what a stable name has led to for ever.
+    /// Checks that a stable name keeps its addresses, since clients may cache them forever.
     private func checkNames(
         _ old: Service, _ new: Service, _ tables: ClusterTables, _ coverage: CoverageCounter
     ) throws(Violation) {
@@ -174,8 +175,8 @@ struct ClusterChecker {
         if let former, former != owner { coverage.note(good.reuse) }
     }
 
-    /// A task runs once the one before it has ended, unless the service wants the new one first. Nobody knows when one on a node that
-    /// is down has ended.
+    /// Checks that a task starts only after its predecessor has ended, unless the service uses start-first.
+    /// Predecessors on a down node are exempt, since their state is unknown.
     private func checkPredecessors(
         of task: ClusterTask, _ tables: ClusterTables, _ coverage: CoverageCounter
     ) throws(Violation) {
@@ -192,7 +193,7 @@ struct ClusterChecker {
         }
     }
 
-    /// A slot has one task that is wanted and has not ended; two where an update starts the new one first. One more is prepared for it.
+    /// Checks that a slot has at most one active, non-terminal task, or two with start-first, plus one being prepared.
     private func checkSlots(
         _ service: Service, _ tables: ClusterTables, _ coverage: CoverageCounter
     ) throws(Violation) {

@@ -2,16 +2,16 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Watches what goes from one task to another: a drained node's place among those that serve, and published ports.
+/// Checks handovers between tasks: of serving duty on a drained node, and of published ports.
 struct HandoverChecker {
-    /// At which change each task began to serve.
+    /// The raft index at which each task began to serve.
     private var servingSince: [TaskID: UInt64] = [:]
-    /// When the last transaction was made, by the clock of whoever made it.
+    /// The time of the last transaction, by its proposer's clock.
     private var lastTime: Timestamp?
-    /// Patience ends earlier or later where clocks jump.
+    /// False after a clock jump, which makes timeouts expire early or late.
     private var isClockSteady = true
     private static let steadyPause = Duration.seconds(60)
-    /// Long before anybody loses patience with a successor that does not come.
+    /// Well below the timeout for a successor that never comes.
     private static let earlyStop = Duration.seconds(100)
 
     mutating func note(_ change: StateChange, _ tables: ClusterTables) {
@@ -21,14 +21,14 @@ struct HandoverChecker {
         case (.task(let task), nil): servingSince[task.id] = nil
         default: break
         }
-        // What was only observed has the time of an earlier one.
+        // An observation keeps the time of an earlier transaction.
         guard let meta = change.after?.meta, meta.version == tables.index else { return }
         let pause = meta.updatedAt - (lastTime ?? meta.updatedAt)
         if max(pause, .zero - pause) > HandoverChecker.steadyPause { isClockSteady = false }
         lastTime = meta.updatedAt
     }
 
-    /// Where a service wants the new one first, a task of a drained node is not stopped before another one has run in its slot.
+    /// Checks that with start-first, a task on a drained node is not stopped before another task has run in its slot.
     func checkDrain(
         _ old: ClusterTask, _ new: ClusterTask, _ nodes: NodeHistory, _ tables: ClusterTables,
         _ coverage: CoverageCounter
@@ -54,7 +54,7 @@ struct HandoverChecker {
         coverage.note(.drainedTaskRelieved)
     }
 
-    /// Where a service stops the old task first, that serves until the new one could start at once.
+    /// Checks that with stop-first, the old task serves until the new one is ready to start.
     func checkUpdate(
         _ old: ClusterTask, _ new: ClusterTask, _ nodes: NodeHistory, _ tables: ClusterTables,
         _ coverage: CoverageCounter
@@ -66,7 +66,7 @@ struct HandoverChecker {
         else { return }
         let others = tables.tasks(in: TaskSlot(of: new)).filter { $0.id != new.id && $0.desiredState <= .running }
         if others.isEmpty { return }
-        // One that has no address may get that of the old one.
+        // A task without an address may be waiting for the old task's.
         let isDue = others.contains { $0.status.state >= .ready || $0.status.state == .new && !$0.status.error.isEmpty }
         guard isDue else {
             throw .safety("task \(new.id) serves and is to stop, and the next one of its slot is not ready to start")
@@ -74,7 +74,7 @@ struct HandoverChecker {
         coverage.note(.servingTaskRelieved)
     }
 
-    /// It wants new tasks first, which need not wait for a volume, and no update of it is under way.
+    /// Whether the service uses start-first, is not tied to a volume, and has no update in progress.
     private func isAtRest(_ service: Service, _ tables: ClusterTables) -> Bool {
         switch service.update?.state {
         case .updating, .paused, .rollbackStarted, .rollbackPaused: return false
@@ -84,7 +84,7 @@ struct HandoverChecker {
             && NodeHistory.isLongAgo(service.meta.version, tables)
     }
 
-    /// A service gets a port once no task of another service runs any more that had it.
+    /// Checks that a service gets a port only after all tasks of other services that had it have ended.
     func checkPorts(
         _ old: Service, _ new: Service, _ nodes: NodeHistory, _ tables: ClusterTables
     ) throws(Violation) {

@@ -2,14 +2,14 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Watches that what a run of a job has done is not done again.
+/// Checks that a job run never repeats a completed slot.
 struct JobChecker {
     private struct Place: Hashable {
         var slot: TaskSlot
         var run: UInt64
     }
 
-    /// Which task has done it, and where.
+    /// The task that completed each slot, and its node.
     private var done: [Place: (task: TaskID, node: NodeID?)] = [:]
 
     mutating func check(
@@ -24,7 +24,7 @@ struct JobChecker {
         }
         if case .task(let before) = change.before, before.desiredState == .running { return }
         guard task.desiredState == .running, let former = done[place] else { return }
-        // Of a node that was down nobody knew what has become of its tasks.
+        // The managers could not know the outcome of tasks on a node that was down.
         guard nodes.isSteady(former.node, tables) else { return }
         throw .safety("task \(task.id) is to do what \(former.task) has done in the same run of \(task.serviceName)")
     }

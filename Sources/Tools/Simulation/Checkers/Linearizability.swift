@@ -1,4 +1,4 @@
-/// One operation on one register, as the client saw it. Its first value is 0: absent.
+/// One operation on one register, as the client saw it. A register's initial value is 0, meaning absent.
 public struct Operation: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
         case read
@@ -11,14 +11,14 @@ public struct Operation: Hashable, Sendable {
         case set
         /// The value was not the expected one.
         case refused
-        /// It took effect at some time after the call, or never.
+        /// The operation took effect at some time after the call, or never.
         case unknown
     }
 
     public var client: Int
     public var kind: Kind
     public var calledAt: Microseconds
-    /// Of no meaning where the outcome is unknown.
+    /// Meaningless if the outcome is unknown.
     public var returnedAt: Microseconds
     public var outcome: Outcome
 
@@ -34,13 +34,14 @@ public struct Operation: Hashable, Sendable {
 /// Whether there is an order of the operations on one register in which each takes effect between its call and its return,
 /// and all outcomes are right (Herlihy and Wing 1990).
 ///
-/// Wing and Gong's search with Lowe's memory of the places it has been: what was put in order, and the value then.
+/// Wing and Gong's search with Lowe's cache of visited states: the set of linearized operations and the resulting
+/// value.
 public enum Linearizability {
     public enum Verdict: Hashable, Sendable {
         case linearizable
         /// The longest order that was found; nothing can follow it.
         case violated(longest: [Operation], stuckAt: [Operation])
-        /// The search was given up.
+        /// The search reached its limit.
         case undecided
     }
 
@@ -61,7 +62,7 @@ public enum Linearizability {
         var previous: Int
     }
 
-    /// Places that are searched before it is given up.
+    /// The number of states searched before giving up.
     public static let usualLimit = 2_000_000
 
     public static func check(_ operations: [Operation], limit: Int = usualLimit) -> Verdict {
@@ -71,7 +72,7 @@ public enum Linearizability {
 
     private struct Search {
         let operations: [Operation]
-        /// A doubly linked list in the order of time; the element 0 is before the first.
+        /// A doubly linked list in time order; element 0 is the head sentinel.
         var events: [Event] = [Event(operation: -1, isCall: true, next: 0, previous: 0)]
         var returnEvent: [Int]
         var place: Place
@@ -79,7 +80,7 @@ public enum Linearizability {
         var seen: Set<Place> = []
         var trail: [(call: Int, before: UInt64)] = []
         var longest: [Int] = []
-        /// Operations with a known outcome that are not in order yet. The others need never take effect.
+        /// Operations with a known outcome that are not linearized yet. The others need never take effect.
         var left: Int
 
         init(_ operations: [Operation]) {
@@ -93,7 +94,7 @@ public enum Linearizability {
                 let isKnown = operation.outcome != .unknown
                 moments.append((isKnown ? operation.returnedAt : .max, 1, index))
             }
-            // At one time calls come before returns: what touches overlaps.
+            // At equal times calls sort before returns, so touching operations overlap.
             moments.sort { $0 < $1 }
             for moment in moments {
                 events[events.count - 1].next = events.count
@@ -121,9 +122,10 @@ public enum Linearizability {
             return .linearizable
         }
 
-        /// Such an operation fits nowhere better than as early as it can be: what can follow without it can follow behind it.
+        /// Linearizes operations that leave the value unchanged. Taking them as early as possible never rules out a
+        /// valid order.
         ///
-        /// - Returns: the first event that is left.
+        /// - Returns: the first remaining event.
         private mutating func takeWhatChangesNothing() -> Int {
             var current = events[0].next
             while current != 0, events[current].isCall {
@@ -133,7 +135,7 @@ public enum Linearizability {
             return events[0].next
         }
 
-        /// Of those that are called before another one has returned, and that lead where the search has not been.
+        /// The first operation that is called before any remaining one returns and leads to an unvisited state.
         private mutating func firstChange(from start: Int) -> (call: Int, after: UInt64)? {
             var current = start
             while current != 0, events[current].isCall {
@@ -149,9 +151,9 @@ public enum Linearizability {
             return nil
         }
 
-        /// With all that was put in order behind it.
+        /// Backtracks over the last operation that changed the value, and everything linearized after it.
         ///
-        /// - Returns: its call; nil where no other order is left.
+        /// - Returns: that operation's call event; nil if no other order remains.
         private mutating func takeBackLastChange() -> Int? {
             if trail.count > longest.count { longest = trail.map { events[$0.call].operation } }
             while let last = trail.popLast() {
@@ -172,8 +174,8 @@ public enum Linearizability {
             return .violated(longest: longest.map { operations[$0] }, stuckAt: stuck.map { operations[$0] })
         }
 
-        /// The value after the operation; nil if its outcome would be wrong, or nobody knows of one and it changes nothing: it need
-        /// not be put in order then.
+        /// The value after the operation. Nil if its outcome would be wrong, or if the outcome is unknown and it
+        /// changes nothing, so that it need not be linearized.
         private func step(_ operation: Operation, _ value: UInt64) -> UInt64? {
             switch (operation.kind, operation.outcome) {
             case (.read, .value(let read)): read == value ? value : nil
@@ -184,12 +186,12 @@ public enum Linearizability {
             }
         }
 
-        /// Puts it in order.
+        /// Linearizes the operation.
         private mutating func take(_ call: Int, _ after: UInt64) {
             trail.append((call, value))
             place.value = after
             mark(call, isDone: true)
-            // The call last: it leads on to what is left.
+            // Unlink the call last, so that its `next` points to a remaining event.
             for event in [returnEvent[events[call].operation], call] {
                 events[events[event].previous].next = events[event].next
                 if events[event].next != 0 { events[events[event].next].previous = events[event].previous }

@@ -1,7 +1,7 @@
 import Consensus
 
-/// The one sequence of memberships. Two that follow one another share a member in any two of their majorities: otherwise two
-/// leaders could commit two different things (paper §6, thesis §4.1).
+/// Checks that any two majorities of consecutive memberships share a member. Otherwise two leaders could commit
+/// different entries (paper §6, thesis §4.1).
 struct MembershipChecker {
     private var last: (index: LogIndex, membership: Membership)
 
@@ -9,10 +9,10 @@ struct MembershipChecker {
         last = (0, founding)
     }
 
-    /// The newest.
+    /// The newest membership.
     var current: Membership { last.membership }
 
-    /// - Returns: the membership before, where this one is new to all.
+    /// - Returns: the previous membership if this is the first member to apply the new one; otherwise nil.
     mutating func applied(_ membership: Membership, at index: LogIndex) throws(Violation) -> Membership? {
         guard index > last.index else { return nil }
         let before = last.membership
@@ -25,7 +25,7 @@ struct MembershipChecker {
         return before
     }
 
-    /// Whether there is a set of members that decides in one while those outside of it decide in the other.
+    /// Whether some set of members is a quorum in one membership while the rest are a quorum in the other.
     private static func canDecideApart(_ one: Membership, _ other: Membership) -> Bool {
         let members = Array(Set(one.members + other.members))
         for choice in 0..<(1 << members.count) {

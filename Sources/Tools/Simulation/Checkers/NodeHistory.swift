@@ -2,9 +2,9 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// What nodes were lately: whoever wrote a change may have decided on it some changes earlier.
+/// The nodes' recent states. A change may have been decided on a state that is several entries old.
 struct NodeHistory {
-    /// Changes behind which no transaction comes that was made before them.
+    /// The assumed maximum number of entries between a transaction's creation and its application.
     private static let inFlight: UInt64 = 50
 
     private var lastDown: [NodeID: UInt64] = [:]
@@ -23,19 +23,19 @@ struct NodeHistory {
         change.map { $0 + inFlight < tables.index } ?? true
     }
 
-    /// Whether a task's node is there and was not down lately: somebody knows whether the task has ended.
+    /// Whether the node exists and has not been down recently, so that its tasks' states are known.
     func isSteady(_ id: NodeID?, _ tables: ClusterTables) -> Bool {
         guard let node = id.flatMap({ tables.nodes[$0] }), node.status.state != .down else { return false }
         return NodeHistory.isLongAgo(lastDown[node.id], tables)
     }
 
-    /// Whether a node has taken new tasks for a while.
+    /// Whether the node has accepted new tasks for a while.
     func isSteadilyOpen(_ id: NodeID?, _ tables: ClusterTables) -> Bool {
         guard let node = id.flatMap({ tables.nodes[$0] }), NodeHistory.isOpen(node) else { return false }
         return NodeHistory.isLongAgo(lastClosed[node.id], tables)
     }
 
-    /// Whether some node has taken new tasks for a while.
+    /// Whether any node has accepted new tasks for a while.
     func hasRoom(_ tables: ClusterTables) -> Bool {
         tables.nodes.sorted.contains { NodeHistory.isOpen($0) && NodeHistory.isLongAgo(lastClosed[$0.id], tables) }
     }

@@ -3,12 +3,11 @@ import ClusterModel
 import ClusterState
 import Consensus
 
-/// Watches the managers from outside and knows nothing of how Raft decides: only what it promises (paper, figure 3), and whom
-/// members may vote for.
+/// Checks the managers as black boxes. It knows only Raft's guarantees (paper, figure 3) and its voting rule.
 struct RaftChecker {
     private var leaders: [Term: RaftID] = [:]
     private var highestLeaderTerm: Term = 0
-    /// The one history that all state machines live through.
+    /// The entries that every state machine must apply.
     private(set) var history: [LogEntry] = []
     private var digests: [LogIndex: UInt64] = [:]
     private var written: [Place: LogEntry] = [:]
@@ -57,9 +56,9 @@ struct RaftChecker {
         }
     }
 
-    /// State machine safety: all apply the same entries at the same places.
+    /// State machine safety: all members apply the same entry at each index.
     ///
-    /// - Returns: whether nobody had applied it before.
+    /// - Returns: whether this is the first member to apply the entry.
     mutating func applied(_ entry: LogEntry, by id: RaftID, _ coverage: CoverageCounter) throws(Violation) -> Bool {
         guard entry.index <= lastApplied + 1 else {
             throw .safety("manager \(id) applied entry \(entry.index) when nobody had applied \(lastApplied + 1)")
@@ -77,15 +76,17 @@ struct RaftChecker {
         return false
     }
 
-    /// Leader completeness, before it is put to the test: whoever lacks an applied entry could not be elected now, whoever asks
-    /// for votes first (paper §5.4.2: figure 8 needs crashes in the right order to lose the entry for good).
+    /// Checks leader completeness before an election tests it: no member that lacks an applied entry could win an
+    /// election now, regardless of which asks first (paper §5.4.2: figure 8 needs crashes in the right order to
+    /// actually lose the entry).
     ///
-    /// - Parameter nodes: of the managers that run. A vote of the others would only help.
+    /// - Parameter nodes: the running managers. Votes from the others could only help a rival.
     func requireNoRival(
         without entry: LogEntry, among nodes: [RaftNode], _ coverage: CoverageCounter
     ) throws(Violation) {
         for rival in nodes where entry.index >= rival.firstIndex && rival.term(at: entry.index) != entry.term {
-            // Its membership may be an old one until it has applied what it knows to be committed; it asks for no votes then.
+            // A member's membership may be outdated until it has applied all it knows to be committed; it does not
+            // campaign until then.
             guard rival.membership.isVoter(rival.id), rival.appliedMetadata?.index == rival.commitIndex else {
                 continue
             }
@@ -99,14 +100,14 @@ struct RaftChecker {
         }
     }
 
-    /// A manager can start again from what it keeps: its log goes on where its snapshot ends.
+    /// Checks that a manager could restart from its storage: its log continues where its snapshot ends.
     func requireNoGap(behind snapshot: SnapshotMetadata, in node: RaftNode) throws(Violation) {
         guard node.firstIndex > snapshot.index + 1 else { return }
         throw .safety(
             "manager \(node.id) keeps a snapshot through \(snapshot.index), and its log begins at \(node.firstIndex)")
     }
 
-    /// All state machines are equal where they have applied as much.
+    /// Checks that all state machines are equal at the same applied index.
     mutating func compare(_ tables: ClusterTables, of id: RaftID, _ coverage: CoverageCounter) throws(Violation) {
         let digest = tables.digest
         guard let known = digests[tables.index] else {
@@ -119,12 +120,12 @@ struct RaftChecker {
 }
 
 extension RaftNode {
-    /// Who votes compares it (paper §5.4.1).
+    /// The log position that voters compare (paper §5.4.1).
     fileprivate var lastPlace: (term: Term, index: LogIndex) { (term(at: lastIndex) ?? 0, lastIndex) }
 }
 
 extension ClusterTables {
-    /// FNV-1a of all that a snapshot holds.
+    /// FNV-1a hash of a snapshot's contents.
     var digest: UInt64 {
         var digest: UInt64 = 0xcbf2_9ce4_8422_2325 ^ lastRemoval
         for object in objects {

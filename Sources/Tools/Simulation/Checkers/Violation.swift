@@ -1,8 +1,8 @@
 /// Why a run failed.
 public enum Violation: Error, Hashable, Sendable, CustomStringConvertible {
-    /// Something happened that must never happen.
+    /// A safety invariant was violated.
     case safety(String)
-    /// Something did not happen that must happen when nothing fails any more.
+    /// The cluster did not make the required progress after the faults ended.
     case liveness(String)
 
     public var description: String {

@@ -2,11 +2,11 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Watches that the only task of a service goes to the node that has its volume, also where the service was removed and made again.
+/// Checks that a service's only task goes to the node with its volume, even if the service was removed and recreated.
 struct VolumeChecker {
     private struct Place {
         var node: NodeID
-        /// Of the last task that had a container with it, and the change that said so.
+        /// The last task that had a container with the volume, and the raft index at which that was reported.
         var task: TaskID
         var createdAt: Timestamp
         var since: UInt64
@@ -34,7 +34,7 @@ struct VolumeChecker {
             coverage.note(.volumeFoundAgain)
         }
         guard task.status.container != nil, before?.status.container == nil else { return }
-        // A task that was replaced may say late that it had one.
+        // A replaced task may report its container late.
         if let last = places[volume], (last.createdAt, last.task) > (task.meta.createdAt, task.id) { return }
         places[volume] = Place(node: node, task: task.id, createdAt: task.meta.createdAt, since: tables.index)
     }

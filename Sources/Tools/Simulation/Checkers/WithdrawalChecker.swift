@@ -2,21 +2,21 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Watches that clients are led elsewhere before a task is stopped that others take the place of.
+/// Checks that clients are routed away from a task before it is stopped for replacement.
 struct WithdrawalChecker {
-    /// For so long an exception may have been the reason of a stop: the task's own node may have been away.
+    /// How long an exception still excuses a stop, since the task's own node may have been unreachable.
     static let memory: Microseconds = 30_000_000
 
     private var lost: Set<NodeID> = []
     /// When a node was last down.
     private var lastLost: [NodeID: Microseconds] = [:]
-    /// When a service last had nobody to take a task's place; those that are there and never were so are at 0.
+    /// When each service last wanted no replacement tasks; 0 for an existing service that always did.
     private var lastIdle: [ServiceID: Microseconds] = [:]
-    /// Tasks that serve and are to go on, with their nodes.
+    /// Serving tasks that should keep running, with their nodes.
     private var servers: [ServiceID: [TaskID: NodeID]] = [:]
-    /// Tasks that serve and are to stop.
+    /// Serving tasks that should stop.
     private var leaving: [ServiceID: Set<TaskID>] = [:]
-    /// Leaving tasks that once were the last ones: they may keep their clients.
+    /// Leaving tasks that were once their service's last serving ones, and so may keep their clients.
     private var last: Set<TaskID> = []
 
     mutating func note(_ changes: [StateChange], at now: Microseconds) {
@@ -53,7 +53,7 @@ struct WithdrawalChecker {
         leaving[task.serviceID]?.remove(task.id)
     }
 
-    /// A task is stopped that still has its clients.
+    /// Checks the stop of a task that still receives clients.
     func checkLast(_ task: ClusterTask, on host: String) throws(Violation) {
         if last.contains(task.id) { return }
         throw .safety("task \(task.id) is stopped on \(host) with its clients, and others of its service serve")
@@ -67,7 +67,7 @@ struct WithdrawalChecker {
         }
     }
 
-    /// - Parameter nodes: those that lead clients to the task and are in touch with a leader.
+    /// - Parameter nodes: the nodes that route clients to the task and are in contact with a leader.
     func checkStop(
         of task: ClusterTask, on host: String, ledBy nodes: [(id: NodeID, hostname: String)], at now: Microseconds,
         _ coverage: CoverageCounter

@@ -1,16 +1,16 @@
 import Consensus
 
-/// What the clients did and saw, register by register.
+/// The clients' operations and results, per register.
 struct History {
     private var operations: [[Operation?]]
-    /// The version that each value bears.
+    /// The version at which each value was seen.
     private var versions: [UInt64: UInt64] = [:]
 
     init(keys: Int) {
         operations = [[Operation?]](repeating: [], count: keys)
     }
 
-    /// - Returns: what names the operation in the other calls.
+    /// - Returns: the operation's number, for the other methods.
     mutating func call(_ key: Int, _ client: Int, _ kind: Operation.Kind, at time: Microseconds) -> Int {
         operations[key].append(
             Operation(client: client, kind: kind, calledAt: time, returnedAt: .max, outcome: .unknown))
@@ -22,10 +22,10 @@ struct History {
         operations[key][number]?.returnedAt = time
     }
 
-    /// Nothing has happened.
+    /// Drops an operation that is known to have had no effect.
     mutating func withdraw(_ key: Int, _ number: Int) { operations[key][number] = nil }
 
-    /// A value is written once, so it bears one version for ever.
+    /// Each value is written only once, so it must always have the same version.
     mutating func saw(_ value: UInt64, version: UInt64) throws(Violation) {
         if let known = versions[value], known != version {
             throw .safety("value \(value) was seen with version \(known) and with \(version)")
@@ -34,11 +34,11 @@ struct History {
     }
 
     func known(_ key: Int) -> [Operation] {
-        // A read that was never answered says nothing.
+        // An unanswered read constrains nothing.
         operations[key].compactMap { $0 }.filter { $0.kind != .read || $0.outcome != .unknown }
     }
 
-    /// - Parameter limit: of the search, register by register; a history that is not judged is not taken.
+    /// - Parameter limit: the search limit per register. An undecided history counts as a violation.
     func check(_ coverage: CoverageCounter, limit: Int = Linearizability.usualLimit) throws(Violation) {
         for key in operations.indices {
             let history = known(key)

@@ -4,7 +4,7 @@ import ClusterState
 import Consensus
 import Primitives
 
-/// Somebody who reads and writes registers, one operation at a time, through one manager or another.
+/// A client that reads and writes registers, one operation at a time, through varying managers.
 final class SimulatedClient {
     private static let timeout: Microseconds = 3_000_000
     private static let longestRetry: Microseconds = 15_000_000
@@ -12,13 +12,13 @@ final class SimulatedClient {
     private unowned let world: Simulation
     private let number: Int
     private var target: RaftID = 1
-    /// What it last saw of each register.
+    /// The last observed version and value of each register.
     private var known: [Int: (version: UInt64, value: UInt64)] = [:]
     private var calls = 0
     private var isThinking = false
-    /// Counts what it thought of: a thought that was overtaken is dropped.
+    /// Numbers the think timers, so that a superseded one is ignored.
     private var thoughts = 0
-    /// Of the write that is under way, from 0.
+    /// The latest attempt of the current write, counted from 0.
     private var lastAttempt = 0
 
     init(_ number: Int, in world: Simulation) {
@@ -38,7 +38,7 @@ final class SimulatedClient {
         }
     }
 
-    /// Has its next operation at once, there, unless one is under way.
+    /// Sends the next operation to `manager` immediately, unless one is in flight.
     func hurry(to manager: RaftID, writing isWrite: Bool) {
         guard isThinking, !world.isOverForClients else { return }
         thoughts += 1
@@ -81,13 +81,13 @@ final class SimulatedClient {
 
     // MARK: Writes
 
-    /// One that is under way.
+    /// A write in flight.
     private struct Write {
         let call: Int
         let key: Int
         let value: UInt64
         let operation: Int
-        /// The manager that proposes it to whoever leads.
+        /// The manager that forwards the write to the leader.
         let proposer: RaftID
         var attempts: ProposalAttempts
         var attempt = 0
@@ -95,7 +95,7 @@ final class SimulatedClient {
 
     private func write(_ key: Int) {
         let seen = known[key]
-        // What somebody is about to make again is best removed before.
+        // Prefer deleting a register whose write is about to be retried.
         let isDeletion = seen != nil && world.chance.percent(world.doubted.contains(key) ? 80 : 8)
         let value = isDeletion ? 0 : world.nextValue()
         let operation = world.history.call(
@@ -111,9 +111,10 @@ final class SimulatedClient {
         propose(write)
     }
 
-    /// Nobody knows what became of it. As managers do for whoever they have it from, it is proposed again once they find a leader.
+    /// Handles an unknown outcome by proposing the write again later, as managers do for their clients once they find a
+    /// leader.
     private func doubt(_ write: Write) {
-        // The second attempt is on its way.
+        // A later attempt is already in flight.
         guard write.attempt == lastAttempt else { return }
         guard write.attempt == 0, world.chance.percent(80) else { return finish() }
         lastAttempt += 1
@@ -135,7 +136,7 @@ final class SimulatedClient {
             .propose(write.attempts.transaction) { [self] outcome in
                 guard calls == write.call else { return }
                 if write.attempt < lastAttempt {
-                    // What else becomes of an earlier attempt says nothing of the last one.
+                    // A failure of an earlier attempt says nothing about the latest.
                     guard case .success = outcome else { return }
                 }
                 switch outcome {
@@ -144,7 +145,7 @@ final class SimulatedClient {
                     world.coverage.note(.writeOfUnknownOutcome)
                     return doubt(write)
                 case .failure(let failure) where [.unavailable, .resourceExhausted].contains(failure.code):
-                    // It says that nothing has happened.
+                    // These errors mean that the attempt had no effect.
                     if write.attempts.uncertainty == nil { world.history.withdraw(write.key, write.operation) }
                     followLeader()
                 case .failure(let refusal): return refused(write, refusal)
@@ -168,7 +169,7 @@ final class SimulatedClient {
             world.history.finish(write.key, write.operation, .refused, at: world.now)
             return finish { self.read(write.key) }
         }
-        // The attempt before may have been made: the proposer knows once it has applied what refused this one.
+        // An earlier attempt may have succeeded. The proposer knows once it has applied the refused entry.
         submit(
             .read { [self] outcome in
                 guard calls == write.call else { return }
@@ -213,14 +214,14 @@ final class SimulatedClient {
         data.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    // MARK: On the way
+    // MARK: Transport
 
-    /// To whom the manager that was asked takes for the leader.
+    /// Switches to the manager that the current target believes to be the leader.
     private func followLeader() {
         target = world.manager(target)?.process?.node.leader ?? world.chance.pick(world.managers)?.id ?? target
     }
 
-    /// A process that is gone takes nothing, and then never answers.
+    /// A manager that is down rejects the request; one that dies after accepting it never answers.
     private func submit(_ input: ManagerInput, to manager: RaftID) {
         world.scheduler.after(world.chance.pick(0...1_000)) { [self] in
             guard let process = world.manager(manager)?.process else {

@@ -1,16 +1,17 @@
 import Consensus
 import Primitives
 
-/// A snapshot that is being written beside the log, as `SnapshotJob` does it on a thread of its own: one operation of the disk
-/// after the other, at its own pace, while the log goes on.
+/// A background snapshot write, like that of `SnapshotJob`: one disk operation at a time, at its own pace, while the
+/// log is in use.
 final class AsideWriting {
     let metadata: SnapshotMetadata
     private let bytes: Int
-    /// Its bytes, once it is durable.
+    /// The snapshot's size once it is durable, or the error.
     private(set) var outcome: Result<Int, any Error>?
     private weak var process: ManagerProcess?
     private var operations: ArraySlice<DiskOperation>
-    /// The longest rest behind an operation. Each has its own: one that was received may overtake the manager's own.
+    /// The longest pause after an operation. It differs per write, so that a received snapshot may overtake a local
+    /// one.
     private let pace: Microseconds
 
     init(_ metadata: SnapshotMetadata, _ operations: [DiskOperation], bytes: Int, by process: ManagerProcess) {
@@ -27,7 +28,7 @@ final class AsideWriting {
         let rest = world.chance.pick(0...pace)
         world.scheduler.after(cost + rest) { [self] in
             guard let process, !process.isOver else { return }
-            // The whole process stands still.
+            // The whole process is paused.
             if process.pausedUntil > world.now { return goOn(after: process.pausedUntil - world.now) }
             guard let operation = operations.popFirst() else {
                 outcome = .success(bytes)
@@ -43,7 +44,7 @@ final class AsideWriting {
             goOn(after: try disk.perform(operation))
         } catch {
             if disk.trouble == .powerLost { return try process.world.ended(process.manager, error) }
-            // The Raft thread's own operations have a trouble of their own.
+            // Reset, since `trouble` describes failures of the Raft thread's own operations.
             disk.trouble = nil
             outcome = .failure(error)
         }

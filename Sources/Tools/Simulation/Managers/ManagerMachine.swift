@@ -1,13 +1,13 @@
 import ClusterModel
 import Consensus
 
-/// A machine that is a manager whenever its node's spec says so. Each time it becomes one it is another member of Raft.
+/// A machine that is a manager whenever its node's spec says so. Each promotion makes it a new Raft member.
 final class ManagerMachine {
     let node: NodeID
     private(set) var manager: SimulatedManager?
-    /// The member that went with its disk, until its node is another one.
+    /// The raft id lost with the disk, until the node has a new one.
     var lost: RaftID?
-    /// It was a manager before.
+    /// Whether the machine was a manager before.
     var wasDemoted = false
     private var members: [RaftID] = []
 
@@ -21,9 +21,9 @@ final class ManagerMachine {
         members.append(manager.id)
     }
 
-    /// Nothing of its log is left.
+    /// Discards the machine's log.
     func wipe() { manager = nil }
 
-    /// Only another member may begin with an empty log.
+    /// Whether this machine has never used the raft id. Only a new id may start with an empty log.
     func isNew(_ member: RaftID) -> Bool { !members.contains(member) }
 }

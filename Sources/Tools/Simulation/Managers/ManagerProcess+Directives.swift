@@ -7,7 +7,7 @@ import ManagerCore
 import Primitives
 
 extension ManagerProcess {
-    /// Until nothing more follows from what was done.
+    /// Performs directives until there are no more.
     func performAll() throws {
         while case let directives = member.ready(), !directives.isEmpty {
             for directive in directives {
@@ -53,13 +53,13 @@ extension ManagerProcess {
         }
     }
 
-    /// A new term is led anew.
+    /// Restarts the leader's duties for each new term.
     private func follow(_ status: RaftStatus) {
         if status.role != .leader || ledTerm != status.term { endLeading() }
         if status.role == .leader, world.options.workers > 0 || world.options.keepsRoles { prepare(for: status.term) }
     }
 
-    /// Everything of earlier terms is applied here before anything is decided on it.
+    /// Applies everything from earlier terms before making any decision.
     private func prepare(for term: Term) {
         push(
             .read { [self] outcome in
@@ -102,7 +102,7 @@ extension ManagerProcess {
         try storage.persist([request])
     }
 
-    /// All that waits, under one completion.
+    /// Writes all pending requests with a single completion.
     private func writeLater() {
         guard !isWriting, !pendingWrites.isEmpty else { return }
         isWriting = true
@@ -121,7 +121,7 @@ extension ManagerProcess {
         }
     }
 
-    /// The power goes in the middle of what asynchronous storage is writing.
+    /// Cuts the power in the middle of the asynchronous writes.
     func breakWrites() {
         guard isWriting else { return }
         manager.disk.operationsLeft = world.chance.pick(0...6)
@@ -153,7 +153,7 @@ extension ManagerProcess {
             }
         }
         committed.note(in: &outcomes)
-        // Whoever lacks one of the others lacks the last of them.
+        // Checking the last entry suffices: a member that lacks an earlier one lacks that too.
         if isLastNews {
             let nodes = world.managers.compactMap(\.process?.node)
             try world.checker.requireNoRival(without: last, among: nodes, world.coverage)
@@ -165,7 +165,7 @@ extension ManagerProcess {
         try snapshotIfDue()
     }
 
-    /// A read knows its index.
+    /// Continues a read once its read index is known.
     func read(_ index: Result<LogIndex, Failure>, _ completion: @escaping (Result<ClusterTables, Failure>) -> Void) {
         if isOver { return }
         switch index {
@@ -177,7 +177,7 @@ extension ManagerProcess {
         }
     }
 
-    /// Those whose index is applied.
+    /// Serves the reads whose index is applied.
     func serveReads() {
         guard !waitingReads.isEmpty else { return }
         let ready = waitingReads.filter { $0.index <= tables.index }

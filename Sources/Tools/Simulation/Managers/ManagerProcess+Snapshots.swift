@@ -17,7 +17,7 @@ extension ManagerProcess {
 
     private func warn(_ text: String) { world.trace("manager \(id): \(text)") }
 
-    // MARK: Its own
+    // MARK: Local snapshots
 
     func snapshotIfDue() throws {
         guard let metadata = member.dueSnapshot(at: clock.monotonic) else { return }
@@ -26,7 +26,7 @@ extension ManagerProcess {
         asideWriting = try writeAside(tables, metadata)
     }
 
-    /// At a tick, when the one that is written aside is.
+    /// Called on each tick; finishes the local snapshot once its write has ended.
     func finishSnapshot() throws {
         guard let writing = asideWriting, let outcome = writing.outcome else { return }
         asideWriting = nil
@@ -54,7 +54,7 @@ extension ManagerProcess {
         world.send(transfer, try reader.readAll(), after: elapsed, from: self)
     }
 
-    // MARK: Received ones
+    // MARK: Received snapshots
 
     func receive(
         _ state: ClusterTables, _ message: Message, _ completion: @escaping (Result<Void, Failure>) -> Void
@@ -64,7 +64,7 @@ extension ManagerProcess {
         if let metadata { receivedWriting = try writeAside(state, metadata) }
     }
 
-    /// At a tick, when it is written.
+    /// Called on each tick; finishes the received snapshot once its write has ended.
     func finishReceived() throws {
         if let writing = receivedWriting, let outcome = writing.outcome {
             receivedWriting = nil
@@ -73,7 +73,7 @@ extension ManagerProcess {
             try performAll()
             if case .success = outcome, !member.wantsReceived { world.coverage.note(.receivedSnapshotDiscarded) }
         }
-        // An asynchronous state machine may take it later.
+        // An asynchronous state machine may install it later.
         try member.endReceived(in: &storage, warn: warn)
     }
 

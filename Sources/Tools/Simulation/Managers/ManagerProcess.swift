@@ -12,11 +12,11 @@ struct CrashedAtDirective: Error {}
 
 /// The shell of ``RaftMember`` in a simulation, as `RaftLoop` is on real machines.
 ///
-/// A turn happens at one virtual moment; what it takes (fsyncs) delays what leaves it and the next turn.
+/// A turn runs at one virtual instant. The time it spends on fsyncs delays its outputs and the next turn.
 final class ManagerProcess {
     private static let tickMicroseconds = Int(MemberLimits.tick.wholeMilliseconds) * 1000
     private static let electionTicks = 10
-    /// Small, so that snapshots have several.
+    /// Small, so that snapshots have several chunks.
     private static let snapshotChunkBytes = 512
 
     unowned let world: Simulation
@@ -26,7 +26,7 @@ final class ManagerProcess {
     var tables: ClusterTables
     var outcomes: RecentOutcomes
     private(set) var isOver = false
-    /// While it leads.
+    /// Set while this manager leads.
     var duties: SimulatedLeader?
     var roles: RoleKeeper?
 
@@ -37,16 +37,16 @@ final class ManagerProcess {
     private var nextTick: Microseconds = 0
     private var planned: Microseconds?
     var pausedUntil: Microseconds = 0
-    /// Until then nothing reaches the machine.
+    /// Nothing reaches the machine until this time.
     var suspendedUntil: Microseconds = 0
-    /// Directives until the process dies; nil: never.
+    /// Directives left until the process crashes; nil for never.
     var directivesLeft: Int?
-    /// It is to die so in its first moments as a leader.
+    /// Whether that crash was scheduled for its first moments as leader.
     var isDoomedAsLeader = false
 
     /// Reads whose index is not applied yet.
     var waitingReads: [(index: LogIndex, completion: (Result<ClusterTables, Failure>) -> Void)] = []
-    /// Its own snapshot, and one that it was sent.
+    /// The background writes of a local snapshot and of a received one.
     var asideWriting: AsideWriting?
     var receivedWriting: AsideWriting?
     var pendingWrites: [PersistRequest] = []
@@ -55,7 +55,7 @@ final class ManagerProcess {
     var id: RaftID { manager.id }
     var node: RaftNode { member.node }
 
-    /// - Throws: ``Failure`` where the folder is refused or the disk fails, ``Violation`` where what was restored is wrong.
+    /// - Throws: ``Failure`` if the log is rejected or the disk fails, ``Violation`` if the restored state is wrong.
     init(_ manager: SimulatedManager, in world: Simulation) throws {
         self.manager = manager
         self.world = world
@@ -80,7 +80,7 @@ final class ManagerProcess {
         }
         outcomes = RecentOutcomes(after: tables.index)
         startedAt = world.now
-        // Snapshots go by the entries alone: those of a simulation are small.
+        // Trigger snapshots by entry count alone, since simulated entries are small.
         member = RaftMember(
             node, snapshotIndex: tables.index, snapshotBytes: loader.bytes, firstRead: world.chance.seed(),
             pace: SnapshotPace(
@@ -102,7 +102,7 @@ final class ManagerProcess {
         if let receivedWriting, receivedWriting.outcome == nil { world.coverage.note(.receivedSnapshotInterrupted) }
         receivedWriting = nil
         endLeading()
-        // Nobody hears it.
+        // These failures reach no caller, since the process is gone.
         let silence = Failure(.unknown, "the manager is gone")
         member.failPending(silence, others: silence)
         member.failReceived(silence)
@@ -119,7 +119,7 @@ final class ManagerProcess {
 
     private var tickInterval: Microseconds { Self.tickMicroseconds * 1000 / manager.clockPerMille }
 
-    /// What the turn has taken until now.
+    /// The time spent in the current turn so far.
     var elapsed: Microseconds { manager.disk.spent }
 
     var clock: ClockReading { manager.clock(at: world.now + elapsed) }
@@ -136,9 +136,10 @@ final class ManagerProcess {
         push(.propose(transaction, completion))
     }
 
-    /// For what the member calls in the midst of a turn: it is heard behind it, unless the process is gone by then.
+    /// Wraps a completion that the member calls during a turn, so that it runs after the turn, unless the process is
+    /// gone.
     func answering<Value>(_ body: @escaping (Result<Value, Failure>) -> Void) -> RaftCompletion<Value> {
-        // One thread runs a simulation.
+        // Safe, since a simulation runs on one thread.
         nonisolated(unsafe) let (process, body) = (self, body)
         return { result in
             if !process.isOver { process.world.scheduler.after(process.elapsed) { body(result) } }
@@ -159,7 +160,7 @@ final class ManagerProcess {
         }
     }
 
-    /// Others may lead by now.
+    /// Whether the current turn has taken so long that another manager may lead by now.
     var isStuck: Bool {
         world.now < busyUntil && world.now - turnBegan > Int(MemberLimits.longestTurn.wholeMilliseconds) * 1000
             && node.membership.voters.count > 1
@@ -178,7 +179,7 @@ final class ManagerProcess {
         } catch let error as ProtocolViolation {
             throw Violation.safety("manager \(id) was sent what no correct member sends: \(error)")
         }
-        // What could not be removed is no trouble to the member; that the power is gone is.
+        // The member ignores a failed removal, but a power loss must still end the process.
         if manager.disk.trouble == .powerLost { return try world.ended(manager, Failure(.unavailable, "power lost")) }
         busyUntil = world.now + elapsed
     }
@@ -221,7 +222,7 @@ final class ManagerProcess {
         }
     }
 
-    /// What it promised before it restarted, it does not know: so it must keep still.
+    /// Counts vote requests right after a restart, when the member has forgotten its lease promise and must not answer.
     private func noteVoteAfterRestart(_ message: Message) {
         guard case .requestVote(let request) = message.payload, !request.isTransfer, world.options.usesLeases,
             node.leader == nil, world.now < startedAt + Self.electionTicks * Self.tickMicroseconds

@@ -5,8 +5,8 @@ import Consensus
 import ManagerCore
 import Orchestration
 
-/// Makes Raft's members what the nodes' specs say while its manager leads, as `Manager.keepRoles` does on real machines: the
-/// plan is the product's own.
+/// Reconciles the Raft membership with the nodes' specs while its manager leads, like `Manager.keepRoles`. It uses the
+/// production `RolePlan`.
 final class RoleKeeper {
     private static let tick: Microseconds = 100_000
 
@@ -15,11 +15,11 @@ final class RoleKeeper {
     let term: Term
     private var isOver = false
     private var pace = RolePace()
-    /// While a manager that lost its log becomes another member: the plan would take the lost one back.
+    /// Set while a manager that lost its log gets a new raft id, since the plan would re-add the lost one.
     var isPaused = false
-    /// A step is under way.
+    /// Whether a step is in flight.
     private var isWaiting = false
-    /// A change that takes managers out is on its way: the next one is judged on what it left.
+    /// Whether a change that removes managers is in flight. The next one is validated against its result.
     private var isChangingRoles = false
 
     init(_ process: ManagerProcess, term: Term, in world: Simulation) {
@@ -59,10 +59,10 @@ final class RoleKeeper {
         }
     }
 
-    /// What people ask for, judged before it is proposed.
+    /// Validates an operator's transaction and proposes it.
     ///
-    /// - Parameter completion: called when it is answered.
-    /// - Returns: whether it was refused: the managers could not do without those that it takes out.
+    /// - Parameter completion: called when the proposal has an outcome.
+    /// - Returns: whether it was refused because the remaining managers would lose their quorum.
     func propose(_ transaction: Transaction, _ completion: @escaping () -> Void) -> Bool {
         let concernsRoles = RolePlan.concerns(transaction, process.tables.roster)
         if concernsRoles {

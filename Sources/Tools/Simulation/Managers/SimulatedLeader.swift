@@ -10,7 +10,7 @@ import Primitives
 
 /// The shell of ``LeaderDuties`` in a simulation, as `Leader` is on real machines.
 final class SimulatedLeader {
-    /// What a node's underlay carries, bytes.
+    /// Every node's underlay MTU, in bytes.
     private static let underlay: UInt32 = 1_500
 
     private unowned let world: Simulation
@@ -42,7 +42,7 @@ final class SimulatedLeader {
 
     func end() { perform(duties.end()) }
 
-    /// What was applied here.
+    /// Queues locally applied changes for the loops.
     func push(_ changes: [StateChange]) {
         let changes = ChangeBacklog.relevant(changes)
         if changes.isEmpty { return }

@@ -2,26 +2,26 @@ import Consensus
 import DurableLog
 import Primitives
 
-/// One manager's machine: what outlasts its processes.
+/// One manager's machine: the state that survives process restarts.
 final class SimulatedManager {
     let id: RaftID
-    /// The first voters, on those that begin the cluster.
+    /// The initial voters; set only on the managers that found the cluster.
     let founders: [RaftID]
     let disk: SimulatedDisk
     private let key: LogKey
     private var salts: SeededRandom
     var process: ManagerProcess?
-    /// 1000 is a clock that is right.
+    /// The clock's speed; 1000 is exact.
     let clockPerMille: Int
     var wallOffset: Microseconds = 0
-    /// How long the machine was suspended: its monotonic clock stood still.
+    /// The total time the machine was suspended, during which its monotonic clock stopped.
     var suspended: Microseconds = 0
-    /// Its disk is gone for good.
+    /// Whether the disk is permanently gone.
     private(set) var isRetired = false
-    /// Damages the disk before the next start.
+    /// Whether to corrupt the disk before the next start.
     var isCorruptionDue = false
 
-    /// - Parameter secrets: what its log's key and salts come from.
+    /// - Parameter secrets: the source of the log's key and salts.
     init(id: RaftID, founders: [RaftID], disk: SimulatedDisk, secrets: SeededRandom, clockPerMille: Int) {
         self.id = id
         self.founders = founders
@@ -33,7 +33,7 @@ final class SimulatedManager {
 
     func retire() { isRetired = true }
 
-    /// For one opening of the log.
+    /// The key and a fresh salt for one opening of the log.
     func sealing() -> LogSealing { LogSealing(key: key, salt: .random(in: .min ... .max, using: &salts)) }
 
     func clock(at now: Microseconds) -> ClockReading {

@@ -1,7 +1,7 @@
 import Assignments
 import ClusterModel
 
-/// One connection of an agent to the leader. Messages arrive in order or not at all: one that is lost breaks it.
+/// An agent's connection to the leader. Messages arrive in order; losing one breaks the connection.
 final class AgentSession {
     let node: NodeID
     var id: SessionID?
@@ -26,7 +26,7 @@ final class AgentSession {
         return last - world.now
     }
 
-    /// From the manager.
+    /// Sends from the manager to the agent.
     func send(_ message: AssignmentMessage) {
         world.coverage.note(.assignmentsSent)
         world.scheduler.after(delay(after: &lastToAgent)) { [self] in
@@ -36,7 +36,7 @@ final class AgentSession {
         }
     }
 
-    /// From the agent.
+    /// Sends from the agent to the manager.
     func submit(_ body: @escaping (SimulatedLeader, SessionID) -> Void) {
         world.scheduler.after(delay(after: &lastToManager)) { [self] in
             guard isOpen, !isLost, let id else { return }
@@ -45,8 +45,8 @@ final class AgentSession {
         }
     }
 
-    /// Whether its link is cut: what is on its way does not arrive, nor does anything behind it, and after a while the agent
-    /// gives up. The manager is not told.
+    /// Whether the link is cut. Nothing in flight or sent later arrives, and the agent eventually gives up. The manager
+    /// is not notified.
     private var isLost: Bool {
         if isStuck { return true }
         guard let agent, agent.isParted(from: duties.manager) else { return false }
@@ -62,7 +62,7 @@ final class AgentSession {
 
     private var isBroken: Bool { !world.isCalm && world.chance.perMille(world.options.lossPerMille / 10) }
 
-    /// The manager ends it.
+    /// Closes the session from the manager's side.
     func close() {
         guard isOpen else { return }
         world.scheduler.after(delay(after: &lastToAgent)) { [self] in
@@ -72,7 +72,7 @@ final class AgentSession {
         }
     }
 
-    /// Both sides notice.
+    /// Breaks the connection so that both sides notice.
     func breakUp() {
         guard isOpen else { return }
         isOpen = false

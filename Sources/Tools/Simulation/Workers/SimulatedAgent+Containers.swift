@@ -27,14 +27,14 @@ extension SimulatedAgent {
         }
     }
 
-    /// It was told how far the task is when its session began: a container is started once.
+    /// Checks that a container is started only once. The agent learns each task's state when its session begins.
     private func requireFresh(_ id: TaskID) {
         guard let told = records[id]?.task.status.state, told >= .starting else { return }
         world.fail(
             .safety("task \(id) is started on \(description.hostname), and the managers know it as \(told.name)"))
     }
 
-    /// No node leads clients to a task that is stopped because others take its place, unless it is the last one that serves.
+    /// Checks that no node routes clients to a task that is stopped for replacement, unless it is the last one serving.
     private func requireUnreached(_ id: TaskID) {
         guard let record = records[id], record.status.state == .running, !record.task.networks.isEmpty,
             record.task.desiredState > .running, !record.isForgotten
@@ -73,7 +73,7 @@ extension SimulatedAgent {
         let isBad = image == "bad"
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }
         guard isBad || image == Simulation.jobImage || isUnlucky else { return }
-        // Whether the daemon lives or not.
+        // The container exits whether or not the daemon is running.
         world.scheduler.after(world.chance.pick(50...1_500) * 1000) { [self] in exited(id, code: isBad ? 1 : 0) }
     }
 
@@ -86,9 +86,9 @@ extension SimulatedAgent {
         act { $0.onExited(id, ContainerExit(code: code, finishedAt: wallClock), now: now, wallClock: wallClock) }
     }
 
-    /// A container ends by itself.
+    /// Makes one running container exit.
     ///
-    /// - Returns: whether one ran.
+    /// - Returns: whether there was one.
     func endContainer() -> Bool {
         guard let id = containers.filter({ $0.value.state == .running }).keys.min() else { return false }
         world.trace("the container of task \(id) on \(description.hostname) ends")

@@ -3,7 +3,7 @@ import ClusterModel
 import Consensus
 import Primitives
 
-/// A worker's machine: its daemon, what it keeps on disk, and its containers, which outlast the daemon.
+/// A worker's machine: its daemon, its files, and its containers, which outlive the daemon.
 final class SimulatedAgent {
     struct Container {
         enum State: Equatable { case created, running, exited(Int32) }
@@ -17,27 +17,27 @@ final class SimulatedAgent {
     /// Nil while the daemon is down.
     var daemon: Agent?
     private(set) var records: [TaskID: TaskRecord] = [:]
-    /// What a power cut leaves of them, where they are younger than ``unsynced``.
+    /// The previous records, to which a power loss reverts records younger than ``unsynced``.
     private var earlierRecords: [TaskID: TaskRecord] = [:]
     var containers: [TaskID: Container] = [:]
     private var session: AgentSession?
     private var hint: UInt64?
     private var heartbeat: Duration = .seconds(5)
     private(set) var isRetired = false
-    /// It was removed, and its machine is about to be emptied.
+    /// Whether the node was removed and its machine is about to be wiped.
     var isLeaving = false
-    /// No connection until then.
+    /// The agent cannot connect until this time.
     var cutOffUntil: Microseconds = 0
-    /// Managers that it does not reach, until when.
+    /// Managers that the agent cannot reach, and until when.
     var partedFrom: [RaftID: Microseconds] = [:]
-    /// Until then the machine leads clients where it led them before.
+    /// The machine keeps its old routing until this time.
     var tablesBusyUntil: Microseconds = 0
-    /// Tasks that the machine leads clients to, whether or not its daemon lives.
+    /// Tasks that the machine routes clients to, whether or not its daemon is running.
     private(set) var led: Set<TaskID> = []
-    /// A leader that has heard nothing for long calls the node down, and waits for it no more.
+    /// When the leader last heard from the node. After a long silence it marks the node down and stops waiting for it.
     private var lastHeard: Microseconds = 0
     private var mayBeGivenUpUntil: Microseconds = 0
-    /// Counts the daemon's lives: what an earlier one had under way is no more.
+    /// The daemon's incarnation. Pending events of an earlier one are dropped.
     private(set) var life = 0
     private var reports: [(task: TaskID, status: TaskStatus)] = []
     private var plannedTick: Microseconds?
@@ -53,17 +53,17 @@ final class SimulatedAgent {
     var now: Instant { Instant(nanoseconds: UInt64(1_000_000_000_000 + world.now * 1000)) }
     var wallClock: Timestamp { Timestamp(nanoseconds: Int64(1_700_000_000_000_000 + world.now) * 1000) }
 
-    /// How long a file that nobody syncs may be in memory alone (ext4(5), commit=).
+    /// How long an unsynced file may stay only in memory (ext4(5), commit=).
     private static let unsynced = Duration.seconds(5)
 
-    // MARK: The daemon's life
+    // MARK: Daemon lifecycle
 
     func start() {
         guard daemon == nil, !isRetired else { return }
         life += 1
         world.trace("agent \(description.hostname) starts")
         daemon = Agent()
-        // What belongs to no task is removed.
+        // Remove containers that have no task record.
         for id in containers.keys where records[id] == nil { containers[id] = nil }
         for (id, record) in records.sorted(by: { $0.key < $1.key }) {
             let container: RestoredContainer
@@ -80,7 +80,7 @@ final class SimulatedAgent {
         connectLater()
     }
 
-    /// - Parameter isReboot: its containers go too.
+    /// - Parameter isReboot: whether the containers die too.
     func crash(isReboot: Bool) {
         guard daemon != nil else { return }
         world.trace("agent \(description.hostname) \(isReboot ? "reboots" : "is killed")")
@@ -95,7 +95,7 @@ final class SimulatedAgent {
         for id in containers.keys.sorted() {
             if world.chance.percent(50) { containers[id] = nil } else { containers[id]?.state = .exited(255) }
         }
-        // Records are not synced: the last ones go with the power, and those before them are back.
+        // Records are not synced: a power loss reverts the most recent ones.
         for (id, record) in records where isUnsynced(record) {
             records[id] = earlierRecords[id]
             world.coverage.note(.agentRecordLost)
@@ -122,7 +122,7 @@ final class SimulatedAgent {
         session?.breakUp()
     }
 
-    /// The machine leaves the cluster for good, with all that it keeps.
+    /// Removes the machine from the cluster permanently, with all its state.
     func retire() {
         crash(isReboot: false)
         containers = [:]
@@ -175,7 +175,7 @@ final class SimulatedAgent {
         }
     }
 
-    /// One that others have replaced may not know it yet: they do not hear what it hears.
+    /// Counts only for the current leader: a deposed one may not know it yet, and does not pass on what it hears.
     private func heard(by duties: SimulatedLeader) {
         if world.leader?.duties === duties { lastHeard = world.now }
     }
@@ -201,7 +201,7 @@ final class SimulatedAgent {
         }
     }
 
-    /// A machine with hundreds of containers to stop takes seconds to change its tables. Managers wait for it.
+    /// A machine with hundreds of containers to stop takes seconds to update its tables. Managers must wait for it.
     private func delayWithdrawal() {
         guard let daemon, world.options.lateWithdrawalPercent > 0, !world.isCalm, !led.isSubset(of: daemon.ledTasks),
             world.chance.percent(world.options.lateWithdrawalPercent)
@@ -210,14 +210,14 @@ final class SimulatedAgent {
         tablesBusyUntil = world.now + world.chance.pick(2_000_000...10_000_000)
     }
 
-    /// Whether a leader may have stopped to wait for the node, now or lately.
+    /// Whether a leader may have stopped waiting for the node, now or recently.
     var mayBeGivenUp: Bool {
         world.now < mayBeGivenUpUntil || world.now - lastHeard > 2 * Int(heartbeat.wholeMilliseconds) * 1000
     }
 
     // MARK: Directives
 
-    /// Lets something happen to the daemon, and performs what follows.
+    /// Feeds an event to the daemon and performs the resulting directives.
     func act(_ event: (inout Agent) -> [Agent.Directive]) {
         guard var running = daemon else { return }
         daemon = nil
@@ -228,7 +228,7 @@ final class SimulatedAgent {
         planTick()
     }
 
-    /// - Parameter range: milliseconds.
+    /// - Parameter range: the delay in milliseconds.
     func later(_ range: ClosedRange<Int>, butNotBefore time: Microseconds = 0, _ body: @escaping () -> Void) {
         let life = life
         world.scheduler.after(max(world.chance.pick(range) * 1000, time - world.now)) { [self] in
@@ -236,7 +236,7 @@ final class SimulatedAgent {
         }
     }
 
-    /// It is on the machine's disk, whatever becomes of the task.
+    /// Records the task's volume, which stays on the machine's disk regardless of the task's fate.
     func useVolume(of task: ClusterTask) {
         guard let name = task.spec.container.mounts.first?.folderName else { return }
         var volumes = (description.volumes ?? []).filter { $0.name != name }
@@ -274,6 +274,6 @@ final class SimulatedAgent {
 }
 
 extension Agent {
-    /// Tasks to which the managers want clients to be led.
+    /// The tasks that the managers want clients routed to.
     fileprivate var ledTasks: Set<TaskID> { Set(endpoints.values.filter(\.isServing).map(\.task)) }
 }
