@@ -7,7 +7,7 @@ struct Template: Sendable {
         case literal(String)
         case value(Expression)
         case variable(String, Expression)
-        ///   - names: the variable for the element, or those for the key and the element.
+        /// `names` are the variable for the element, or those for the key and the element.
         case each(Expression, names: [String], [Node], otherwise: [Node])
         case condition(Expression, name: String?, [Node], otherwise: [Node])
         case with(Expression, name: String?, [Node], otherwise: [Node])
