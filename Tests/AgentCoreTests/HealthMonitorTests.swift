@@ -75,13 +75,13 @@ import Testing
 
     /// PostgreSQL's image answers while it makes its first database, and then starts once more.
     @Test func whoseDataAreStillToBeSetUpIsAskedAsDockerDoes() throws {
-        #expect(try run(check(interval: 10).withDockersPace, up: 3, effort: .zero).probes == [10_000])
+        #expect(try run(check(interval: 10).withDockerProbeInterval, up: 3, effort: .zero).probes == [10_000])
         #expect(
-            try run(check(interval: 10, startPeriod: 30).withDockersPace, up: 6, effort: .zero).probes == [
+            try run(check(interval: 10, startPeriod: 30).withDockerProbeInterval, up: 6, effort: .zero).probes == [
                 5_000, 10_000,
             ])
         let own = check(interval: 10, startInterval: 2)
-        #expect(own.withDockersPace == own)
-        #expect(Healthcheck(test: ["CMD", "ok"]).withDockersPace.startInterval == .seconds(30))
+        #expect(own.withDockerProbeInterval == own)
+        #expect(Healthcheck(test: ["CMD", "ok"]).withDockerProbeInterval.startInterval == .seconds(30))
     }
 }

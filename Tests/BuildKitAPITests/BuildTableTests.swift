@@ -133,7 +133,7 @@ import Testing
         let running = try table.begin(Self.request, at: now)
         for number in 0..<(BuildKitLimits.builds - 1) { _ = try table.build("lost \(number)", at: now) }
         #expect(throws: Failure.self) { try table.build("more", at: now) }
-        let later = now + BuildKitLimits.partnerWait + .seconds(1)
+        let later = now + BuildKitLimits.relatedCallTimeout + .seconds(1)
         _ = try table.build("more", at: later)
         #expect(table.count == 2)
         #expect(try table.build("b1", at: later) === running)

@@ -48,7 +48,7 @@ import Testing
 
     @Test func imagesThatNobodyWantedAreRemoved() async throws {
         let removed = Mutex<[String]>([])
-        let images = PassingImages(wait: .milliseconds(20)) {
+        let images = TemporaryImages(wait: .milliseconds(20)) {
             ["before"]
         } remove: { id in
             removed.withLock { $0.append(id) }

@@ -29,7 +29,7 @@ import Testing
         options.ignoresCache = true
         options.pulls = true
         options.network = .none
-        options.cacheSources = try CachePlace.read("type=registry,ref=r:5000/web:cache")
+        options.cacheSources = try CacheLocation.read("type=registry,ref=r:5000/web:cache")
         #expect(request.options == options)
         #expect(request.host.ExtraHosts == ["db:10.0.0.1", "cache:::1"])
         #expect(request.host.ShmSize == 1024)

@@ -21,7 +21,7 @@ import Testing
 
     /// What the managers have told the node.
     private final class Members: Sendable {
-        private let told = Mutex(ToldMembers())
+        private let told = Mutex(KnownMembers())
         func standing(of peer: PeerIdentity) -> Standing { told.withLock { $0.standing(of: peer) } }
 
         func take(_ sequence: UInt64, managers: [UInt128], removed: [UInt128] = []) {

@@ -190,7 +190,7 @@ struct CopyingTests {
     }
 
     @Test func whoWaitsForATurnCanLeave() async throws {
-        let turns = UploadTurns(1)
+        let turns = UploadLimiter(1)
         try await turns.take {
             let waiting = Task { try await turns.take {} }
             try await Task.sleep(for: .milliseconds(10))

@@ -188,12 +188,12 @@ import Testing
     }
 
     @Test func cachesAreNamedAsForDocker() throws {
-        #expect(try CachePlace.read("a,b:1").map(\.reference) == ["a", "b:1"])
-        let max = try CachePlace.read("type=registry,ref=r:5000/c,mode=max,ignore-error=true", isTarget: true)
+        #expect(try CacheLocation.read("a,b:1").map(\.reference) == ["a", "b:1"])
+        let max = try CacheLocation.read("type=registry,ref=r:5000/c,mode=max,ignore-error=true", isTarget: true)
         #expect(max.count == 1 && max[0].reference == "r:5000/c" && max[0].hasAllStages && max[0].mayFail)
-        #expect(try CachePlace.read("type=inline", isTarget: true).first?.reference == nil)
+        #expect(try CacheLocation.read("type=inline", isTarget: true).first?.reference == nil)
         for text in ["type=local,src=x", "type=registry", "type=inline", "type=registry,ref=a,mode=max", "ref=a"] {
-            #expect(throws: Failure.self, "\(text)") { try CachePlace.read(text) }
+            #expect(throws: Failure.self, "\(text)") { try CacheLocation.read(text) }
         }
     }
 

@@ -21,6 +21,6 @@ import Testing
             }
         }
         await clients.awaitOutput(of: "box")
-        #expect(looks.counts.withLock { $0.reduce(0, +) } < EngineLimits.idleOutputLooks)
+        #expect(looks.counts.withLock { $0.reduce(0, +) } < EngineLimits.idleOutputPolls)
     }
 }

@@ -84,9 +84,9 @@ import Testing
         let start = Instant(nanoseconds: 0)
         try table.begin("a", to: name, at: start)
         try table.begin("b", to: name, at: start + .seconds(1))
-        #expect(table.expire(at: start + EngineLimits.registryUploadRest).gone == ["a"])
-        let rest = table.expire(at: start + EngineLimits.registryUploadRest)
-        #expect(rest.gone.isEmpty && rest.next == start + .seconds(1) + EngineLimits.registryUploadRest)
+        #expect(table.expire(at: start + EngineLimits.registryUploadIdleTimeout).gone == ["a"])
+        let rest = table.expire(at: start + EngineLimits.registryUploadIdleTimeout)
+        #expect(rest.gone.isEmpty && rest.next == start + .seconds(1) + EngineLimits.registryUploadIdleTimeout)
         table.end("b")
         #expect(table.expire(at: start).next == nil)
         for number in 0..<EngineLimits.registryUploads { try table.begin("\(number)", to: name, at: start) }

@@ -26,7 +26,7 @@ struct RemoteCacheTests {
         try await TestBuilder.with { test in
             let image = try await test.build(Self.dockerfile, Self.files) {
                 $0.options.names = ["\(registry.host)/web:1"]
-                $0.options.cacheTargets = try CachePlace.read(target, isTarget: true)
+                $0.options.cacheTargets = try CacheLocation.read(target, isTarget: true)
             }
             ids.withLock { _ = $0.insert(image.id) }
             try await test.images.push(try ImageReference(parsing: "\(registry.host)/web:1"))
@@ -34,7 +34,7 @@ struct RemoteCacheTests {
         let story = TestBuilder.Story()
         try await TestBuilder.with { test in
             let image = try await test.build(dockerfile, Self.files, story: story) {
-                $0.options.cacheSources = try CachePlace.read(source)
+                $0.options.cacheSources = try CacheLocation.read(source)
             }
             #expect(try await test.content(of: image)["/out/made"] == "one")
             ids.withLock { _ = $0.insert(image.id) }
@@ -76,7 +76,7 @@ struct RemoteCacheTests {
             let story = TestBuilder.Story()
             let image = try await test.build(Self.dockerfile, Self.files, story: story) { request in
                 request.options.cacheSources = try ["kit:main", "none:main"].flatMap {
-                    try CachePlace.read("type=registry,ref=\(registry.host)/\($0)")
+                    try CacheLocation.read("type=registry,ref=\(registry.host)/\($0)")
                 }
             }
             #expect(image.warnings.isEmpty, "\(image.warnings)")
@@ -95,13 +95,13 @@ struct RemoteCacheTests {
         let cache = "type=registry,ref=\(registry.host)/cache:main"
         try await TestBuilder.with { test in
             _ = try await test.build(Self.dockerfile, Self.files) {
-                $0.options.cacheTargets = try CachePlace.read(cache, isTarget: true)
+                $0.options.cacheTargets = try CacheLocation.read(cache, isTarget: true)
             }
         }
         registry.forgetLayers()
         try await TestBuilder.with { test in
             let image = try await test.build(Self.dockerfile, Self.files) {
-                $0.options.cacheSources = try CachePlace.read(cache)
+                $0.options.cacheSources = try CacheLocation.read(cache)
             }
             #expect(try await test.content(of: image)["/last"] == "two")
             #expect(image.warnings.contains { $0.contains("caches at registries are not used") }, "\(image.warnings)")

@@ -34,7 +34,7 @@ private func example() throws -> ImageContents {
         #expect(image.isComplete)
         #expect(image.layers.map(\.sizeBytes) == [550, 350, 0])
         #expect(image.layers.map(\.command) == ["ADD rootfs.tar /", "RUN install", "RUN rm -r /var/cache"])
-        let figures = ImageFigures(image)
+        let figures = ImageEfficiency(image)
         #expect((figures.totalBytes, figures.userBytes, figures.wastedBytes) == (900, 350, 550))
         #expect(
             figures.waste == [
@@ -46,10 +46,10 @@ private func example() throws -> ImageContents {
     }
 
     @Test func thresholdsAreKeptOrNot() throws {
-        let figures = ImageFigures(try example())
+        let figures = ImageEfficiency(try example())
         let thresholds = ImageThresholds(lowestEfficiency: 0.38, highestWastedBytes: 549, highestUserWaste: nil)
         #expect(ImageThresholds.Rule.allCases.map { thresholds.outcome(of: $0, for: figures) } == [true, false, nil])
-        let empty = ImageFigures(ImageContents())
+        let empty = ImageEfficiency(ImageContents())
         #expect((empty.efficiency, empty.userWaste) == (1, 0))
     }
 

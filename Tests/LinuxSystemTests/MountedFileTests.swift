@@ -20,7 +20,7 @@ import Testing
 
     @Test func mountsOfAFileThatWasRemovedAreFound() throws {
         let socket = try #require(MountedFile(path: "/run/s.sock", in: mounts("21 20 0:30 / /run rw")))
-        let former = socket.formerOnes(
+        let former = socket.staleMounts(
             in: mounts(
                 "40 1 0:30 /s.sock//deleted /run/docker.sock ro,nosuid", "41 1 0:30 /s.sock /var/new.sock rw",
                 "42 1 0:31 /s.sock//deleted /elsewhere rw", "43 1 0:30 /t.sock//deleted /another rw",

@@ -60,7 +60,7 @@ import Testing
         queue.turn(at: now)
         queue.add([.observeTask(quick, status(.preparing)), .observeTask(slow, status(.preparing))])
         #expect(queue.isEmpty)
-        now = now + LeaderLimits.preparationRest
+        now = now + LeaderLimits.preparationReportDelay
         queue.turn(at: now)
         queue.add([.observeTask(quick, status(.starting))])
         #expect(queue.takeBatch() == [.observeTask(quick, status(.starting))])
@@ -68,7 +68,7 @@ import Testing
         // Looks that come at once are no turns.
         for _ in 0..<3 { queue.turn(at: now) }
         #expect(queue.isEmpty)
-        now = now + LeaderLimits.preparationRest
+        now = now + LeaderLimits.preparationReportDelay
         queue.turn(at: now)
         #expect(queue.takeBatch() == [.observeTask(slow, status(.preparing))])
         queue.onWritten()

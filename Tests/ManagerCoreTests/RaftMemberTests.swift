@@ -131,7 +131,7 @@ private final class Answers: Sendable {
         try member.onSnapshotEnd(.failure(problem), at: start, in: &storage) { _ in warnings += 1 }
         #expect(storage.asked == ["discard \(due.index)"] && warnings == 1)
         #expect(member.dueSnapshot(at: start) == nil)
-        #expect(member.dueSnapshot(at: start + MemberLimits.failedSnapshotRest) == due)
+        #expect(member.dueSnapshot(at: start + MemberLimits.failedSnapshotBackoff) == due)
     }
 
     @Test mutating func aReceivedSnapshotTakesThePlaceOfTheLogOnceItIsDurable() throws {

@@ -287,10 +287,10 @@ import Testing
         lan.kind = .macvlan
         table.add(lan)
         try table.reserve(Self.id(1), id: Self.webID, name: "web", Self.create(network))
-        #expect(table.leadsIn(to: Self.id(1)) == isLedIn)
+        #expect(table.hasReachablePorts(to: Self.id(1)) == isLedIn)
         guard network == "vault" else { return }
         try table.connect(Self.id(1), to: "back", Self.settings())
-        #expect(table.leadsIn(to: Self.id(1)))
+        #expect(table.hasReachablePorts(to: Self.id(1)))
     }
 
     @Test func `A link leads to a container under whatever name it has later`() throws {

@@ -10,13 +10,13 @@ import Testing
     private let begin = Instant(nanoseconds: 1_000_000_000_000)
 
     /// Rests differ by a quarter, so that nodes that failed together do not ask together.
-    private func expect(_ pace: RenewalPace, restsFor seconds: Double, from now: Instant) {
+    private func expect(_ pace: RenewalBackoff, restsFor seconds: Double, from now: Instant) {
         #expect(!pace.allows(now + .seconds(seconds * 0.74)))
         #expect(pace.allows(now + .seconds(seconds * 1.26)))
     }
 
     @Test func anAnswerThatFailsIsAskedForEverMoreSeldom() {
-        var pace = RenewalPace()
+        var pace = RenewalBackoff()
         #expect(pace.allows(begin))
         for seconds in [1.0, 2, 4, 8, 16, 32, 60, 60, 60] {
             pace.onFailure(begin)
@@ -30,7 +30,7 @@ import Testing
 
     /// Only a clock can be wrong then.
     @Test func aNewCertificateThatIsDueAtOnceMakesNoStorm() {
-        var pace = RenewalPace()
+        var pace = RenewalBackoff()
         pace.onSuccess(begin, isStillDue: true)
         #expect(!pace.allows(begin + .seconds(59)))
         #expect(pace.allows(begin + .seconds(60)))

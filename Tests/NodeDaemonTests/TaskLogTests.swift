@@ -158,7 +158,7 @@ import Testing
         followed.onEnd(of: [TaskID(value: 1)])
         alone.onEnd(of: [TaskID(value: 1)])
         #expect(areOver() == [false, true])
-        #expect(areOver(after: LogLimits.restPeriod) == [true, true])
+        #expect(areOver(after: LogLimits.followIdleTimeout) == [true, true])
         _ = try tables.apply(Transaction([.delete(.service(service), version: nil)], time: .zero), at: 2).get()
         #expect(areOver() == [true, true])
     }

@@ -109,14 +109,14 @@ import Testing
     @Test func `What is missing is added, what is left over goes, and then nothing is to do`() throws {
         let networks = try Self.networks()
         let links: [String: Int32] = ["uplink": 2, "br001002": 3, "lanac140000": 4, "lanac150000": 5]
-        let wanted = IPv6Places(node: networks, links: links)
+        let wanted = IPv6NamespaceState(node: networks, links: links)
         #expect(
             Set(wanted.addresses.map { "\($0.address)/\($0.prefixLength) \($0.link)" }) == [
                 "fd73:7761:726d:57::2/126 2", "fd50::1/64 3",
             ])
         #expect(Set(wanted.proxies.map { "\($0.address) \($0.link)" }) == ["fd20::1 4", "fd21::1 5"])
         #expect(wanted.requests(after: wanted).isEmpty && wanted.missing(in: wanted).isEmpty)
-        let fewer = IPv6Places(node: [networks[0]], links: links)
+        let fewer = IPv6NamespaceState(node: [networks[0]], links: links)
         // Two routes and a proxy for each local network.
         #expect(wanted.requests(after: fewer).count == 6 && fewer.requests(after: wanted).count == 6)
         #expect(wanted.missing(in: fewer).contains("the route to fd20::/64 is missing"))

@@ -78,7 +78,7 @@ import Testing
     }
 
     @Test func `A process that does not last is started later each time, one that lasted at once`() {
-        var pace = RestartPace()
+        var pace = RestartBackoff()
         var now = Instant(nanoseconds: 0)
         var pauses: [Duration] = []
         for _ in 0..<9 {
@@ -102,15 +102,15 @@ import Testing
         let process = try Self.process()
         process.take(.upstreams(["192.0.2.53"]))
         process.take(.tap(vni: 4097, mtu: 1398))
-        #expect(process.nextWord()?.name == DutyName.tap(4097))
+        #expect(process.nextRequest()?.name == DutyName.tap(4097))
         async let answer = process.counters()
         // The question is there, and nothing was told since it was looked for.
         while process.demand.nextDeadline == nil { await Task.yield() }
         process.drop(DutyName.tap(4097))
-        #expect(process.nextWord(holding: DutyName.upstreams)?.name == DutyName.tap(4097))
-        #expect(process.nextWord(holding: DutyName.upstreams) == nil)
-        #expect(process.nextWord()?.name == DutyName.upstreams)
-        guard case .count(let number)? = process.nextWord() else { throw Failure(.internal, "no question") }
+        #expect(process.nextRequest(holding: DutyName.upstreams)?.name == DutyName.tap(4097))
+        #expect(process.nextRequest(holding: DutyName.upstreams) == nil)
+        #expect(process.nextRequest()?.name == DutyName.upstreams)
+        guard case .count(let number)? = process.nextRequest() else { throw Failure(.internal, "no question") }
         process.answer(number, NetworkCounters())
         let counters = try await answer
         #expect(counters == NetworkCounters())
@@ -146,7 +146,7 @@ import Testing
             try process.tellAll(link)
             #expect(process.refusals.count == 1 && process.refusals[0].contains("upstreams"), "\(process.refusals)")
             #expect(reports.withLock { $0 } == process.refusals, "told once")
-            if round == 1 { process.tellRefusedAgain() }
+            if round == 1 { process.resendRejectedDuties() }
         }
         for name in [DutyName.localNames, DutyName.view] {
             guard let message = try other.receive(waits: false),
@@ -163,7 +163,7 @@ import Testing
         let reports = Mutex<[String]>([])
         let process = try Self.process { text in reports.withLock { $0.append(text) } }
         process.take(.tap(vni: 4097, mtu: 1398))
-        _ = process.nextWord()
+        _ = process.nextRequest()
         func hear(_ reply: ProcessReply) { process.hear(.init(bytes: reply.bytes, descriptors: [])) }
         for _ in 0..<2 {
             hear(.refused("tap 4097", "no such device"))
@@ -175,10 +175,10 @@ import Testing
         }
         #expect(process.refusals.count == 1 && process.refusals[0].contains("\"tap 4097\": no such device"))
         #expect(reports.withLock { $0 } == process.refusals + ["the data path has ended"])
-        process.tellRefusedAgain()
-        #expect(process.nextWord()?.name == "tap 4097")
+        process.resendRejectedDuties()
+        #expect(process.nextRequest()?.name == "tap 4097")
         #expect(process.refusals.isEmpty)
-        guard case .drop("tap 9")? = process.nextWord() else { throw Failure(.internal, "not given up") }
+        guard case .drop("tap 9")? = process.nextRequest() else { throw Failure(.internal, "not given up") }
         process.note("the data path has ended", at: Clock.now + .seconds(ProcessLimits.silenceSeconds))
         #expect(reports.withLock { $0.count } == 3)
     }
@@ -190,8 +190,8 @@ import Testing
         #expect(!process.refusesRelays)
         process.refuse(DutyName.relay(PortRelay(.tcp, 80, at: IPv6Address(value: 0))), "no memory")
         #expect(process.refusesRelays)
-        process.tellRefusedAgain()
-        while process.nextWord() != nil {}
+        process.resendRejectedDuties()
+        while process.nextRequest() != nil {}
         #expect(!process.refusesRelays)
     }
 
@@ -214,15 +214,15 @@ import Testing
     @Test func `A former process hears what another was told that has failed`() throws {
         let process = try Self.process()
         for vni: UInt32 in 1...4 { process.take(.tap(vni: vni, mtu: 1398)) }
-        while process.nextWord() != nil {}
+        while process.nextRequest() != nil {}
         process.drop("tap 1")
         let known = process.known
         process.drop("tap 2")
         process.take(.tap(vni: 3, mtu: 1298))
-        while process.nextWord() != nil {}
+        while process.nextRequest() != nil {}
         process.tellChanges(since: known)
         var names: [String] = []
-        while let word = process.nextWord() { names.append(word.name ?? "question") }
+        while let word = process.nextRequest() { names.append(word.name ?? "question") }
         #expect(names == ["tap 1", "tap 2", "tap 3"])
     }
 }

@@ -159,7 +159,7 @@ import Testing
 
     /// Ends a loop as an upgrade does, and gives what came over the socket between the two processes.
     private func handOver(_ node: Node) throws -> RelayHandover {
-        let place = RelayHandoverPlace()
+        let place = RelayHandoverBox()
         node.thread.post(.handOver(place))
         try node.thread.settle()
         let pair = try MessageSocket.makePair()

@@ -45,7 +45,7 @@ import Testing
         #expect(volumes.reported.isEmpty)
         let task = VolumeUser.task("shop_db.1.2nzoiw6ktjbfjkcjqjhz5mgzl")
         try await volumes.claim(
-            [VolumeWish(name: "data", target: "/a"), VolumeWish(name: "", target: "/b")], for: task)
+            [VolumeRequest(name: "data", target: "/a"), VolumeRequest(name: "", target: "/b")], for: task)
         _ = try await volumes.mount(for: task.id)
         _ = try await volumes.create("other", VolumeDefinition(options: ["type": "tmpfs", "device": "tmpfs"]))
         func isKnown() -> Bool {
@@ -56,7 +56,7 @@ import Testing
         await volumes.unmount(for: task.id)
         // Whoever looks at the data is not the one whose it is.
         let reader = VolumeUser.container("reader")
-        try await volumes.claim([VolumeWish(name: "data", target: "/a")], for: reader)
+        try await volumes.claim([VolumeRequest(name: "data", target: "/a")], for: reader)
         _ = try await volumes.mount(for: reader.id)
         #expect(isKnown())
         volumes = try fixture.start()
@@ -98,7 +98,7 @@ import Testing
     @Test func aClaimThatWasBeingWrittenKeepsNoVolume() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
-        _ = try await volumes.claim([VolumeWish(name: "data", target: "/data")], for: .container("db"))
+        _ = try await volumes.claim([VolumeRequest(name: "data", target: "/data")], for: .container("db"))
         let claim = "\(fixture.folder)/volumes/.claims/id-of-db"
         let text = try File.readText(claim)
         try await volumes.release("id-of-db")
@@ -111,11 +111,11 @@ import Testing
     @Test func whatIsUsedIsNotRemovedAndWhoUsesItIsNamed() async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
-        let wishes = [VolumeWish(name: "data", target: "/data"), VolumeWish(name: "", target: "/own")]
+        let wishes = [VolumeRequest(name: "data", target: "/data"), VolumeRequest(name: "", target: "/own")]
         let own = try await volumes.claim(wishes, for: .container("db"))[1].name
         // A try that was cut off is repeated.
         #expect(try await volumes.claim(wishes, for: .container("db"))[1].name == own)
-        _ = try await volumes.claim([VolumeWish(name: "data", target: "/d")], for: .task("web.1"))
+        _ = try await volumes.claim([VolumeRequest(name: "data", target: "/d")], for: .task("web.1"))
         #expect(try await volumes.mount(for: "id-of-db") == ["/data": fixture.data("data"), "/own": fixture.data(own)])
         volumes = try fixture.start()
         let refused = await refusal { try await volumes.remove("data", force: true) }
@@ -132,7 +132,7 @@ import Testing
     @Test(arguments: [false, true]) func theEndOfAMountIsToldOnce(hasNewDaemon: Bool) async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
-        _ = try await volumes.claim([VolumeWish(name: "data", target: "/data")], for: .container("db"))
+        _ = try await volumes.claim([VolumeRequest(name: "data", target: "/data")], for: .container("db"))
         _ = try await volumes.mount(for: "id-of-db")
         if hasNewDaemon {
             volumes = try fixture.start()
@@ -145,7 +145,7 @@ import Testing
 
     @Test func containersThatAreGoneHoldNothing() async throws {
         let fixture = try Fixture()
-        _ = try await fixture.start().claim([VolumeWish(name: "", target: "/own")], for: .container("gone"))
+        _ = try await fixture.start().claim([VolumeRequest(name: "", target: "/own")], for: .container("gone"))
         let volumes = try fixture.start()
         await volumes.settle(.task, [:])
         #expect(try await volumes.list().volumes.count == 1)

@@ -13,7 +13,7 @@ import Testing
     @Test func itIsMountedFromTheFirstUseToTheLast() async throws {
         let fixture = try Fixture(in: Lane.folder)
         var volumes = try fixture.start()
-        let wish = VolumeWish(name: "memory", target: "/m", definition: Self.memory)
+        let wish = VolumeRequest(name: "memory", target: "/m", definition: Self.memory)
         for user in [VolumeUser.task("a"), .container("b")] { _ = try await volumes.claim([wish], for: user) }
         #expect(try fixture.mounts("memory") == 0)
         _ = try await volumes.mount(for: "id-of-a")
@@ -37,7 +37,7 @@ import Testing
         let volumes = try fixture.start()
         try fixture.write("precious", to: "\(fixture.folder)/device/file")
         let bind = VolumeDefinition(options: ["type": "none", "o": "bind,ro", "device": "\(fixture.folder)/device"])
-        _ = try await volumes.claim([VolumeWish(name: "bound", target: "/b", definition: bind)], for: .container("c"))
+        _ = try await volumes.claim([VolumeRequest(name: "bound", target: "/b", definition: bind)], for: .container("c"))
         let folder = try #require(try await volumes.mount(for: "id-of-c")["/b"])
         #expect(try File.readText(folder + "/file") == "precious")
         #expect(throws: (any Error).self) { try fixture.write("no", to: folder + "/other") }
@@ -54,14 +54,14 @@ import Testing
         let volumes = try fixture.start()
         let options = ["type": "none", "o": "bind", "device": "/no/such"]
         _ = try await volumes.claim(
-            [VolumeWish(name: "lost", target: "/l", definition: VolumeDefinition(options: options))], for: .task("t"))
+            [VolumeRequest(name: "lost", target: "/l", definition: VolumeDefinition(options: options))], for: .task("t"))
         let failure = await refusal { _ = try await volumes.mount(for: "id-of-t") }
         #expect(
             failure?.message
                 == "cannot mount the volume lost: mount -o bind /no/such: no such file or directory: make it on this node first"
         )
         // The next task may ask for something else: nothing was lost.
-        _ = try await volumes.claim([VolumeWish(name: "lost", target: "/l", definition: Self.memory)], for: .task("t2"))
+        _ = try await volumes.claim([VolumeRequest(name: "lost", target: "/l", definition: Self.memory)], for: .task("t2"))
         #expect(try await volumes.mount(for: "id-of-t2") == ["/l": fixture.data("lost")])
         await volumes.unmount(for: "id-of-t2")
     }
@@ -77,7 +77,7 @@ import Testing
         try maker.run()
         maker.waitUntilExit()
         let disk = VolumeDefinition(options: ["type": "ext4", "o": "loop", "device": image])
-        _ = try await volumes.claim([VolumeWish(name: "disk", target: "/d", definition: disk)], for: .task("t"))
+        _ = try await volumes.claim([VolumeRequest(name: "disk", target: "/d", definition: disk)], for: .task("t"))
         for text in ["", "kept"] {
             let folder = try #require(try await volumes.mount(for: "id-of-t")["/d"])
             #expect(try text.isEmpty || File.readText(folder + "/file") == text)

@@ -9,7 +9,7 @@ import Testing
 /// A plugin is another program: it may be away, hang or answer nonsense.
 @Suite(.enabled(if: Lane.folder != nil), .serialized) struct PluginTests {
     private static let definition = VolumeDefinition(driver: "nas", options: ["size": "1"])
-    private static let wish = VolumeWish(name: "data", target: "/data", definition: definition)
+    private static let wish = VolumeRequest(name: "data", target: "/data", definition: definition)
 
     @Test func itMakesMountsAndRemovesVolumes() async throws {
         let fixture = try Fixture(in: Lane.folder)

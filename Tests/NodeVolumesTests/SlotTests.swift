@@ -11,8 +11,8 @@ import Testing
     private static let slot = VolumeSlot(
         service: ServiceID(value: 7), serviceName: "shop_db", number: 1, target: "/data/")
 
-    private func wish(_ name: String, startsAfterFormer: Bool = true) -> VolumeWish {
-        VolumeWish(
+    private func wish(_ name: String, startsAfterFormer: Bool = true) -> VolumeRequest {
+        VolumeRequest(
             name: name, target: "/data", isAnonymous: true,
             inheritance: VolumeInheritance(slot: Self.slot, startsAfterFormer: startsAfterFormer))
     }
@@ -55,7 +55,7 @@ import Testing
         let fixture = try Fixture()
         let volumes = try fixture.start()
         let user = VolumeUser.task("shop_db.1.a")
-        _ = try await volumes.claim(["rows", "logs"].map { VolumeWish(name: $0, target: "/\($0)") }, for: user)
+        _ = try await volumes.claim(["rows", "logs"].map { VolumeRequest(name: $0, target: "/\($0)") }, for: user)
         volumes.note(ownData: ["rows"], among: ["rows", "logs"], of: Self.slot.service)
         _ = try await volumes.mount(for: user.id)
         func owners() -> [ServiceID?] { volumes.reported.map(\.service) }
@@ -107,7 +107,7 @@ import Testing
         let fixture = try Fixture()
         let volumes = try fixture.start()
         let user = VolumeUser.task("shop_db.1.a")
-        _ = try await volumes.claim([VolumeWish(name: "rows", target: "/rows")], for: user)
+        _ = try await volumes.claim([VolumeRequest(name: "rows", target: "/rows")], for: user)
         _ = try await volumes.mount(for: user.id)
         await volumes.unmount(for: user.id)
         #expect(volumes.holders(of: "rows") == 1 && volumes.users(of: "rows").isEmpty)
@@ -153,7 +153,7 @@ import Testing
         await volumes.unmount(for: id("b"))
         try await volumes.release(id("b"), isSlotGone: true)
         age(8)
-        _ = try await volumes.claim([VolumeWish(name: "x", target: "/x")], for: .task("other.1.x"))
+        _ = try await volumes.claim([VolumeRequest(name: "x", target: "/x")], for: .task("other.1.x"))
         try await volumes.release(VolumeUser.task("other.1.x").id)
         #expect(!File.exists(fixture.data("of-a")))
         // One that holds nothing goes at once.
@@ -166,7 +166,7 @@ import Testing
     @Test func aSlotGetsTheVolumeOfAnEarlierVersionsTask() async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
-        _ = try await volumes.claim([VolumeWish(name: "of-a", target: "/data", isAnonymous: true)], for: .task("a"))
+        _ = try await volumes.claim([VolumeRequest(name: "of-a", target: "/data", isAnonymous: true)], for: .task("a"))
         for name in ["of-a", "none"] { try await volumes.assign(name, to: Self.slot) }
         try fixture.write("row", to: fixture.data("of-a") + "/file")
         volumes = try fixture.start()

@@ -186,10 +186,10 @@ import Testing
         let current = UInt64.random(in: 1...40, using: &random)
         let busiest = Int64.random(in: 1...2_000_000_000, using: &random)
         var used = (0..<current).map { _ in
-            AutoscaleWish.Use(nanoCPUs: .random(in: 0...busiest, using: &random), memoryBytes: 0)
+            AutoscaleRecommendation.Use(nanoCPUs: .random(in: 0...busiest, using: &random), memoryBytes: 0)
         }
         let sum = used.reduce(0.0) { $0 + Double($1.nanoCPUs) }
-        let wish = try #require(AutoscaleWish(rule, current: current, used: used))
+        let wish = try #require(AutoscaleRecommendation(rule, current: current, used: used))
         if wish.replicas == current {
             // Within the tolerance, or the whole number above.
             #expect(sum <= target * Double(current) * 1.1001)
@@ -201,11 +201,11 @@ import Testing
         // More work never asks for fewer tasks.
         let index = Int.random(in: 0..<used.count, using: &random)
         used[index].nanoCPUs += .random(in: 0...1_000_000_000, using: &random)
-        let more = try #require(AutoscaleWish(rule, current: current, used: used))
+        let more = try #require(AutoscaleRecommendation(rule, current: current, used: used))
         #expect(more.replicas >= min(wish.replicas, current))
         // Tasks of which nothing is known call for no company, and are not taken for idle.
         let some = Array(used.prefix(Int.random(in: 1...used.count, using: &random)))
-        let partly = try #require(AutoscaleWish(rule, current: current, used: some))
+        let partly = try #require(AutoscaleRecommendation(rule, current: current, used: some))
         let known = some.reduce(0.0) { $0 + Double($1.nanoCPUs) } / target
         #expect(partly.replicas <= max(current, UInt64(known.rounded(.up))))
         #expect(partly.replicas >= min(current, UInt64(used.count - some.count)))
@@ -213,10 +213,10 @@ import Testing
 
     @Test func ofTwoTargetsTheOneThatAsksForMoreCounts() throws {
         let rule = try Self.rule(memory: "100M")
-        let used = [AutoscaleWish.Use(nanoCPUs: 100_000_000, memoryBytes: 300 << 20)]
-        let wish = try #require(AutoscaleWish(rule, current: 1, used: used))
+        let used = [AutoscaleRecommendation.Use(nanoCPUs: 100_000_000, memoryBytes: 300 << 20)]
+        let wish = try #require(AutoscaleRecommendation(rule, current: 1, used: used))
         #expect(wish.replicas == 3 && wish.reason == "its tasks use 300 MiB each, the target is 100 MiB")
-        #expect(AutoscaleWish(rule, current: 1, used: []) == nil)
+        #expect(AutoscaleRecommendation(rule, current: 1, used: []) == nil)
     }
 
     @Test(arguments: 0..<100 as Range<UInt64>) func stepsEndWhereTheyLead(seed: UInt64) {
@@ -225,7 +225,7 @@ import Testing
         var count = UInt64.random(in: 1...20_000, using: &random)
         var steps = 0
         while count != wanted, steps < 30 {
-            let next = AutoscaleWish.step(from: count, toward: wanted)
+            let next = AutoscaleRecommendation.step(from: count, toward: wanted)
             #expect(next > count ? next <= max(2 * count, count + 4) : next * 2 >= count)
             #expect(next > count ? next <= wanted : next >= wanted)
             if count == 1, wanted == 0 { break }

@@ -75,7 +75,7 @@ import Testing
             for transaction in output.transactions { try world.apply(transaction.changes) }
             return output.wakeAt
         }
-        #expect(try look(nil) == world.now + OrchestrationLimits.handoverPatience)
+        #expect(try look(nil) == world.now + OrchestrationLimits.drainHandoverTimeout)
         let new = try #require(world.active(web).first { $0.id != old.id })
         _ = try look([])
         let status = TaskStatus(state: .running, timestamp: world.now, isServing: true)
@@ -90,9 +90,9 @@ import Testing
         try settle(&drained)
         let error = try #require(drained.active(web).first { $0.id != old.id }).status.error
         #expect(error.hasPrefix("no suitable node (") && error.contains("insufficient resources on 1 node"))
-        let end = (drained.now + OrchestrationLimits.handoverPatience).clockTime(seenAt: drained.now)
+        let end = (drained.now + OrchestrationLimits.drainHandoverTimeout).clockTime(seenAt: drained.now)
         #expect(error.hasSuffix("; the one before it, whose node is drained, runs on until \(end) at the latest"))
-        drained.wait(OrchestrationLimits.handoverPatience - .seconds(1))
+        drained.wait(OrchestrationLimits.drainHandoverTimeout - .seconds(1))
         try settle(&drained)
         #expect(try drained.stored(old).isActive)
         drained.wait(.seconds(1))

@@ -128,13 +128,13 @@ extension AESEngine {
 
     @Test func theFastestIsTakenAndOneThatErrsNever() throws {
         guard let sodium = AESEngine.sodium else { return }
-        func figure(_ name: StaticString, _ time: Duration) -> EngineTrial.Figure {
+        func figure(_ name: StaticString, _ time: Duration) -> AESEngineBenchmark.Figure {
             let engine = AESEngine(
                 name: name, prepare: sodium.prepare, erase: sodium.erase, seal: sodium.seal, open: sodium.open)
-            return EngineTrial.Figure(engine: engine, time: time)
+            return AESEngineBenchmark.Figure(engine: engine, time: time)
         }
-        func choice(_ figures: [EngineTrial.Figure]) -> String? {
-            EngineTrial.fastest(of: figures).map { "\($0.name)" }
+        func choice(_ figures: [AESEngineBenchmark.Figure]) -> String? {
+            AESEngineBenchmark.fastest(of: figures).map { "\($0.name)" }
         }
         let figures = [figure("a", .microseconds(7)), figure("b", .microseconds(5)), figure("c", .microseconds(5))]
         #expect(choice(figures) == "b")
@@ -143,7 +143,7 @@ extension AESEngine {
         let lazy = AESEngine(
             name: "changes nothing", prepare: sodium.prepare, erase: sodium.erase,
             seal: { _, _, _, _, _, _, _ in true }, open: { _, _, _, _, _, _, _ in true })
-        let tried = EngineTrial.figures(of: [lazy, sodium])
+        let tried = AESEngineBenchmark.figures(of: [lazy, sodium])
         #expect(tried.map { "\($0.engine.name)" } == ["libsodium"])
     }
 }

@@ -66,9 +66,9 @@ import Testing
         old.TaskTemplate = try created("--privileged", "--memory-swappiness", "7")
         old.TaskTemplate?.ContainerSpec?.PreStop = [Docker.Hook(Command: ["a"])]
         new.TaskTemplate = try created()
-        let sent = new.givingUpHost(of: old).TaskTemplate?.ContainerSpec
+        let sent = new.clearingOmittedHostSettings(of: old).TaskTemplate?.ContainerSpec
         #expect(sent?.HostConfig == Docker.HostConfig() && sent?.PreStop == [] && sent?.PostStart == nil)
-        #expect(new.givingUpHost(of: old).TaskTemplate?.Resources?.MemorySwappiness == -1)
-        #expect(new.givingUpHost(of: new) == new)
+        #expect(new.clearingOmittedHostSettings(of: old).TaskTemplate?.Resources?.MemorySwappiness == -1)
+        #expect(new.clearingOmittedHostSettings(of: new) == new)
     }
 }

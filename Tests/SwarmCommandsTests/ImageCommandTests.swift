@@ -99,7 +99,7 @@ struct ImageCommandTests {
             #expect(image.names == ["web:1"])
             #expect(image.layers.map(\.command) == ["ADD a", "COPY b"])
             #expect(image.layers.map(\.sizeBytes) == [600, 600])
-            #expect(ImageFigures(image).waste.map(\.path) == ["/etc/hosts"])
+            #expect(ImageEfficiency(image).waste.map(\.path) == ["/etc/hosts"])
         }
         #expect(throws: CommandFailure.self) { try read(archive, "other") }
         #expect(throws: CommandFailure.self) { try read(Array(archive.prefix(700))) }

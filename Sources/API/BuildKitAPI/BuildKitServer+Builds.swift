@@ -9,7 +9,7 @@ import SwiftProtobuf
 import Synchronization
 
 extension BuildKitServer {
-    func build(_ notes: CallNotes) throws(Failure) -> ClientBuild {
+    func build(_ notes: BuildKitCallMetadata) throws(Failure) -> ClientBuild {
         guard let reference = notes.build else {
             throw Failure(.invalidArgument, "the call does not say which build it belongs to")
         }
@@ -33,7 +33,7 @@ extension BuildKitServer {
         try DockerfileRequest.check(frontend, attributes)
         try build.checkIsOpen()
         let request = try await build.request.value(
-            within: BuildKitLimits.partnerWait, orSay: "the client has not said what is to become of the build")
+            within: BuildKitLimits.relatedCallTimeout, orSay: "the client has not said what is to become of the build")
         return (try DockerfileRequest(attributes, cache: request.cache), request)
     }
 
@@ -127,7 +127,7 @@ extension BuildKitServer {
     func tell(of request: BuildKitStatusRequest, to writer: RPCWriter<BuildKitStatusResponse>) async throws {
         let build = try build(request.ref)
         _ = try await build.request.value(
-            within: BuildKitLimits.partnerWait, orSay: "there is no build \(request.ref)")
+            within: BuildKitLimits.relatedCallTimeout, orSay: "there is no build \(request.ref)")
         while let messages = await build.nextMessages() { try await writer.write(contentsOf: messages) }
     }
 

@@ -14,7 +14,7 @@ public final class BuildKitServer: BuildKitPort {
     let images: any ImagePort
     let networks: any NetworkPort
     let push: Push
-    let passing: PassingImages
+    let passing: TemporaryImages
     /// The directory for the server's sockets, accessible only to root.
     private let folder: String
     private let sessions = Mutex<[String: Announcement<ClientSession>]>([:])
@@ -35,7 +35,7 @@ public final class BuildKitServer: BuildKitPort {
         self.networks = networks
         self.folder = folder
         self.push = push
-        passing = PassingImages {
+        passing = TemporaryImages {
             Set(try await images.list().map(\.id))
         } remove: { id in
             guard let image = try? await images.inspect(id), image.tags.isEmpty, image.digests.isEmpty else { return }
@@ -111,7 +111,7 @@ public final class BuildKitServer: BuildKitPort {
         let session = announced(id)
         do {
             return try await session.value(
-                within: BuildKitLimits.partnerWait, orSay: "the client has not opened the session \(id)")
+                within: BuildKitLimits.relatedCallTimeout, orSay: "the client has not opened the session \(id)")
         } catch {
             sessions.withLock { sessions in
                 if sessions[id] === session, !session.isKnown, !session.isAwaited { sessions[id] = nil }

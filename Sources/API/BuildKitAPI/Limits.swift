@@ -2,7 +2,7 @@
 enum BuildKitLimits {
     /// Timeout for the other calls and connections that a client opens concurrently for a build. Also how long late
     /// calls are answered after the build's end.
-    static let partnerWait = Duration.seconds(20)
+    static let relatedCallTimeout = Duration.seconds(20)
     /// Files up to this size are prefetched and buffered until it is their turn.
     static let smallFileBytes: Int64 = 1 << 20
     /// Limits for prefetched files that are not written yet.

@@ -8,7 +8,7 @@ public enum EngineLimits {
     static let metricsConnections = 64
     /// Idle timeout of a metrics connection. Prometheus reuses its connection between scrapes, and reconnects if it was
     /// closed.
-    static let metricsRest = Duration.seconds(30)
+    static let metricsIdleTimeout = Duration.seconds(30)
     /// Retry interval for binding the metrics address, while its port is in use or the machine does not have the
     /// address yet.
     public static let metricsRetryPause = Duration.seconds(10)
@@ -16,7 +16,7 @@ public enum EngineLimits {
     public static let infoWait = Duration.seconds(3)
     /// Timeout for a demoted manager to leave Raft before its node is removed.
     static let demotionWait = Duration.seconds(10)
-    static let demotionLook = Duration.milliseconds(100)
+    static let demotionPollInterval = Duration.milliseconds(100)
     /// Maximum size of a JSON request body.
     public static let jsonBodyBytes = 4 << 20
     /// Maximum body size for requests answered on an event loop: 64 KiB of JSON take less than a millisecond.
@@ -30,7 +30,7 @@ public enum EngineLimits {
     /// Maximum concurrent blob uploads to the cluster's registry. Each keeps a file open.
     static let registryUploads = 256
     /// Idle timeout of an upload.
-    static let registryUploadRest = Duration.seconds(900)
+    static let registryUploadIdleTimeout = Duration.seconds(900)
     /// The manifest size that the distribution spec asks registries to support.
     static let manifestBytes = 4 << 20
     /// Maximum tags in one manifest push; the number that the distribution spec asks registries to support.
@@ -55,14 +55,14 @@ public enum EngineLimits {
     /// Maximum buffered output of a build's commands that the client has not read yet. Further lines are skipped.
     static let buildOutputBytes = 32 << 20
     /// Interval of the keepalive lines by which a build detects that its client has disconnected.
-    static let buildPulse = Duration.seconds(2)
+    static let buildKeepAliveInterval = Duration.seconds(2)
     public static let containerNameBytes = 253
     /// Write batch size for a log that is not followed.
     static let logWriteBytes = 32 << 10
     /// Sampling interval for container stats, as clients expect it.
     static let statsPause = Duration.seconds(1)
     /// How long the containers' stats files stay open after a metrics scrape.
-    static let meterRest = Duration.seconds(150)
+    static let meterIdleTimeout = Duration.seconds(150)
     /// How long to wait for EOF after an exec exits, because its children may keep the output open. Docker waits as
     /// long.
     static let execEndWait = Duration.seconds(2)
@@ -72,18 +72,18 @@ public enum EngineLimits {
     /// Maximum unread output that a program can leave behind when it exits: the default pipe size on Linux.
     static let execLeftBytes = 64 << 10
     /// First and maximum polling interval for whether a client has read the response head of its stream.
-    static let firstHeadLook = Duration.microseconds(50)
-    static let lastHeadLook = Duration.milliseconds(5)
+    static let firstHeadPollInterval = Duration.microseconds(50)
+    static let maxHeadPollInterval = Duration.milliseconds(5)
     /// Timeout for a client to close its side after all output was sent. Closing earlier would let late input cut off
     /// the last output.
     static let lastInputWait = Duration.seconds(10)
     /// Polling interval for whether attached clients have read all output of an exited container.
-    static let outputLook = Duration.milliseconds(20)
+    static let outputPollInterval = Duration.milliseconds(20)
     /// Polls for a client that reads nothing: two seconds, as Docker waits for a container's streams. Counted in polls,
     /// not in time, because on a busy machine the client is delayed too.
-    static let idleOutputLooks = 100
+    static let idleOutputPolls = 100
     /// Polls for a client that reads slowly: half a minute.
-    static let outputLooks = 1_500
+    static let maxOutputPolls = 1_500
     /// Time for clients to display the last output they have read.
     static let lastOutputWait = Duration.milliseconds(100)
     /// Number of past events retained, as in Docker.

@@ -49,7 +49,7 @@ public struct ComposeLoader: Sendable {
     ///
     /// - Throws: ``ComposeError`` for the first error, with its position.
     public func load(_ files: [ComposeFile]) throws(ComposeError) -> StackPlan {
-        let loader = knowingName(in: files)
+        let loader = withProjectName(in: files)
         let project = try loader.project(files)
         var reader = StackReader(
             loader: loader, project: project, stack: try stackName(project.root), isPartial: false)
@@ -61,7 +61,7 @@ public struct ComposeLoader: Sendable {
     ///
     /// - Throws: ``ComposeError`` for the first error that no other file could fix, with its position.
     public func merge(_ files: [ComposeFile]) throws(ComposeError) -> MergedFiles {
-        let loader = knowingName(in: files)
+        let loader = withProjectName(in: files)
         let project = try loader.project(files)
         var reader = StackReader(
             loader: loader, project: project, stack: (try? stackName(project.root)) ?? "stack", isPartial: true)
@@ -75,7 +75,7 @@ public struct ComposeLoader: Sendable {
     }
 
     /// Returns a loader with COMPOSE_PROJECT_NAME set to the stack name, as the specification requires.
-    private func knowingName(in files: [ComposeFile]) -> ComposeLoader {
+    private func withProjectName(in files: [ComposeFile]) -> ComposeLoader {
         let given = stack ?? files.reversed().lazy.compactMap { YAMLReader.name(of: $0, variables: environment) }.first
         var loader = self
         if let given { loader.environment["COMPOSE_PROJECT_NAME"] = given }

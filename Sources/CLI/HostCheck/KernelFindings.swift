@@ -64,7 +64,7 @@ extension HostReadings {
                     "Give a virtual machine a virtio-rng device, or install haveged.")
             ]
         }
-        guard kernel < CheckLimits.randomnessOfToday, entropyBits < CheckLimits.entropyBits else { return [] }
+        guard kernel < CheckLimits.modernRandomKernel, entropyBits < CheckLimits.entropyBits else { return [] }
         return [
             Finding(
                 .randomness, .warning, "the kernel has gathered only \(entropyBits) bits for random numbers",

@@ -6,14 +6,14 @@ enum CheckLimits {
     /// Creating containers needs mount_setattr(2).
     static let kernel = KernelVersion(5, 12)
     /// From this version on, the kernel's random numbers do not depend on an entropy estimate.
-    static let randomnessOfToday = KernelVersion(5, 18)
+    static let modernRandomKernel = KernelVersion(5, 18)
     static let entropyBits = 256
     /// Seconds before the root certificate expires at which to warn; the same as in swarmd (`IdentityLimits`).
     static let rootNotice: Int64 = 90 * 86_400
     /// Pulls stop when only this much disk space is free, or a twentieth of a small disk.
     static let reservedBytes: UInt64 = 256 << 20
     /// Recommended free space for image pulls and container writes.
-    static let roomyBytes: UInt64 = 4 << 30
+    static let recommendedFreeBytes: UInt64 = 4 << 30
     static let freeFilesPercent: UInt64 = 5
     /// Shared by all containers that run as root.
     static let watchInstances: Int64 = 1024

@@ -52,7 +52,7 @@ extension HostReadings {
             ]
         }
         if let address = membership?.address {
-            let isThere = address.isOfThisMachineAlone || interfaces.contains { $0.addresses.contains(address) }
+            let isThere = address.isLoopbackAddress || interfaces.contains { $0.addresses.contains(address) }
             return isThere
                 ? []
                 : [
@@ -204,7 +204,7 @@ struct FirewallChain: Hashable {
 }
 
 extension IPAddress {
-    fileprivate var isOfThisMachineAlone: Bool {
+    fileprivate var isLoopbackAddress: Bool {
         switch self {
         case .v4(let address): address.value >> 24 == 127
         case .v6(let address): address == IPv6Address(high: 0, low: 1)

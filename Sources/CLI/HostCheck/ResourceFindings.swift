@@ -92,7 +92,7 @@ extension HostReadings {
             add(
                 .problem, "\(disk.path) has only \(disk.freeBytes >> 20) MiB left: images cannot be pulled any more",
                 free)
-        } else if disk.freeBytes < CheckLimits.roomyBytes {
+        } else if disk.freeBytes < CheckLimits.recommendedFreeBytes {
             add(.warning, "\(disk.path) has only \(disk.freeBytes >> 20) MiB left for images, volumes and logs", free)
         }
         if disk.totalFiles > 0, disk.freeFiles < disk.totalFiles / 100 * CheckLimits.freeFilesPercent {

@@ -38,7 +38,7 @@ struct LabCheck {
         func isBusy(since earlier: Usage, nanoseconds: UInt64) -> Bool {
             let (ran, waited) = (running &- earlier.running, waiting &- earlier.waiting)
             return ran * 100 >= nanoseconds * LabLimits.busyPercent
-                || (ran + waited) * 100 >= nanoseconds * LabLimits.sleeplessPercent
+                || (ran + waited) * 100 >= nanoseconds * LabLimits.runnablePercent
         }
     }
 
@@ -104,7 +104,7 @@ struct LabCheck {
 }
 
 /// Reaps the lab's daemons, which are children of its first process, and records crashes.
-struct DaemonEnds {
+struct DaemonReaper {
     let folder: LabFolder
     let nodes: [String]
 
@@ -130,7 +130,7 @@ struct DaemonEnds {
                 || group.contains("\(folder.cgroupParent)/\(node)/")
         }
         // An error exit is left to the test, which notices the missing node and may expect it.
-        guard case .killed(let signal) = end, !DaemonEnds.meant.contains(signal) else { return }
+        guard case .killed(let signal) = end, !DaemonReaper.meant.contains(signal) else { return }
         record("\(program) of \(node ?? "no node") crashed: \(String(cString: strsignal(signal))) (signal \(signal))")
     }
 

@@ -17,7 +17,7 @@ struct LabSupervisor {
         try makeSwitch()
         for host in ["outside", "registry"] + settings.nodes { try makeHost(host) }
         try LabFolder.write("ready\n", to: folder.readyMark)
-        let ends = DaemonEnds(folder: folder, nodes: settings.nodes)
+        let ends = DaemonReaper(folder: folder, nodes: settings.nodes)
         while true { ends.reap() }
     }
 

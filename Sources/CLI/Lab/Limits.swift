@@ -11,5 +11,5 @@ enum LabLimits {
     /// Share of a period on a CPU from which a thread counts as busy.
     static let busyPercent: UInt64 = 20
     /// Share of a period on a CPU or waiting for one from which a thread counts as busy.
-    static let sleeplessPercent: UInt64 = 90
+    static let runnablePercent: UInt64 = 90
 }

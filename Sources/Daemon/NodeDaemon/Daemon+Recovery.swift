@@ -22,7 +22,7 @@ private struct Survivor {
 extension Daemon {
     /// After this long without a leader, the managers are not merely holding an election.
     private static let leaderless = Duration.seconds(3)
-    private static let leaderLook = Duration.milliseconds(50)
+    private static let leaderPollInterval = Duration.milliseconds(50)
 
     /// - Throws: ``Failure`` `failedPrecondition` while the managers have a leader.
     func planRecovery(_ request: RecoveryRequest) async throws -> RecoveryPlan {
@@ -37,7 +37,7 @@ extension Daemon {
                     "the managers have a leader, so there is nothing to recover: remove lost managers with `swarmctl node demote` and "
                         + "`swarmctl node rm`")
             }
-            try await Task.sleep(for: Daemon.leaderLook)
+            try await Task.sleep(for: Daemon.leaderPollInterval)
         } while Clock.now < deadline
         let survivor = try survivor(request)
         return plan(survivor, try await manager.wholeState())

@@ -6,14 +6,14 @@ import Primitives
 /// Handles an address change while the daemon runs, such as a new DHCP lease or another network.
 extension Daemon {
     /// Polling interval for the machine's addresses. A node is marked down only after three missed heartbeats.
-    private static let addressLook = Duration.seconds(1)
+    private static let addressPollInterval = Duration.seconds(1)
 
     /// Runs until cancelled.
     func followAddress() async {
         var seen: String?
         var lastComplaint: String?
         while !Task.isCancelled {
-            try? await Task.sleep(for: Daemon.addressLook)
+            try? await Task.sleep(for: Daemon.addressPollInterval)
             guard let membership = knownMembership else { continue }
             let interfaces = Interfaces.all()
             let isThere = interfaces.contains { $0.address.description == membership.host }

@@ -40,9 +40,9 @@ public actor Daemon {
     private let nodeEnd: (stream: AsyncStream<Failure>, source: AsyncStream<Failure>.Continuation)
 
     /// Polling interval while waiting for an address change to finish.
-    private static let moveLook = Duration.milliseconds(50)
+    private static let movePollInterval = Duration.milliseconds(50)
     /// Delay between a node failure and the daemon's exit, so that requests in flight can return the error.
-    private static let lastAnswers = Duration.seconds(1)
+    private static let exitDelay = Duration.seconds(1)
 
     /// - Throws: ``Failure`` if the state directory is unusable or in use by another daemon.
     public init(settings: DaemonSettings, log: Logger) throws {
@@ -109,7 +109,7 @@ public actor Daemon {
                 }
                 group.addTask { [nodeEnd] in
                     for await failure in nodeEnd.stream {
-                        try await Task.sleep(for: Daemon.lastAnswers)
+                        try await Task.sleep(for: Daemon.exitDelay)
                         throw failure
                     }
                 }
@@ -250,7 +250,7 @@ public actor Daemon {
     ) async throws -> Value {
         // No user asked for an address change, so wait for it instead of rejecting the request. If it fails, the daemon
         // exits.
-        while isChanging, isMoving { try await Task.sleep(for: Daemon.moveLook) }
+        while isChanging, isMoving { try await Task.sleep(for: Daemon.movePollInterval) }
         guard !isChanging else {
             throw Failure(
                 .unavailable, "this node is already joining, leaving or changing its swarm: try again in a moment")

@@ -176,7 +176,7 @@ final class NodeRuntime: Sendable {
             listener: listener.release(), credentials: credentials,
             acceptsJoiners: { [slot] in slot.manager != nil }, standing: { [slot] in slot.standing(of: $0) },
             root: { [slot] in slot.root(for: $0) },
-            onRefusal: { [log, complaints = ComplaintFilter()] refusal in
+            onRefusal: { [log, complaints = RepeatedLogFilter()] refusal in
                 if complaints.isNews(refusal, at: Clock.now) { log.warning("a connection is refused: \(refusal)") }
             },
             services: worker.services(tasks) + [tasks.imageService] + slot.services, links: slot.links,

@@ -47,7 +47,7 @@ final class Build: Sendable {
     /// Keyed by layer directories, topmost first.
     let opened = Shared<[String], OpenFiles>()
     /// Removes the containers of steps whose layers have been stored.
-    let leftovers = Afterwork()
+    let leftovers = BackgroundWork()
 
     init(_ prepared: PreparedBuild, _ runner: any CommandRunner, _ progress: StepProgress, _ remote: RemoteCache) {
         builder = prepared.builder
@@ -119,7 +119,7 @@ final class Build: Sendable {
     private func reading(_ number: Int) -> @Sendable () async throws -> StageOutline {
         { [self] in
             try await noting {
-                var reading = StageReading(self, plan.stages[number])
+                var reading = StageOutlineReader(self, plan.stages[number])
                 return try await reading.read()
             }
         }

@@ -12,14 +12,14 @@ actor BuildCache {
     private let pool: BlockingPool
     private let log: Logger
     private var index: CacheIndex
-    private let afterwork: Afterwork
+    private let afterwork: BackgroundWork
     /// A save is queued, and will include all changes made until it runs.
     private var isSavePending = false
     /// Counts the calls of `keepLayers()`, to detect concurrent ones.
     private var changes = 0
 
     static func open(
-        path: String, images: LocalImages, pool: BlockingPool, afterwork: Afterwork, log: Logger
+        path: String, images: LocalImages, pool: BlockingPool, afterwork: BackgroundWork, log: Logger
     ) async throws -> BuildCache {
         let bytes = try await pool.run { try? File.read(path, maximumBytes: Limits.cacheFileBytes) }
         var index = CacheIndex()
@@ -32,7 +32,7 @@ actor BuildCache {
         }
         let known = index
         // Block removals between checking that the layers exist and pinning them.
-        index = try await images.undisturbed {
+        index = try await images.withoutGarbageCollection {
             var index = known
             index.keepOnly(try await images.present(among: Array(index.layers)))
             await images.keep(index.layers)
@@ -42,7 +42,7 @@ actor BuildCache {
     }
 
     private init(
-        _ path: String, _ index: CacheIndex, _ images: LocalImages, _ pool: BlockingPool, _ afterwork: Afterwork,
+        _ path: String, _ index: CacheIndex, _ images: LocalImages, _ pool: BlockingPool, _ afterwork: BackgroundWork,
         _ log: Logger
     ) {
         self.path = path

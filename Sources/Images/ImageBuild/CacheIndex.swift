@@ -119,8 +119,8 @@ struct CacheIndex: Sendable {
             others.removeAll { $0 == other }
             others.append(other)
         }
-        for forgotten in others.dropLast(Limits.keysOfRecord) where links[forgotten] == key { links[forgotten] = nil }
-        others = others.suffix(Limits.keysOfRecord)
+        for forgotten in others.dropLast(Limits.aliasesPerRecord) where links[forgotten] == key { links[forgotten] = nil }
+        others = others.suffix(Limits.aliasesPerRecord)
         records[key]?.others = others.isEmpty ? nil : others
     }
 

@@ -39,9 +39,9 @@ actor CacheMounts {
         let base = ContentDigest(hashing: Array(mount.id.utf8)).hex
         var name = base
         switch mount.sharing {
-        case .shared: while locked.contains(name) { try await Task.sleep(for: Limits.lockLook) }
+        case .shared: while locked.contains(name) { try await Task.sleep(for: Limits.lockPollInterval) }
         case .locked:
-            while users[name] != nil { try await Task.sleep(for: Limits.lockLook) }
+            while users[name] != nil { try await Task.sleep(for: Limits.lockPollInterval) }
             locked.insert(name)
         case .private:
             let free = (0..<Limits.privateCaches).lazy.map { $0 == 0 ? base : "\(base)-\($0)" }.first {

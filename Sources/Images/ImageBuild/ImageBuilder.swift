@@ -16,10 +16,10 @@ public final class ImageBuilder: Sendable {
     let files: ContainerFiles
     let cache: BuildCache
     let mounts: CacheMounts
-    let turns = CommandTurns(Limits.commandsAtOnce)
-    let afterwork: Afterwork
+    let turns = CommandSemaphore(Limits.commandsAtOnce)
+    let afterwork: BackgroundWork
     let log: Logger
-    private let places: BuildPlaces
+    private let places: BuildDirectories
 
     /// Removes the leftovers of interrupted builds, and keeps the cache.
     public static func open(
@@ -27,11 +27,11 @@ public final class ImageBuilder: Sendable {
     ) async throws -> ImageBuilder {
         let pool = try attempt("start threads") { () throws(Errno) in try BlockingPool(threads: Limits.blockingThreads)
         }
-        let afterwork = Afterwork()
+        let afterwork = BackgroundWork()
         let places = try await pool.run {
             try attempt("make \(folder)") { () throws(Errno) in
                 try File.createFolders(folder + "/mounts", mode: 0o700)
-                return try BuildPlaces(below: folder, afterwork)
+                return try BuildDirectories(below: folder, afterwork)
             }
         }
         let cache = try await BuildCache.open(
@@ -42,7 +42,7 @@ public final class ImageBuilder: Sendable {
 
     private init(
         _ images: LocalImages, _ files: ContainerFiles, _ cache: BuildCache, _ mounts: CacheMounts,
-        _ places: BuildPlaces, _ afterwork: Afterwork, _ log: Logger
+        _ places: BuildDirectories, _ afterwork: BackgroundWork, _ log: Logger
     ) {
         self.images = images
         self.files = files
@@ -156,13 +156,13 @@ public final class BuildSource: Sendable {
 }
 
 /// A semaphore that limits concurrent commands. Waiting ends when the task is cancelled.
-actor CommandTurns {
+actor CommandSemaphore {
     private var free: Int
 
     init(_ count: Int) { free = count }
 
     func begin() async throws {
-        while free == 0 { try await Task.sleep(for: Limits.lockLook) }
+        while free == 0 { try await Task.sleep(for: Limits.lockPollInterval) }
         free -= 1
     }
 

@@ -28,7 +28,7 @@ extension ImageConfig {
             workingDirectory: workingDirectory, user: user, shell: shell)
         var config = self
         for instruction in file.instructions.dropFirst() {
-            guard instruction.isOfImagesAlone else {
+            guard instruction.needsNoBuild else {
                 throw DockerfileError(
                     "it is not one of CMD, ENTRYPOINT, ENV, EXPOSE, HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME, WORKDIR",
                     at: instruction.place)
@@ -41,7 +41,7 @@ extension ImageConfig {
 
 extension Instruction {
     /// Whether Docker allows the instruction outside a build.
-    fileprivate var isOfImagesAlone: Bool {
+    fileprivate var needsNoBuild: Bool {
         switch action {
         case .command, .entrypoint, .environment, .expose, .healthcheck, .labels, .onBuild, .stopSignal, .user,
             .volumes,

@@ -3,7 +3,7 @@ enum Limits {
     /// Maximum cached steps; the least recently used are evicted.
     static let cacheRecords = 10_000
     /// Maximum alias keys per cache record.
-    static let keysOfRecord = 16
+    static let aliasesPerRecord = 16
     /// Maximum steps in a cache exported to a registry, which also bounds the layers in its manifest.
     static let exportedSteps = 400
     /// Concurrent layer downloads per build.
@@ -29,7 +29,7 @@ enum Limits {
     /// Threads for blocking disk I/O.
     static let blockingThreads = 2
     /// Polling interval while waiting for a locked cache mount.
-    static let lockLook = Duration.milliseconds(100)
+    static let lockPollInterval = Duration.milliseconds(100)
     /// Maximum directories per `--mount=type=cache,sharing=private`.
     static let privateCaches = 64
 }

@@ -30,7 +30,7 @@ public struct PreparedBuild: Sendable {
             builder.afterwork.add { [cache = builder.cache] in await cache.trim() }
         }
         // Block removals, because the layers of the steps belong to no image yet.
-        return try await builder.images.undisturbed {
+        return try await builder.images.withoutGarbageCollection {
             let remote = try await RemoteCache.open(request, builder.images, progress)
             do {
                 return try await Build(self, runner, progress, remote).run()

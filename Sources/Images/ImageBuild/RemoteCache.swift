@@ -122,7 +122,7 @@ extension RemoteCache {
     }
 
     private func read(
-        _ place: CachePlace, _ request: BuildRequest, _ images: LocalImages, _ progress: StepProgress
+        _ place: CacheLocation, _ request: BuildRequest, _ images: LocalImages, _ progress: StepProgress
     ) async {
         guard let name = place.reference else { return }
         let step = progress.begin("importing cache from \(name)")
@@ -197,7 +197,7 @@ extension ImageConfig {
 // MARK: --cache-to
 
 extension Build {
-    func export(_ result: StageResult, to target: CachePlace) async throws {
+    func export(_ result: StageResult, to target: CacheLocation) async throws {
         // An inline cache needs no export: the image history always records the steps.
         guard let name = target.reference else { return }
         let step = progress.begin("exporting cache to \(name)")

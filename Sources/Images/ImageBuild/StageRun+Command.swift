@@ -66,7 +66,7 @@ extension StageRun {
         defer { build.leftovers.add(ended.discard) }
         guard ended.exitCode == 0 else { throw failure(ended, run, step, number) }
         let places = command.mounts.map(\.target) + command.files.map(\.target)
-        try await builder.files.removeMountPlaces(places, of: ended.tree)
+        try await builder.files.removeMountPoints(places, of: ended.tree)
         let layer = try await builder.images.addLayer(try await builder.files.layer(of: ended.tree))
         return try await keep(layer, for: keys, step)
     }

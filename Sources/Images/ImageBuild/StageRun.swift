@@ -116,7 +116,7 @@ struct StageRun {
             build.begin(outline.takes)
             begin(try await build.stage(number))
         }
-        let found = try await consistentBeginning()
+        let found = try await consistentCachedPrefix()
         tellCached(outline.parts.prefix(found.count))
         for outcome in found { add(outcome) }
         build.begin(Set(outline.parts.dropFirst(found.count).flatMap(\.stages)))
@@ -131,7 +131,7 @@ struct StageRun {
 
     /// The cached leading steps, excluding hits that bypassed a stage which a later step needs to build. Both steps
     /// must see the same files of that stage.
-    private func consistentBeginning() async throws -> [Outcome?] {
+    private func consistentCachedPrefix() async throws -> [Outcome?] {
         var made: Set<Int> = []
         while true {
             let found = try await beginning(without: made)

@@ -10,9 +10,9 @@ import Synchronization
 final class Workspace: Sendable {
     let path: String
     private let count = Atomic<Int>(0)
-    private let places: BuildPlaces
+    private let places: BuildDirectories
 
-    init(in places: BuildPlaces) async throws {
+    init(in places: BuildDirectories) async throws {
         self.places = places
         path = "\(places.builds)/\(String(UInt64.random(in: 0 ... .max), radix: 36))"
         try await OwnThread.run("build") { [path] in
@@ -67,13 +67,13 @@ final class Workspace: Sendable {
 
 /// The directories of builds. Removed ones are moved aside and deleted in the background, because deleting a large
 /// context is slow.
-struct BuildPlaces: Sendable {
+struct BuildDirectories: Sendable {
     let builds: String
     private let removed: String
-    private let afterwork: Afterwork
+    private let afterwork: BackgroundWork
 
     /// Removes the leftovers of interrupted builds. Blocks.
-    init(below folder: String, _ afterwork: Afterwork) throws(Errno) {
+    init(below folder: String, _ afterwork: BackgroundWork) throws(Errno) {
         builds = folder + "/builds"
         removed = folder + "/removed"
         self.afterwork = afterwork

@@ -23,7 +23,7 @@ public struct Explorer: Sendable {
     }
 
     let image: ImageContents
-    let figures: ImageFigures
+    let figures: ImageEfficiency
     private(set) var panel = Panel.layers
     private(set) var layer = 0
     private(set) var range = Range.layer
@@ -45,7 +45,7 @@ public struct Explorer: Sendable {
     /// - Parameter image: must be complete.
     public init(_ image: ImageContents) {
         self.image = image
-        figures = ImageFigures(image)
+        figures = ImageEfficiency(image)
         comparison = Comparison(image.tree, from: -1, to: 0)
         arrange()
     }

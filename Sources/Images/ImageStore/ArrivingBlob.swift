@@ -8,7 +8,7 @@ import Synchronization
 /// discarded.
 final class ArrivingBlob: Sendable {
     /// The registry could not resume the download, so the bytes read so far may not belong to the blob.
-    struct BegunAnew: Error {}
+    struct DownloadRestarted: Error {}
 
     private let file: OpenFile
     private let arrived: LinuxSystem.Semaphore

@@ -118,7 +118,7 @@ final class BlobWriter: Sendable {
     /// Discards the data written so far, because the source restarts from the beginning.
     func restart() throws(FileError) {
         try state.withLock { state throws(FileError) in
-            state.reader?.finish(.failure(ArrivingBlob.BegunAnew()))
+            state.reader?.finish(.failure(ArrivingBlob.DownloadRestarted()))
             guard ftruncate(file.descriptor, 0) == 0 else { throw FileError("truncate", temporary) }
             state.hash = SHA256()
             state.count = 0

@@ -145,7 +145,7 @@ struct DiskSpace {
         if bytes > known {
             // Take only a share, because other writers run concurrently.
             let more = try file.space(for: bytes, path: path) / Limits.diskWriters
-            known = bytes + min(more, Limits.unwatchedBytes)
+            known = bytes + min(more, Limits.uncheckedWriteBytes)
         }
         known -= bytes
     }

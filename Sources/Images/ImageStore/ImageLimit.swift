@@ -51,11 +51,11 @@ extension LocalImages {
         bytes: Int64, users: @escaping Users, whenRemoved: @escaping @Sendable (ContentDigest) -> Void = { _ in }
     ) async {
         limit = ImageLimit(bytes: bytes, users: users, whenRemoved: whenRemoved)
-        await keepLimit()
+        await enforceLimit()
     }
 
     /// Enforces the limit. Errors never fail a pull; the next stored image triggers a retry.
-    func keepLimit() async {
+    func enforceLimit() async {
         guard let limit else { return }
         let used = Set(await limit.users().keys)
         guard let shares = try? await shares(used: used, now: Clock.wallTime) else { return }
@@ -102,7 +102,7 @@ extension LocalImages {
 
     private func shares(used: Set<ContentDigest>, now: Timestamp) async throws -> [ImageLimit.Share] {
         try await measureTrees()
-        let newest = (now - Limits.limitGrace).nanoseconds
+        let newest = (now - Limits.evictionGracePeriod).nanoseconds
         return index.sorted.map { image in
             var parts = [image.config.digest: image.config.size]
             for layer in image.layers { parts[layer.digest] = layer.size }

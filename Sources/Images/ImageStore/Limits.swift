@@ -26,7 +26,7 @@ enum Limits {
     /// that needs more is unpacked into a directory.
     static let maximumTreeBytes = 32 << 20
     /// Inodes are written in batches of this size.
-    static let inodeStretchBytes = 256 << 10
+    static let inodeBatchBytes = 256 << 10
     /// From this size on, writing a chunk directly is cheaper than copying it into the write buffer.
     static let largePieceBytes = 64 << 10
     /// Memory for the paths of a layer's directories, which are kept until it is fully written.
@@ -45,13 +45,13 @@ enum Limits {
     /// The minimum disk usage of a file or directory on most file systems.
     static let smallestFileBytes = 4 << 10
     /// Maximum bytes written between two checks of the free space.
-    static let unwatchedBytes = 16 << 20
+    static let uncheckedWriteBytes = 16 << 20
     /// The number of shares that free space is divided into between checks. Exceeds the number of layers and blobs
     /// written concurrently.
     static let diskWriters = 16
 
     /// A new image is about to be used, so the size limit does not evict it for this long.
-    static let limitGrace = Duration.seconds(600)
+    static let evictionGracePeriod = Duration.seconds(600)
 
     static let concurrentLayersPerPull = 3
     /// Maximum layers unpacked during their download, each on its own thread. Others are unpacked after the download.
@@ -100,7 +100,7 @@ enum Limits {
     static let tokenRenewalMarginSeconds: Int64 = 10
     /// Time allowed between pushing blobs and their manifest, and between a manifest and its name. Unreferenced content
     /// is then removed.
-    static let pushTime = Duration.seconds(3600)
+    static let pushGracePeriod = Duration.seconds(3600)
     /// Maximum nesting depth of indexes.
     static let maximumIndexDepth = 8
     /// Minimum hexadecimal digits in an image id prefix.

@@ -157,7 +157,7 @@ extension LocalImages {
         do {
             try await unpacking?.value
             return diffID == nil || unpacking != nil ? .nothing : .all
-        } catch is ArrivingBlob.BegunAnew { return .all } catch is LayerImager.Unsuitable { return .folder }
+        } catch is ArrivingBlob.DownloadRestarted { return .all } catch is LayerImager.Unsuitable { return .folder }
     }
 
     /// Nil if the limit of concurrently unpacked layers is reached.

@@ -21,7 +21,7 @@ extension LocalImages {
     }
 
     /// The directories for overlayfs' `lowerdir` for these layers, topmost first. A repeated layer appears only at its
-    /// topmost position. Call it within ``undisturbed(_:)``.
+    /// topmost position. Call it within ``withoutGarbageCollection(_:)``.
     public nonisolated func folders(of layers: [StoredLayer]) async throws -> [String] {
         let diffIDs = layers.map(\.diffID)
         let trees = try await blocking { [store = self.layers] in try store.place(diffIDs) }
@@ -37,7 +37,7 @@ extension LocalImages {
     }
 
     /// Stores an uncompressed tar archive as a layer. It belongs to no image, so protect it with ``keep(_:)`` or
-    /// ``undisturbed(_:)``.
+    /// ``withoutGarbageCollection(_:)``.
     public func addLayer(_ archive: any AsyncSequence<ByteBuffer, any Error> & Sendable) async throws -> StoredLayer {
         try await Self.naming("store the layer") { try await addLayer(spooled: try await spool(.stream(archive))) }
     }
@@ -106,7 +106,7 @@ extension LocalImages {
     public func removeUnneeded() async throws { try await collectGarbage() }
 
     /// Runs `body` with garbage collection blocked, so that it can use content that belongs to no image.
-    public func undisturbed<Value: Sendable>(_ body: @Sendable () async throws -> Value) async throws -> Value {
+    public func withoutGarbageCollection<Value: Sendable>(_ body: @Sendable () async throws -> Value) async throws -> Value {
         try await storing(body)
     }
 

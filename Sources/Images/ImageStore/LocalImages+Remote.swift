@@ -61,7 +61,7 @@ extension LocalImages {
     }
 
     /// Downloads a layer from the reference's repository, unless it is stored already. Call it within
-    /// ``undisturbed(_:)``.
+    /// ``withoutGarbageCollection(_:)``.
     public func fetch(
         _ layer: StoredLayer, from reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async throws {

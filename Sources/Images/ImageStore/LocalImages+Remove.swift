@@ -43,7 +43,7 @@ extension LocalImages {
     }
 
     /// Saves the index after a removal, then frees the space of the removed images.
-    private func keepRemoval() async throws {
+    private func persistRemoval() async throws {
         do { try await save() } catch let error where FileError.isDiskFull(error) {
             // If the disk is too full for the index, delete first. That is safe: opening the store drops images with
             // missing files.
@@ -71,7 +71,7 @@ extension LocalImages {
         guard index.images[stored.manifest.digest] != nil else { throw Failure(.notFound, "No such image: \(image)") }
         let before = index.references
         let removal = try untag(stored, named: image, user: user, force: force)
-        do { try await keepRemoval() } catch {
+        do { try await persistRemoval() } catch {
             if removal.deleted.isEmpty {
                 for name in removal.untagged where index.references[name] == nil {
                     if let entry = before[name] { index.set(name, entry) }
@@ -144,7 +144,7 @@ extension LocalImages {
             forget(image)
             removal.deleted.append(image.config.digest)
         }
-        try await keepRemoval()
+        try await persistRemoval()
         return removal
     }
 }

@@ -80,7 +80,7 @@ public actor LocalImages {
     /// Kept manifests with no image that this machine can run.
     var unusable: Set<ContentDigest> = []
     /// Digests of copies that this disk has no room for, each with the error.
-    var copiesWithoutRoom: [ContentDigest: String] = [:]
+    var diskFullCopies: [ContentDigest: String] = [:]
     /// The disk usage of each unpacked tree, for ``limit``.
     var treeBytes: [ContentDigest: Int64] = [:]
     var fileCounting: Task<Void, Never>?
@@ -302,7 +302,7 @@ public actor LocalImages {
         // A partial download would keep the disk full, without belonging to any visible image.
         if case .failure(let error) = result, FileError.isDiskFull(error) { isGarbagePending = true }
         if isGarbagePending { try? await collectGarbage() }
-        if case .success = result, case .storing(0) = activity { await keepLimit() }
+        if case .success = result, case .storing(0) = activity { await enforceLimit() }
         return try result.get()
     }
 

@@ -155,7 +155,7 @@ extension ClusterTables {
         defer { taskIndexes.assertSound(for: tasks, at: index) }
         for feature in transaction.features(above: format) { format = max(format, feature.format) }
         // A single change is refused before anything is modified, except by the conflict check.
-        let before = transaction.changes.count > 1 || transaction.refusesConflicts ? besidesTasks : nil
+        let before = transaction.changes.count > 1 || transaction.refusesConflicts ? withoutTasks : nil
         let lastRemoval = lastRemoval
         var changes: [StateChange] = []
         do throws(TransactionRefusal) {
@@ -181,7 +181,7 @@ extension ClusterTables {
 
     /// A copy without tasks and task indexes, for rollback. Keeping a copy forces copy-on-write of whatever changes
     /// afterwards, and most transactions change many tasks.
-    private var besidesTasks: ClusterTables {
+    private var withoutTasks: ClusterTables {
         var copy = self
         copy.tasks = Table()
         copy.taskIndexes = TaskIndexes()

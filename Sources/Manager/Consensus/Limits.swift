@@ -20,9 +20,9 @@ public enum Limits {
     /// The interval between two ticks of the shell.
     static let tick = Duration.milliseconds(50)
     /// Initial backoff after a failed snapshot transfer; doubles with each further failure.
-    static let snapshotRestTicks = 2
+    static let snapshotBackoffTicks = 2
     /// Maximum number of doublings, which caps the backoff at 12.8 s.
-    static let snapshotRestShifts = 7
+    static let snapshotBackoffDoublings = 7
     /// Number of recent heartbeat rounds whose start time is kept for the lease.
     static let maximumLeaseRounds = 64
     /// If the machine's two clocks diverge by more than this during a lease, one has jumped and the lease is void.

@@ -33,7 +33,7 @@ struct Progress: Hashable {
     /// Number of consecutive failed snapshot transfers.
     private var failedSnapshots = 0
     /// Backoff: ticks until the next transfer may begin.
-    private var snapshotRestTicks = 0
+    private var snapshotBackoffTicks = 0
 
     init(id: RaftID, match: LogIndex = 0, next: LogIndex) {
         self.id = id
@@ -83,16 +83,16 @@ struct Progress: Hashable {
         enter(.snapshot(pending: pending))
     }
 
-    var mayTakeSnapshot: Bool { snapshotRestTicks == 0 }
+    var mayTakeSnapshot: Bool { snapshotBackoffTicks == 0 }
 
     mutating func tick() {
         silentTicks? += 1
-        snapshotRestTicks = max(0, snapshotRestTicks - 1)
+        snapshotBackoffTicks = max(0, snapshotBackoffTicks - 1)
     }
 
     /// Handles a failed transfer: probes again from `match`, and backs off exponentially because snapshots are large.
     mutating func abandonSnapshot() {
-        snapshotRestTicks = Limits.snapshotRestTicks << min(failedSnapshots, Limits.snapshotRestShifts)
+        snapshotBackoffTicks = Limits.snapshotBackoffTicks << min(failedSnapshots, Limits.snapshotBackoffDoublings)
         failedSnapshots += 1
         next = match + 1
         enter(.probe)
@@ -112,7 +112,7 @@ struct Progress: Hashable {
         let isNews = index > match
         match = max(match, index)
         next = max(next, match + 1)
-        if isNews { (failedSnapshots, snapshotRestTicks) = (0, 0) }
+        if isNews { (failedSnapshots, snapshotBackoffTicks) = (0, 0) }
         switch state {
         case .probe where isNews || index == match:
             becomeReplicate()

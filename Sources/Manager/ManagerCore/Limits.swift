@@ -7,7 +7,7 @@ public enum LeaderLimits {
     /// Batching delay for assignments.
     static let assignmentBatch = Duration.milliseconds(50)
     /// A report that a task is being prepared is delayed by one to two times this, unless the task starts first.
-    static let preparationRest = Duration.milliseconds(100)
+    static let preparationReportDelay = Duration.milliseconds(100)
     /// Delay before retrying a write of agent reports.
     static let reportRetry = Duration.milliseconds(50)
     /// A warning is logged after each run of this many consecutive refusals.
@@ -26,7 +26,7 @@ public enum MemberLimits {
     static let readTimeout = Duration.seconds(1)
     /// Before a manager is removed, the remaining ones must have answered one of this many recent heartbeats, so that
     /// one that just died does not count.
-    public static let heartbeatsOfLife = 3
+    public static let livenessHeartbeats = 3
     /// Minimum number of applied entries between two snapshots, unless their size reaches ``logBytesBetweenSnapshots``.
     public static let entriesBetweenSnapshots: UInt64 = 10_000
     /// Log size that triggers a snapshot regardless of the entry count, unless the last snapshot was larger. The log is
@@ -37,7 +37,7 @@ public enum MemberLimits {
     /// Limit on the size of those entries, estimated from the mean of recent entries.
     static let bytesKeptBehindSnapshot: UInt64 = 32 << 20
     /// Initial backoff after a failed snapshot write; doubles with each further failure.
-    static let failedSnapshotRest = Duration.seconds(30)
+    static let failedSnapshotBackoff = Duration.seconds(30)
     /// Maximum number of doublings, which caps the backoff at 16 minutes.
     static let failedSnapshotShifts = 5
 }

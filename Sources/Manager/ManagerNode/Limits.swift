@@ -3,10 +3,10 @@ import ManagerCore
 
 public enum ManagerLimits {
     /// Batching delay per proposal in the current batch, and its upper limit.
-    static let companyPerProposal = Duration.milliseconds(1)
-    static let longestCompany = Duration.milliseconds(8)
+    static let batchDelayPerProposal = Duration.milliseconds(1)
+    static let maximumBatchDelay = Duration.milliseconds(8)
     /// Concurrent writes, averaged over a tick, at which the threads switch to ``SchedulingPolicy/batch``.
-    static let smallestCrowd = 8
+    static let batchSchedulingThreshold = 8
     /// Changes applied per acquisition of the state lock. Readers wait about a millisecond at most.
     static let changesAppliedAtOnce = 256
     /// Maximum inputs queued for the Raft thread. Further proposals are rejected and messages dropped (Raft resends
@@ -20,19 +20,19 @@ public enum ManagerLimits {
     /// Messages waiting for one peer; more are dropped.
     static let peerMessages = 4_096
     /// Pause after each snapshot piece, so that other threads get the CPU.
-    static let snapshotRest = Duration.microseconds(500)
+    static let snapshotChunkPause = Duration.microseconds(500)
     /// Timeout and polling interval for the Raft thread to stop writing at shutdown; the disk may hang.
     static let endWait = Duration.seconds(60)
-    static let endLook = Duration.milliseconds(5)
+    static let shutdownPollInterval = Duration.milliseconds(5)
     /// Interval of the check for overdue requests to the Raft thread.
-    static let lateLook = Duration.seconds(1)
+    static let overdueCheckInterval = Duration.seconds(1)
     /// Size of each write of zeros that prefills the next log segment.
     static let spareWriteBytes = 1 << 20
     /// How long to wait for removed files' blocks to be freed when a new segment finds no space.
     static let removalWait = Duration.seconds(10)
     /// Timeout and polling interval for a newly forked process to close its copy of a removed file.
-    static let closedElsewhere = Duration.seconds(1)
-    static let closedElsewhereLook = Duration.milliseconds(10)
+    static let inheritedDescriptorTimeout = Duration.seconds(1)
+    static let inheritedDescriptorPollInterval = Duration.milliseconds(10)
     /// Timeout for a received snapshot to become durable. The whole call is limited by ``snapshotCall``.
     static let installTimeout = Duration.seconds(300)
     static let snapshotCall = Duration.seconds(600)
@@ -56,16 +56,16 @@ public enum ManagerLimits {
     static let signOfLife = Duration.milliseconds(1500)
     /// Timeout for asking the leader which managers are reachable; node lists work without the answer.
     static let healthAnswer = Duration.seconds(1)
-    /// The duration of ``MemberLimits/heartbeatsOfLife`` heartbeats, plus a margin for late ticks.
-    static let heartbeatsOfLifeTime =
-        MemberLimits.tick * (MemberLimits.heartbeatsOfLife * RaftConfiguration.standard.heartbeatTicks + 4)
+    /// The duration of ``MemberLimits/livenessHeartbeats`` heartbeats, plus a margin for late ticks.
+    static let livenessProbeDuration =
+        MemberLimits.tick * (MemberLimits.livenessHeartbeats * RaftConfiguration.standard.heartbeatTicks + 4)
     /// Events kept for clients that ask for past events.
     static let recentEvents = 1_000
     /// Events buffered per reader; a reader that falls further behind is disconnected.
     static let followedEvents = 10_000
     /// Timeout and polling interval for a leader to be elected when an agent opens a session.
     static let electionWait = Duration.seconds(1)
-    static let electionLook = Duration.milliseconds(50)
+    static let electionPollInterval = Duration.milliseconds(50)
     /// Maximum length of a session mark, and maximum number of earlier marks; the excess is ignored.
     static let markBytes = 64
     static let earlierMarks = 16

@@ -17,7 +17,7 @@ extension Manager {
             throw Failure(.invalidArgument, "network \(text) is ambiguous (\(found.count) matches found)")
         }
         guard let network = found.first else { throw Failure(.notFound, "network \(text) not found") }
-        if let refusal = network.refusalOfContainers { throw refusal }
+        if let refusal = network.attachmentError { throw refusal }
         return try await allocated(network)
     }
 

@@ -117,7 +117,7 @@ public final class Manager: Sendable {
         // Ends with the Raft thread, since callers may wait for Raft after ``run()`` has returned.
         Task { [raft, answers] in
             while !raft.hasEnded {
-                try? await Task.sleep(for: ManagerLimits.lateLook)
+                try? await Task.sleep(for: ManagerLimits.overdueCheckInterval)
                 answers.failOverdue(at: Clock.now)
                 raft.replica.failOverdue(at: Clock.now)
             }
@@ -224,7 +224,7 @@ public final class Manager: Sendable {
         let deadline = Clock.now + ManagerLimits.endWait
         // A separate task, since the caller may be cancelled. It polls because this is too rare to justify a signal.
         let hasEnded = await Task { [raft] in
-            while !raft.hasEnded, Clock.now < deadline { try? await Task.sleep(for: ManagerLimits.endLook) }
+            while !raft.hasEnded, Clock.now < deadline { try? await Task.sleep(for: ManagerLimits.shutdownPollInterval) }
             return raft.hasEnded
         }.value
         guard hasEnded else {

@@ -8,7 +8,7 @@ import Synchronization
 /// a role change needs no new listener.
 public final class ManagerSlot: Sendable {
     private let held = Mutex<Manager?>(nil)
-    private let told = Mutex(ToldMembers())
+    private let told = Mutex(KnownMembers())
     let renewals = RenewalGate()
 
     public init() {}

@@ -37,7 +37,7 @@ public enum OrchestrationLimits {
     /// Minimum interval between updates of the free amounts in a pending task's status message.
     static let shortageInterval = Duration.seconds(30)
     /// How long an update waits for a new task to be placed before that counts as a failure.
-    public static let placementPatience = Duration.seconds(120)
+    public static let placementTimeout = Duration.seconds(120)
     /// Timeout and polling interval for a service that waits for its dependencies in a stack rollback.
     static let rollbackOrderTimeout = Duration.seconds(600)
     static let rollbackOrderInterval = Duration.milliseconds(500)
@@ -48,24 +48,24 @@ public enum OrchestrationLimits {
     static let completedSlotsKept = 10
     /// How long a task on a drained node keeps running without a successor that serves, or that is assigned and ready
     /// to start.
-    public static let handoverPatience = Duration.seconds(120)
+    public static let drainHandoverTimeout = Duration.seconds(120)
     /// How long a rebalance waits for a moved task to serve, and a task on a drained node for its successor to be
     /// prepared. Allows for an image pull.
-    static let movePatience = Duration.seconds(600)
+    static let moveTimeout = Duration.seconds(600)
     static let movesPerRound = 100
     /// Minimum time between a node change and an automatic rebalance.
     static let rebalancePauseMinimum = Duration.seconds(60)
     /// Delay before retrying a stopped rebalance if nothing has changed since.
-    static let stoppedRebalanceRest = Duration.seconds(3600)
+    static let stoppedRebalanceBackoff = Duration.seconds(3600)
     /// Minimum time without managers before tasks stop by themselves. Longer than a leader election or an update of
     /// swarmd.
     static let stopAfterMinimum = Duration.seconds(30)
     /// Interval between two evaluations of an autoscaled service's usage.
-    static let autoscaleLook = Duration.seconds(15)
+    static let autoscaleInterval = Duration.seconds(15)
     /// Replicas that a small service may gain in one step; a larger one at most doubles.
     static let autoscaleStep: UInt64 = 4
     /// How long a node's usage report stays valid, or three heartbeat periods if that is longer.
-    static let usagePatience = Duration.seconds(60)
+    static let usageReportLifetime = Duration.seconds(60)
     /// A task's usage counts only after it has run this long.
     static let warmUp = Duration.seconds(30)
     /// The first VXLAN network identifier allocated, as in Docker.
@@ -75,9 +75,9 @@ public enum OrchestrationLimits {
     /// pools have room.
     static let ingressPrefixLength: UInt8 = 20
     /// One in this many addresses of a network is reserved for tasks when virtual IPs are allocated.
-    static let addressesPerReservedOne = 8
+    static let taskReserveDivisor = 8
     /// The same for a service's additional virtual IPs.
-    static let addressesPerReservedOneOfSeveral = 2
+    static let extraVirtualIPReserveDivisor = 2
     /// The range for published ports without a requested number.
     public static let dynamicPorts: ClosedRange<UInt16> = 30_000...32_767
     /// Maximum new tasks in one trial placement.
@@ -90,8 +90,8 @@ public enum OrchestrationLimits {
     public static let cpuMinimumNanoCPUs: Int64 = 1_000_000
     /// Consecutive runs with all transactions refused after which a loop backs off. The backoff doubles with each
     /// further one.
-    static let refusedRunsBeforeRest = 3
-    static let refusedLoopRest = Duration.milliseconds(100)
+    static let refusedRunsBeforeBackoff = 3
+    static let refusedLoopBackoff = Duration.milliseconds(100)
     /// Maximum number of doublings, which caps the backoff at 6.4 s.
     static let refusedLoopShifts = 6
     /// Maximum nodes named in an error message; the others are only counted.

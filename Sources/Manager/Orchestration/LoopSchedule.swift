@@ -143,10 +143,10 @@ public struct LoopSchedule: Sendable {
         // If some transactions succeeded, the loop is making progress.
         let isHopeless = refused == work.transactions.count
         entries[index].hopelessRuns = isHopeless ? entries[index].hopelessRuns + 1 : 0
-        let excess = entries[index].hopelessRuns - OrchestrationLimits.refusedRunsBeforeRest
+        let excess = entries[index].hopelessRuns - OrchestrationLimits.refusedRunsBeforeBackoff
         if excess >= 0 {
             let shift = min(excess, OrchestrationLimits.refusedLoopShifts)
-            entries[index].restsUntil = instant + OrchestrationLimits.refusedLoopRest * (1 << shift)
+            entries[index].restsUntil = instant + OrchestrationLimits.refusedLoopBackoff * (1 << shift)
         }
         return entries[index].refusals
     }

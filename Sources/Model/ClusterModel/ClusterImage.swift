@@ -18,7 +18,7 @@ public struct ClusterImage: Hashable, Sendable {
 
     /// Whether this is a signature or similar artifact, or a list of them. Registry clients tag these with the digest
     /// of their subject, `sha256-…`.
-    public var isAboutAnother: Bool {
+    public var isReferrerTag: Bool {
         let digits = tag.utf8.dropFirst("sha256-".utf8.count).prefix(64)
         return tag.hasPrefix("sha256-") && digits.count == 64
             && digits.allSatisfy { (48...57).contains($0) || (97...102).contains($0) }

@@ -61,7 +61,7 @@ extension ContainerAttachment: StructMessage {
 
 extension Network {
     /// The reason why plain containers cannot attach; nil if they can.
-    public var refusalOfContainers: Failure? {
+    public var attachmentError: Failure? {
         if spec.isAttachable, !spec.isIngress { return nil }
         // Docker clients show this text, and users search for it.
         return Failure(

@@ -9,7 +9,7 @@ public enum ModelLimits {
     public static let readinessIntervalMinimum = Duration.milliseconds(100)
     /// Maximum interval between the probes of a new task, and the number of probes it gets before an update can count
     /// it as failed.
-    public static let readinessStartPause = Duration.seconds(1)
+    public static let readinessStartInterval = Duration.seconds(1)
     static let readinessFirstProbes = 3
     /// Default and maximum delay before autoscaling removes surplus replicas.
     static let autoscaleDownAfter = Duration.seconds(300)

@@ -40,5 +40,5 @@ extension Rebalance: StructMessage {
 
 extension ServiceSpec {
     /// Nil if the service is rebalanced only on request.
-    public var rebalancePause: Duration? { labels[Rebalance.label].flatMap { Duration(goNotation: $0) } }
+    public var autoRebalanceDelay: Duration? { labels[Rebalance.label].flatMap { Duration(goNotation: $0) } }
 }

@@ -19,13 +19,13 @@ extension ServiceSpec {
     public var isSticky: Bool { labels[SlotHomes.label] == "true" }
 
     /// The tie that follows from the spec. Anonymous volumes are not in the spec, but can tie tasks too
-    /// (``tieOfVolumes``).
+    /// (``localVolumeTie``).
     public var volumeTie: VolumeTie {
-        isSticky || task.container.mounts.contains { $0.folderName != nil } ? tieOfVolumes : .none
+        isSticky || task.container.mounts.contains { $0.folderName != nil } ? localVolumeTie : .none
     }
 
     /// The tie that applies if the tasks have volumes that are local directories.
-    public var tieOfVolumes: VolumeTie {
+    public var localVolumeTie: VolumeTie {
         if let label = labels[SlotHomes.label] { return label == "true" ? .firm : .none }
         guard case .replicated(let replicas) = mode, replicas <= ModelLimits.homesPerService,
             labels[Rebalance.label] == nil
@@ -36,7 +36,7 @@ extension ServiceSpec {
     /// Whether the next task of a slot inherits its predecessor's anonymous volumes on the same node.
     public var handsOnVolumes: Bool {
         switch mode {
-        case .replicated: tieOfVolumes != .none
+        case .replicated: localVolumeTie != .none
         case .global: labels[SlotHomes.label] != "false"
         case .replicatedJob, .globalJob: false
         }

@@ -42,7 +42,7 @@ public struct NameResolver: Sendable {
     public let stack: String
     /// Search domains for single-label names that no upstream knows.
     public let search: [String]
-    private var ready = ReadyAnswers()
+    private var ready = ResponseCache()
     private var late = LateAnswers()
     private var pending: [UInt64: PendingQuestion] = [:]
     /// The key in `pending` of each exchange.

@@ -246,7 +246,7 @@ final class KernelNetwork: Sendable {
         if let gateway = endpoint.gateway, let everywhere = NetworkLimits.everywhere {
             try netlink.perform(.setRoute(NetworkRoute(destination: everywhere, gateway: gateway, link: link)))
         }
-        try leadByIPv6(out: endpoint, link: link, &netlink)
+        try setIPv6DefaultRoute(out: endpoint, link: link, &netlink)
     }
 
     /// Moves a running container's default routes to this interface, after its networks have changed.
@@ -345,7 +345,7 @@ final class KernelNetwork: Sendable {
         try thread.inside(container) {
             try Loopback.bringUp()
             if kept.count == 2 {
-                try leadNames(to: kept)
+                try redirectDNS(to: kept)
                 return kept
             }
             let (udp, udpPort) = try openFirst { port throws(Errno) in
@@ -360,7 +360,7 @@ final class KernelNetwork: Sendable {
     }
 
     /// Redirects port 53 to the sockets, in the calling thread's namespace.
-    static func leadNames(to sockets: [SharedDescriptor]) throws {
+    static func redirectDNS(to sockets: [SharedDescriptor]) throws {
         let ports = try sockets.map { try InternetSocket.port(of: $0.descriptor) }
         guard ports.count == 2 else { return }
         try Firewall.apply(Rulesets.container(udp: ports[0], tcp: ports[1]))

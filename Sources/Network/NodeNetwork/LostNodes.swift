@@ -26,7 +26,7 @@ extension NodeNetwork {
         let silent = calls.unanswered.intersection(lostNodes.keys)
         if silent.isEmpty { return }
         part?.silentNodes.formUnion(silent)
-        await leadAnew()
+        await reapplyView()
     }
 
     /// Based on the newest view. ``Part/view`` is updated only after the virtual IPs.

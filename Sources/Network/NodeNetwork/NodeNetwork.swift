@@ -137,7 +137,7 @@ public actor NodeNetwork {
     private func repair() async {
         readUpstreams()
         viewFile.repair()
-        threads?.process.tellRefusedAgain()
+        threads?.process.resendRejectedDuties()
         lingering = Lingering()
         // Errors are ignored: failed repairs are retried, and `check` reports them.
         try? await takeFormer()

@@ -84,7 +84,7 @@ struct PortTable: Hashable, Sendable {
             collected[key, default: (port.protocol, [])].targets
                 .insert(PublishedPort.Target(address: address, port: port.targetPort))
         }
-        let ways = WaysIn(view: view, locals: locals)
+        let ways = PublishedAddressChooser(view: view, locals: locals)
         var (local, hidden): (Set<IPv4Address>, Set<IPv4Address>) = ([], [])
         func enter(_ task: LocalTask) -> IPv4Address? {
             guard let address = ways.address(of: task) else { return nil }
@@ -140,7 +140,7 @@ struct PortTable: Hashable, Sendable {
 }
 
 /// Determines the address at which published ports reach each of this node's containers.
-private struct WaysIn {
+private struct PublishedAddressChooser {
     /// The cluster networks that have a subnet.
     private let networks: [NetworkID: Network]
     /// Macvlan networks, in which the host cannot reach its own containers.

@@ -10,11 +10,11 @@ extension NodeNetwork {
             return
         }
         part?.unreachableNodes = nodes
-        await leadAnew()
+        await reapplyView()
     }
 
     /// Reapplies the unchanged view after the set of reachable tasks has changed.
-    func leadAnew() async {
+    func reapplyView() async {
         guard let view = virtualIPs?.view else { return }
         await translate(view)
         // Errors are ignored, because the next repair retries.

@@ -107,7 +107,7 @@ public final class Dataplane: Sendable {
             throw Dataplane.failure("opening an epoll descriptor for the overlay", poll)
         }
         let instance = OverlayInstance(
-            identity: identity, aes: EngineTrial.fastest, track: track, of: threads.count, inheriting: sessions)
+            identity: identity, aes: AESEngineBenchmark.fastest, track: track, of: threads.count, inheriting: sessions)
         let worker = Worker(
             threads: threads, instance: instance, socket: copy, features: features, poll: poll,
             onSilence: onSilence)
@@ -163,9 +163,9 @@ public final class Dataplane: Sendable {
     public func removeNetwork(vni: UInt32) { for thread in threads { thread.post(.remove(vni: vni)) } }
 
     /// The name of the AES-256-GCM implementation in use; nil if the CPU has no AES instructions.
-    public static var aesEngine: String? { EngineTrial.fastest.map { "\($0.name)" } }
+    public static var aesEngine: String? { AESEngineBenchmark.fastest.map { "\($0.name)" } }
 
-    package static var engine: AESEngine? { EngineTrial.fastest }
+    package static var engine: AESEngine? { AESEngineBenchmark.fastest }
 
     /// The counters as of each thread's last loop iteration.
     public func counters() -> DataplaneCounters {

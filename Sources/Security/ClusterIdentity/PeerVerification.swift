@@ -102,7 +102,7 @@ public enum PeerVerification: Sendable {
         var verifier = Verifier(rootCertificates: CertificateStore(roots)) {
             // The callers check the leaf's validity period, so that they can report the exact problem.
             RFC5280Policy.withValidityCheckDisabled()
-            AuthorityEnd(now: now.map { Date($0) })
+            AuthorityExpiryPolicy(now: now.map { Date($0) })
         }
         // Nodes present the roots too. Drop them first: checking a self-signature costs as much as verifying the leaf.
         let others = rest.filter { !($0.issuer == $0.subject && roots.contains($0)) }
@@ -118,7 +118,7 @@ public enum PeerVerification: Sendable {
 ///
 /// A CA certificate that is not valid yet is accepted: it was issued while a clock was ahead, and all certificates of
 /// the cluster depend on it.
-private struct AuthorityEnd: VerifierPolicy {
+private struct AuthorityExpiryPolicy: VerifierPolicy {
     /// nil accepts every chain.
     let now: Date?
 

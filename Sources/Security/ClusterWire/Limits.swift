@@ -11,9 +11,9 @@ public enum WireLimits {
     /// Timeout for the response to a keepalive probe.
     public static let keepaliveTimeout = Duration.seconds(5)
     /// A link sends an empty keepalive frame after this long without sending.
-    static let linkRest = Duration.seconds(5)
+    static let linkKeepAliveInterval = Duration.seconds(5)
     /// A link is closed after this long without receiving.
-    static let linkSilence = Duration.seconds(10)
+    static let linkReadTimeout = Duration.seconds(10)
     /// Timeout for a connection's first bytes, and for a link's hello.
     public static let firstBytes = Duration.seconds(10)
     /// Maximum size of a link's frames until the caller is admitted.
@@ -23,7 +23,7 @@ public enum WireLimits {
     /// Time to take over and close connections that were accepted just before the listener shut down.
     static let lastConnections = Duration.milliseconds(200)
     /// Time for clients to acknowledge a listener's shutdown.
-    static let goodbyes = Duration.seconds(1)
+    static let shutdownGracePeriod = Duration.seconds(1)
     /// TCP connect timeout of a link.
     static let linkConnect = Duration.seconds(3)
     /// Timeout for a tunnel's handshake, once TCP is connected.

@@ -142,7 +142,7 @@ extension RPCRouter {
         register(call) { request, caller in
             let request = try await ServerRequest(stream: request)
             return StreamingServerResponse(
-                single: ServerResponse(message: try await toldFailures { try await body(request.message, caller) }))
+                single: ServerResponse(message: try await mappingFailuresToRPC { try await body(request.message, caller) }))
         }
     }
 
@@ -155,7 +155,7 @@ extension RPCRouter {
     ) {
         register(call) { request, caller in
             StreamingServerResponse { writer in
-                try await toldFailures { try await body(request.messages, writer, caller) }
+                try await mappingFailuresToRPC { try await body(request.messages, writer, caller) }
                 return [:]
             }
         }
@@ -169,7 +169,7 @@ extension RPCRouter {
         register(call) { request, caller in
             let request = try await ServerRequest(stream: request)
             return StreamingServerResponse { writer in
-                try await toldFailures { try await body(request.message, writer, caller) }
+                try await mappingFailuresToRPC { try await body(request.message, writer, caller) }
                 return [:]
             }
         }
@@ -188,6 +188,6 @@ extension RPCRouter {
 }
 
 /// Converts a thrown ``Failure`` to a gRPC error, so that the client gets its code and message.
-private func toldFailures<Value>(_ body: () async throws -> Value) async throws -> Value {
+private func mappingFailuresToRPC<Value>(_ body: () async throws -> Value) async throws -> Value {
     do { return try await body() } catch let failure as Failure { throw failure.rpc }
 }

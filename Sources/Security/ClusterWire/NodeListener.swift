@@ -95,7 +95,7 @@ public struct NodeListener: Sendable {
             Task {
                 try? await Task.sleep(for: WireLimits.lastConnections)
                 serving.cancel()
-                try? await Task.sleep(for: WireLimits.goodbyes)
+                try? await Task.sleep(for: WireLimits.shutdownGracePeriod)
                 connections.close()
             }
         }

@@ -103,7 +103,7 @@ enum BenchLimits {
     /// Timeout for the admission of a node.
     static let joinSeconds: Int64 = 60
     /// Delay before a node tries another manager.
-    static let sessionRest = Duration.milliseconds(250)
+    static let sessionRetryDelay = Duration.milliseconds(250)
     /// Interval between checks of an agent's timers, such as the end of a drain. Each check scans all its tasks.
     static let look = Duration.seconds(1)
     /// Maximum queued messages per node; further ones are dropped.

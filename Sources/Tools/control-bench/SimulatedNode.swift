@@ -83,7 +83,7 @@ final class SimulatedNode: Sendable {
             switch answer {
             case .admission(let admission): return admission
             case .notLeader(let leader) where !leader.isEmpty: candidates.insert(leader, at: 0)
-            case .notLeader: try await Task.sleep(for: BenchLimits.sessionRest)
+            case .notLeader: try await Task.sleep(for: BenchLimits.sessionRetryDelay)
             }
         }
         throw Failure(.unavailable, "no manager has admitted a node in \(BenchLimits.joinSeconds) s")
@@ -106,7 +106,7 @@ final class SimulatedNode: Sendable {
                 state.isConnected = false
                 state.agent.onSessionEnd(now: Clock.now)
             }
-            if leader.isEmpty { try? await Task.sleep(for: BenchLimits.sessionRest) }
+            if leader.isEmpty { try? await Task.sleep(for: BenchLimits.sessionRetryDelay) }
         }
     }
 

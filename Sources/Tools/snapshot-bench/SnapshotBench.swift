@@ -68,7 +68,7 @@ struct SnapshotBench: ParsableCommand {
             var stored = try StoredState(try options.files(), sealing: try options.sealing())
             let seconds = (Clock.now - started).seconds
             let after = ProcessMemory.now
-            try MadeUp(tasks: options.tasks).check(stored.tables)
+            try SyntheticState(tasks: options.tasks).check(stored.tables)
             stored.close()
             JSONLine([
                 ("tasks", "\(options.tasks)"), ("read_s", rounded(seconds)),

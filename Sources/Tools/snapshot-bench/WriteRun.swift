@@ -22,12 +22,12 @@ struct WriteRun {
     init(_ options: SnapshotBench.Options) { self.options = options }
 
     func perform() throws {
-        let tables = MadeUp(tasks: options.tasks).tables
+        let tables = SyntheticState(tasks: options.tasks).tables
         let alone = try writeAlone(tables)
         let (storage, restored, _) = try SegmentedStorage.open(
             try options.files(), founders: [], sealing: try options.sealing())
         let progress = SnapshotProgress()
-        let member = try LoneMember(
+        let member = try SingleVoterMember(
             WriteRun.member, storage: WatchedStorage(storage, progress), restored: restored, tables: tables,
             seed: WriteRun.seed, warn: { FileHandle.standardError.write(Data("\($0)\n".utf8)) })
         let end = Clock.now + WriteRun.patience
@@ -64,7 +64,7 @@ struct WriteRun {
 
 /// Updates the same config repeatedly. The state does not grow, so any memory growth is due to the snapshot.
 private struct Writer {
-    private let member: LoneMember
+    private let member: SingleVoterMember
     private let end: Instant
     private var config: Config
 
@@ -99,7 +99,7 @@ private struct Writer {
         }
     }
 
-    init(_ member: LoneMember, _ end: Instant, valueBytes: Int) {
+    init(_ member: SingleVoterMember, _ end: Instant, valueBytes: Int) {
         self.member = member
         self.end = end
         config = Config(

@@ -227,7 +227,7 @@ public struct Agent: Sendable {
 
     /// - Parameters:
     ///   - imageHealthcheck: the health check defined by the image.
-    ///   - hasEmptyStorage: see ``Healthcheck/withDockersPace``.
+    ///   - hasEmptyStorage: see ``Healthcheck/withDockerProbeInterval``.
     ///   - logDriver: the effective driver; nil for the service's.
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
@@ -238,7 +238,7 @@ public struct Agent: Sendable {
             records[id]?.healthcheck = (record.healthcheck ?? Healthcheck(test: [])).completed(by: imageHealthcheck)
         }
         if let logDriver { records[id]?.logDriver = logDriver }
-        if hasEmptyStorage, let check = records[id]?.healthcheck { records[id]?.healthcheck = check.withDockersPace }
+        if hasEmptyStorage, let check = records[id]?.healthcheck { records[id]?.healthcheck = check.withDockerProbeInterval }
         switch result {
         case .success(let container):
             let status = TaskStatus(state: .ready, timestamp: wallClock, message: "prepared", container: container)

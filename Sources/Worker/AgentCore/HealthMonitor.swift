@@ -82,7 +82,7 @@ public struct HealthMonitor: Hashable, Sendable {
 extension Healthcheck {
     /// The same check, run no more often than Docker would. Database images pass their check while initializing an
     /// empty volume and then restart, so faster probing would let dependents start too early.
-    public var withDockersPace: Healthcheck {
+    public var withDockerProbeInterval: Healthcheck {
         guard startInterval == .zero else { return self }
         var check = self
         if startPeriod > .zero {

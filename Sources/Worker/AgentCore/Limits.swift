@@ -18,7 +18,7 @@ public enum AgentLimits {
     /// Delay before the first health or readiness probe; doubles until a probe succeeds.
     public static let firstProbePause = Duration.milliseconds(100)
     /// Maximum delay between updates of a task's "not ready" reason; the first updates are sent at once.
-    public static let greatestReadinessNewsPause = Duration.seconds(60)
+    public static let maxReadinessReportDelay = Duration.seconds(60)
     /// Initial backoff after a failed stop or removal, in seconds; doubles with each failure.
     public static let retrySeconds = 1
     public static let retryCeilingSeconds = 60

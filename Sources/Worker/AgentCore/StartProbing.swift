@@ -10,6 +10,6 @@ enum StartProbing {
     ///   - interval: the regular probe interval.
     static func pause(after probes: Int, effort: Duration = .zero, interval: Duration) -> Duration {
         let growing = AgentLimits.firstProbePause * (1 << min(probes, 16))
-        return min(interval, max(effort, min(growing, ModelLimits.readinessStartPause)))
+        return min(interval, max(effort, min(growing, ModelLimits.readinessStartInterval)))
     }
 }

@@ -29,7 +29,7 @@ public final class ContainerFiles: Sendable {
     private let counting: BlockingPool
     private let layerSizes = LayerSizes()
     private let uploads = Mutex(0)
-    private let turns = UploadTurns(Limits.foldersAtOnce)
+    private let turns = UploadLimiter(Limits.foldersAtOnce)
 
     public init() throws {
         copying = try BlockingPool(threads: Limits.copyingThreads)
@@ -160,7 +160,7 @@ public final class ContainerFiles: Sendable {
         _ archive: any AsyncSequence<ByteBuffer, any Error> & Sendable, into folder: String, of view: TreeView,
         _ options: ArchiveUnpacking.Options, _ operation: String
     ) async throws {
-        let handover = try UploadHandover()
+        let handover = try UploadChannel()
         async let outcome: Void = OwnThread.run("copying") {
             defer { handover.close() }
             try reporting(operation) {

@@ -124,7 +124,7 @@ struct TreeArchive: ArchiveMaking {
         let terminated = nullTerminated(name)
         guard let status = try folder.descriptor.status(of: terminated) else { return }
         let path = level.prefix + name
-        if form == .layer, RuntimePlaces.contains(level.place + name), try isEmpty(status, terminated, folder) {
+        if form == .layer, RuntimeMountPoints.contains(level.place + name), try isEmpty(status, terminated, folder) {
             return
         }
         if status.st_mode & S_IFMT != S_IFDIR, let earlier = otherName(of: status, path) {

@@ -68,7 +68,7 @@ struct TreeChanges {
                 contents.hasOtherNames = true
             } else if status.st_mode & S_IFMT == S_IFDIR {
                 try compareFolder(terminated, (upper, image), (status, before), inner, &contents, depth)
-            } else if before == nil, status.st_size == 0, RuntimePlaces.contains(inner) {
+            } else if before == nil, status.st_size == 0, RuntimeMountPoints.contains(inner) {
                 contents.hasPlaces = true
             } else {
                 add(before == nil ? .added : .modified, inner)
@@ -85,7 +85,7 @@ struct TreeChanges {
         let flags = O_RDONLY | O_DIRECTORY
         let folder = SharedDescriptor(try parents.upper.descriptor.open(name, flags))
         let wasFolder = status.before.map { $0.st_mode & S_IFMT == S_IFDIR } ?? false
-        if status.before == nil, RuntimePlaces.contains(path), try folder.descriptor.names().isEmpty {
+        if status.before == nil, RuntimeMountPoints.contains(path), try folder.descriptor.names().isEmpty {
             parent.hasPlaces = true
             return
         }

@@ -67,7 +67,7 @@ final class AttachedClient {
     /// Sends the remaining output and EOF. The kernel buffers it, however slowly the client reads.
     func finish() {
         // Unread bytes occupy the send buffer too, and so does the kernel's bookkeeping.
-        let unread = (try? sentBytesUnderWay(on: socket.number)) ?? 0
+        let unread = (try? sendQueueBytes(on: socket.number)) ?? 0
         try? socket.makeRoom(forBytes: unread + 2 * pending.count + Limits.pipeReadBytes)
         flush()
         // Drain the socket: closing it with unread data gives the peer an error instead of EOF.

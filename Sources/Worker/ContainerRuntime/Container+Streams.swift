@@ -12,7 +12,7 @@ extension Container {
     ///   with SHUT_WR ends it.
     public func attach(input: Bool, output: Bool, error: Bool) async throws -> SharedDescriptor {
         let selection = StreamSelection(input: input, output: output, error: error)
-        let answer = try await requestOfToday(.attach(selection), what: "attach to container \(id)")
+        let answer = try await requestIfSupported(.attach(selection), what: "attach to container \(id)")
         let descriptors = answer.descriptors.map { SharedDescriptor(OwnedDescriptor(adopting: $0)) }
         guard let socket = descriptors.first else {
             throw Failure(.internal, "the supervisor of container \(id) said something unexpected")
@@ -22,12 +22,12 @@ extension Container {
 
     /// Sets the size of the container's terminal.
     public func resize(columns: UInt16, rows: UInt16) async throws {
-        _ = try await requestOfToday(
+        _ = try await requestIfSupported(
             .resize(TerminalSize(columns: columns, rows: rows)), what: "resize the terminal of container \(id)")
     }
 
     /// Sends a request that older supervisors may not support.
-    func requestOfToday(_ request: ControlRequest, what: String) async throws -> SupervisorConnection.Answer {
+    func requestIfSupported(_ request: ControlRequest, what: String) async throws -> SupervisorConnection.Answer {
         do {
             return try await connection.request(request, what: what)
         } catch let failure as LaunchFailure where failure.isOfUnknownRequest {

@@ -36,7 +36,7 @@ private func renew(
         let process = ProcessIdentity(pid: record.pid, startTime: record.startTime)
         guard process.isAlive else { continue }
         do throws(Errno) {
-            for former in place.formerOnes(in: try MountInfo.ofProcess("\(process.pid)")) {
+            for former in place.staleMounts(in: try MountInfo.ofProcess("\(process.pid)")) {
                 try replace(former, by: socket, in: process, returningTo: own)
             }
         } catch {

@@ -31,9 +31,9 @@ public final class ContainerRuntime: Sendable {
     let settings: RuntimeSettings
     let layout: CgroupLayout
     let pool: BlockingPool
-    public let figures = RuntimeFigures()
+    public let figures = RuntimeMetrics()
     private let reactor: SupervisorReactor
-    private let removed: RemovedFolders
+    private let removed: ContainerTrash
     /// `container-init` on a read-only mount of its own: what runs in a container can reach the program's file through
     /// /proc/PID/exe, but not write to it (CVE-2019-5736).
     private let program: SharedDescriptor
@@ -59,7 +59,7 @@ public final class ContainerRuntime: Sendable {
                 try File.createFolders(folder, mode: 0o700)
             }
         }
-        removed = try RemovedFolders(besides: settings.stateFolder)
+        removed = try ContainerTrash(besides: settings.stateFolder)
     }
 
     static func attempt<Result: ~Copyable>(
@@ -117,7 +117,7 @@ public final class ContainerRuntime: Sendable {
                 return try spawn(launch, paths)
             }
             try ContainerRuntime.attempt("watch the supervisor") { () throws(Errno) in try reactor.add(connection) }
-            switch try await connection.firstWord(timeout: Limits.createTimeout) {
+            switch try await connection.firstMessage(timeout: Limits.createTimeout) {
             case .created(let state):
                 figures.creations.note(Clock.now - begun)
                 return Container(self, paths, connection, process: state.process)

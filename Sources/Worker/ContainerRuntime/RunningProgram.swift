@@ -92,7 +92,7 @@ extension Container {
         guard try await !isPaused() else {
             throw Failure(.failedPrecondition, "cannot \(what): it is paused; unpause it first")
         }
-        let answer = try await requestOfToday(.run(ProgramLaunch(program)), what: what)
+        let answer = try await requestIfSupported(.run(ProgramLaunch(program)), what: what)
         var descriptors = answer.descriptors.map { SharedDescriptor(OwnedDescriptor(adopting: $0)) }[...]
         guard case .running(let pid) = answer.reply, let end = answer.end,
             descriptors.count == program.descriptorCount

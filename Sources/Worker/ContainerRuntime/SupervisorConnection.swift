@@ -97,7 +97,7 @@ final class SupervisorConnection: Sendable {
     }
 
     /// Waits for the supervisor's first message: `created`, or a failure.
-    func firstWord(timeout: Duration) async throws -> ControlReply {
+    func firstMessage(timeout: Duration) async throws -> ControlReply {
         let what = "create the container"
         return try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Answer, any Error>) in
             let known: Result<Answer, any Error>? = state.withLock { state in

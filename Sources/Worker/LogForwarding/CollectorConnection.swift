@@ -142,7 +142,7 @@ private final class LocalDatagrams: CollectorConnection {
             {
                 let error = Errno.current
                 guard error == .tryAgain || error.rawValue == ENOBUFS, Clock.now < deadline else { throw error }
-                try await Task.sleep(for: ForwardingLimits.queueLook)
+                try await Task.sleep(for: ForwardingLimits.queueRetryInterval)
             }
         }
     }

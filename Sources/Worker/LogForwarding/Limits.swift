@@ -14,5 +14,5 @@ enum ForwardingLimits {
     /// A piece of this length continues in the next entry (the log's line limit, less an incomplete UTF-8 character).
     static let pieceBytes = (16 << 10) - 3
     /// Retry interval while a datagram socket's queue is full.
-    static let queueLook = Duration.milliseconds(20)
+    static let queueRetryInterval = Duration.milliseconds(20)
 }

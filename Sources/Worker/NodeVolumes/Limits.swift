@@ -32,7 +32,7 @@ enum VolumeLimits {
     /// Docker's timeout for all other calls.
     static let pluginShortCall = Duration.seconds(60)
     /// For queries sent to all plugins, so that a hung one does not hold up `volume ls`.
-    static let pluginQuestion = Duration.seconds(5)
+    static let pluginQueryTimeout = Duration.seconds(5)
     static let pluginAnswerBytes = 4 << 20
     static let pluginFileBytes = 64 << 10
     /// How much of an invalid response is quoted in the error.

@@ -5,7 +5,7 @@ import Primitives
 import Synchronization
 
 /// A container's request for a volume.
-public struct VolumeWish: Hashable, Sendable {
+public struct VolumeRequest: Hashable, Sendable {
     /// Empty generates a name.
     public var name: String
     /// The volume is created for this container and removed with it, unless later tasks inherit it.
@@ -43,7 +43,7 @@ extension NodeVolumes {
     ///
     /// - Returns: the volumes, in the order of `wishes`.
     @discardableResult
-    public func claim(_ wishes: [VolumeWish], for user: VolumeUser) async throws -> [Volume] {
+    public func claim(_ wishes: [VolumeRequest], for user: VolumeUser) async throws -> [Volume] {
         var volumes: [Volume] = []
         for wish in wishes {
             let isAnonymous = wish.isAnonymous
@@ -76,7 +76,7 @@ extension NodeVolumes {
         return volumes
     }
 
-    private func name(of wish: VolumeWish, for user: VolumeUser) -> String {
+    private func name(of wish: VolumeRequest, for user: VolumeUser) -> String {
         guard wish.isAnonymous else { return wish.name }
         let known = claims[user.id]?.claims.first { $0.target == wish.target && $0.isAnonymous }
         if let name = known?.volume ?? wish.inheritance.flatMap({ inherited($0, by: user) }) { return name }
@@ -132,7 +132,7 @@ extension NodeVolumes {
             return data
         }
         if let old = claims[user.id]?.claims.first(where: { $0.target == claim.target })?.mount {
-            await undo(OwedUnmount(driver: driver, volume: volume.name, mount: old), of: user)
+            await undo(PendingUnmount(driver: driver, volume: volume.name, mount: old), of: user)
         }
         let id = VolumeName.random()
         // Durable: a plugin may have attached a disk to this machine, and expects the unmount even after a power
@@ -186,7 +186,7 @@ extension NodeVolumes {
         guard let mount = claims[user.id]?.claims.first(where: { $0.target == claim.target })?.mount else { return }
         let volume = try folders.find(claim.volume)
         if let volume, !volume.definition.driver.isEmpty {
-            await undo(OwedUnmount(driver: volume.definition.driver, volume: claim.volume, mount: mount), of: user)
+            await undo(PendingUnmount(driver: volume.definition.driver, volume: claim.volume, mount: mount), of: user)
         } else if !claims.isMounted(claim.volume, besides: user.id, claim.target) {
             let data = folders.data(claim.volume)
             try await OwnThread.run("volumes") { try LocalMounts.unmount(claim.volume, at: data) }
@@ -196,7 +196,7 @@ extension NodeVolumes {
     }
 
     /// Asks a plugin to unmount. If the request does not get through, it is persisted and retried.
-    private func undo(_ unmount: OwedUnmount, of user: VolumeUser) async {
+    private func undo(_ unmount: PendingUnmount, of user: VolumeUser) async {
         do throws(PluginFault) {
             try await plugins.unmount(unmount.volume, id: unmount.mount, in: unmount.driver)
         } catch {
@@ -208,7 +208,7 @@ extension NodeVolumes {
                     if !record.owed.contains(unmount) { record.owed.append(unmount) }
                 }
             } catch { log.error("\(error)") }
-            payDebts()
+            retryPendingUnmounts()
         }
     }
 
@@ -250,7 +250,7 @@ extension NodeVolumes {
         if mounted.isEmpty { return try await body([:]) }
         // Claim as a task, so that the next daemon releases the claim if this one exits first.
         let user = VolumeUser(.task, id: VolumeName.random(), name: user)
-        let wishes = mounted.map { VolumeWish(name: $0, target: $0, copiesImageContent: false) }
+        let wishes = mounted.map { VolumeRequest(name: $0, target: $0, copiesImageContent: false) }
         do {
             try await claim(wishes, for: user)
             let result = try await body(try await mount(for: user.id))

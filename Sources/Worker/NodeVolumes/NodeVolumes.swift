@@ -18,7 +18,7 @@ public final class NodeVolumes: Sendable {
     let writes = VolumeWrites()
     let log: Logger
     let onEvent: @Sendable (VolumeEvent) -> Void
-    let debts = UnmountDebts()
+    let debts = UnmountRetryState()
     /// Directory volumes of running containers. They need no unmount, but an `unmount` event is still emitted.
     let bound = Mutex<Set<BoundFolder>>([])
 
@@ -51,7 +51,7 @@ public final class NodeVolumes: Sendable {
         }
         for fault in folders.removeLeftovers() { log.error("cannot remove what is left of a volume: \(fault)") }
         for name in try folders.names() { if let volume = try? folders.find(name) { catalog.add(volume) } }
-        payDebts()
+        retryPendingUnmounts()
     }
 
     // MARK: Queries
@@ -108,7 +108,7 @@ public final class NodeVolumes: Sendable {
         guard var volume = try await existing(name) else { throw Failure(.notFound, "get \(name): no such volume") }
         let driver = volume.definition.driver
         if !driver.isEmpty,
-            let answer = try? await plugins.find(name, in: driver, timeLimit: VolumeLimits.pluginQuestion)
+            let answer = try? await plugins.find(name, in: driver, timeLimit: VolumeLimits.pluginQueryTimeout)
         {
             volume.tell(answer, scope: plugins.scope(of: driver))
         }
@@ -150,7 +150,7 @@ public final class NodeVolumes: Sendable {
         let holders = await withTaskGroup(of: String?.self, returning: [String].self) { group in
             for driver in drivers {
                 group.addTask { [plugins] in
-                    let answer = try? await plugins.find(name, in: driver, timeLimit: VolumeLimits.pluginQuestion)
+                    let answer = try? await plugins.find(name, in: driver, timeLimit: VolumeLimits.pluginQueryTimeout)
                     return answer?.Name == name ? driver : nil
                 }
             }

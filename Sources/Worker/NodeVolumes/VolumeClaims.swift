@@ -40,7 +40,7 @@ struct VolumeClaim: Hashable, Codable {
 }
 
 /// An unmount that has not reached its plugin.
-struct OwedUnmount: Hashable, Codable {
+struct PendingUnmount: Hashable, Codable {
     var driver: String
     var volume: String
     var mount: String
@@ -50,7 +50,7 @@ struct ContainerVolumes: Hashable, Codable {
     var version = 1
     var user: VolumeUser
     var claims: [VolumeClaim] = []
-    var owed: [OwedUnmount] = []
+    var owed: [PendingUnmount] = []
     /// Set for an exited task, which then holds only its anonymous volumes.
     var hasEnded = false
 

@@ -23,14 +23,14 @@ enum WorkerLimits {
     /// A container can write to its /etc/hosts; a file larger than this is not updated.
     static let hostsBytes = 1 << 20
     /// Polling interval while waiting for a container to be unpaused.
-    static let pauseLook = Duration.seconds(1)
+    static let unpausePollInterval = Duration.seconds(1)
     /// How long a new task may take to listen on its published ports before it gets traffic anyway, and the time left
     /// for the other ports once it listens on one.
     static let listenTime = Duration.seconds(10)
     static let furtherListenTime = Duration.seconds(1)
     /// The initial and the maximum polling interval for that wait.
-    static let firstListenerLook = Duration.milliseconds(10)
-    static let longestListenerLook = Duration.milliseconds(100)
+    static let firstListenerPollInterval = Duration.milliseconds(10)
+    static let maxListenerPollInterval = Duration.milliseconds(100)
     /// Timeout of a post_start hook; its task cannot be stopped until the hook has exited.
     static let startHookTime = Duration.seconds(300)
     /// How long to wait for a container's exit to be reported, after an exec may have died with it.

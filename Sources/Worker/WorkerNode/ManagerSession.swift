@@ -53,8 +53,8 @@ public struct ManagerSession: Sendable {
     /// Opens one session after another, until cancelled.
     public func run() async {
         var search = ManagerSearch()
-        let complaints = ComplaintFilter()
-        var lapses = LapseVerdicts()
+        let complaints = RepeatedLogFilter()
+        var lapses = CertificateRejections()
         while !Task.isCancelled, await !worker.isEnding {
             let managers = await worker.managers
             guard let address = search.next(of: managers) else { return }
@@ -98,7 +98,7 @@ public struct ManagerSession: Sendable {
     /// The managers' reason for rejecting this node; nil if the error is no rejection, or the other managers may
     /// disagree.
     private func refusal(
-        _ error: any Error, by address: String, of managers: [String], _ lapses: inout LapseVerdicts
+        _ error: any Error, by address: String, of managers: [String], _ lapses: inout CertificateRejections
     ) -> Failure? {
         guard let answer = error as? RPCError, [.unauthenticated, .permissionDenied].contains(answer.code) else {
             lapses.onSilence(at: address)
@@ -118,7 +118,7 @@ public struct ManagerSession: Sendable {
         let underlay = Underlay.mtu(of: host(of: machine.overlayEndpoint), toward: [host(of: address)])
         let client = try connections.client(to: address)
         let reports = await worker.beginSession(machine.volumes)
-        let silence = SilenceWatch()
+        let silence = SharedManagerTimeout()
         let write = { @Sendable [worker, marks, lineage] (writer: RPCWriter<AgentMessage>) async throws in
             try await writer.write(.registration(of: machine, marks.next(), lineage(), underlay: underlay))
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -167,7 +167,7 @@ public struct ManagerSession: Sendable {
 
     /// Runs the session until it ends or its manager times out.
     private func unlessSilent(
-        _ silence: SilenceWatch, _ address: String, _ session: @escaping @Sendable () async throws -> Void
+        _ silence: SharedManagerTimeout, _ address: String, _ session: @escaping @Sendable () async throws -> Void
     ) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await session() }
@@ -183,9 +183,9 @@ public struct ManagerSession: Sendable {
     }
 }
 
-/// One session's ``ManagerSilence``, shared by its sending and receiving tasks.
-private final class SilenceWatch: Sendable {
-    private let silence = Mutex(ManagerSilence(now: Clock.now))
+/// One session's ``ManagerTimeout``, shared by its sending and receiving tasks.
+private final class SharedManagerTimeout: Sendable {
+    private let silence = Mutex(ManagerTimeout(now: Clock.now))
 
     func onHeartbeat() { silence.withLock { $0.onHeartbeat(now: Clock.now) } }
     func onMessage() { silence.withLock { $0.onMessage() } }

@@ -30,7 +30,7 @@ public actor Worker {
     private var isStopped = false
     /// The machine is shutting down: no new session is opened.
     private(set) var isEnding = false
-    private var restWaits: [CheckedContinuation<Void, Never>] = []
+    private var shutdownWaiters: [CheckedContinuation<Void, Never>] = []
 
     /// The managers' last known addresses, as `HOST:PORT`.
     public private(set) var managers: [String]
@@ -77,7 +77,7 @@ public actor Worker {
         alarm.cancel()
         networkAlarm.cancel()
         session?.finish()
-        tellRest()
+        resumeShutdownWaiters()
     }
 
     /// Handles machine shutdown: notifies the managers, stops all tasks as their services specify, and starts no more.
@@ -90,13 +90,13 @@ public actor Worker {
             act { $0.onMachineEnd(now: $1, wallClock: $2) }
         }
         if agent.isAtRest || isStopped { return }
-        await withCheckedContinuation { restWaits.append($0) }
+        await withCheckedContinuation { shutdownWaiters.append($0) }
     }
 
-    private func tellRest() {
+    private func resumeShutdownWaiters() {
         guard isStopped || isEnding && agent.isAtRest else { return }
-        for wait in restWaits { wait.resume() }
-        restWaits = []
+        for wait in shutdownWaiters { wait.resume() }
+        shutdownWaiters = []
     }
 
     // MARK: Sessions
@@ -366,7 +366,7 @@ public actor Worker {
 
     /// Called after each event.
     private func setAlarm() {
-        tellRest()
+        resumeShutdownWaiters()
         alarm.set(for: agent.nextWakeUp) { [weak self] in await self?.ring() }
     }
 

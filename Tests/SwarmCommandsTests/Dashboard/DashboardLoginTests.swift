@@ -70,7 +70,7 @@ import Testing
     }
 
     @Test func `Addresses of one network of IPv6 are one client`() {
-        let client = DashboardPace.client(at:)
+        let client = LoginRateLimiter.client(at:)
         #expect(client("2001:db8:0:1::1") == client("2001:db8:0:1:ffff::2"))
         #expect(client("2001:db8:0:1::1") != client("2001:db8:0:2::1"))
         #expect(client("192.0.2.1") != client("192.0.2.2") && client("::ffff:192.0.2.1") != client("::ffff:192.0.2.2"))

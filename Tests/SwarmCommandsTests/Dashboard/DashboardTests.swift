@@ -57,7 +57,7 @@ import Testing
             #expect(created.status == 0, "\(created)")
             let browser = try await Browser(engine)
             let id = try await service(engine).id.description
-            let picture = try await browser.get("/cluster", as: DashboardPicture.self)
+            let picture = try await browser.get("/cluster", as: DashboardOverview.self)
             #expect(picture.nodes.map { $0["Hostname"] } == ["n1"])
             let row = try #require(picture.services.first)
             #expect(row["ID"] == id && row["Name"] == "web" && row["Replicas"] == "2/2" && row["Scale"] == "2")
@@ -111,7 +111,7 @@ import Testing
                 #expect(created.status == 0, "\(created)")
             }
             let browser = try await Browser(engine)
-            let rows = try await browser.get("/cluster", as: DashboardPicture.self).services
+            let rows = try await browser.get("/cluster", as: DashboardOverview.self).services
             #expect(
                 rows.map { $0["Replicas"] } == ["0/1 (1 completed)", "1/1"] && rows.allSatisfy { $0["Short"] == nil })
         }
@@ -126,7 +126,7 @@ import Testing
                     "--restart-condition", "none", image, on: engine)
                 #expect(created.status == 0, "\(created)")
             }
-            let rows = try await Browser(engine).get("/cluster", as: DashboardPicture.self).services
+            let rows = try await Browser(engine).get("/cluster", as: DashboardOverview.self).services
             #expect(rows.map { $0["Name"] } == ["bad", "good"] && rows.map { $0["Short"] } == ["yes", nil], "\(rows)")
         }
     }

@@ -72,7 +72,7 @@ final class ClientBuild: Sendable {
         state.withLock { state in
             switch state.phase {
             case .underWay: false
-            case .expected(let time), .ended(let time, _): now - time > BuildKitLimits.partnerWait
+            case .expected(let time), .ended(let time, _): now - time > BuildKitLimits.relatedCallTimeout
             }
         }
     }

@@ -112,7 +112,7 @@ struct DockerfileRequest {
             }
         case "add-hosts": host.ExtraHosts = DockerfileRequest.hosts(value)
         case "cache-from":
-            add(try CachePlace.read(value))
+            add(try CacheLocation.read(value))
         case "cache-imports":
             for entry in try DockerJSON.decode([CacheImport]?.self, from: value.utf8) ?? [] {
                 add(
@@ -154,7 +154,7 @@ struct DockerfileRequest {
     }
 
     /// Skips duplicates: clients name each source twice, in the frontend attributes and in `Control.Solve`.
-    private mutating func add(_ sources: [CachePlace]) {
+    private mutating func add(_ sources: [CacheLocation]) {
         for source in sources where !options.cacheSources.contains(source) { options.cacheSources.append(source) }
     }
 
@@ -216,8 +216,8 @@ struct DockerfileRequest {
         }
     }
 
-    private static func places(_ entry: BuildKitCacheEntry, isTarget: Bool) throws(Failure) -> [CachePlace] {
+    private static func places(_ entry: BuildKitCacheEntry, isTarget: Bool) throws(Failure) -> [CacheLocation] {
         let fields = entry.attributes.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
-        return try CachePlace.read((["type=\(entry.type)"] + fields).joined(separator: ","), isTarget: isTarget)
+        return try CacheLocation.read((["type=\(entry.type)"] + fields).joined(separator: ","), isTarget: isTarget)
     }
 }

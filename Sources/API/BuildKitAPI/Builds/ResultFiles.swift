@@ -100,7 +100,7 @@ extension BuildKitServer {
         let wanted = try RemoteFilesRequest(definition)
         try build.checkIsOpen()
         let request = try await build.request.value(
-            within: BuildKitLimits.partnerWait, orSay: "the client has not said what is to become of the build")
+            within: BuildKitLimits.relatedCallTimeout, orSay: "the client has not said what is to become of the build")
         var order = BuildOrder(options: .init())
         order.client = try await session(request.session)
         order.hasPreface = true

@@ -52,7 +52,7 @@ extension BuildKitServer {
         let records = try await builds.cacheRecords()
         let isWanted = try UsageFilter.taking(request.filters)
         let until = request.keepNanoseconds > 0 ? Clock.wallTime - .nanoseconds(request.keepNanoseconds) : nil
-        let room = BuildCacheRoom(
+        let room = BuildCacheRetention(
             reserved: request.keepBytes, maximum: request.maximumBytes, free: request.minimumFreeBytes)
         let (ids, _) = try await builds.pruneCache(includesShared: request.all, until: until, room: room, isWanted)
         let gone = Set(ids)

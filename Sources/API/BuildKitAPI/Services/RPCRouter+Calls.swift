@@ -4,7 +4,7 @@ import Primitives
 import SwiftProtobuf
 
 /// The gRPC metadata that BuildKit clients send with a call.
-struct CallNotes: Sendable {
+struct BuildKitCallMetadata: Sendable {
     /// The reference of the build that a frontend call belongs to.
     var build: String?
     /// The id of the session that this call tunnels.
@@ -19,14 +19,14 @@ struct CallNotes: Sendable {
 extension RPCRouter {
     /// Registers the handler of a unary call. The handler is cancelled if the client disconnects.
     mutating func answer<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
-        _ service: String, _ method: String, _ body: @escaping @Sendable (Input, CallNotes) async throws -> Output
+        _ service: String, _ method: String, _ body: @escaping @Sendable (Input, BuildKitCallMetadata) async throws -> Output
     ) {
         registerHandler(
             forMethod: .init(service, method, .unary), deserializer: ProtobufDeserializer<Input>(),
             serializer: ProtobufSerializer<Output>()
         ) { request, _ in
             let request = try await ServerRequest(stream: request)
-            let notes = CallNotes(request.metadata)
+            let notes = BuildKitCallMetadata(request.metadata)
             let output = try await cancellable { try await body(request.message, notes) }
             return StreamingServerResponse(single: ServerResponse(message: output))
         }
@@ -36,13 +36,13 @@ extension RPCRouter {
     mutating func exchange<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
         _ service: String, _ method: String,
         _ body:
-            @escaping @Sendable (RPCAsyncSequence<Input, any Error>, CallNotes, RPCWriter<Output>) async throws -> Void
+            @escaping @Sendable (RPCAsyncSequence<Input, any Error>, BuildKitCallMetadata, RPCWriter<Output>) async throws -> Void
     ) {
         registerHandler(
             forMethod: .init(service, method, .bidirectionalStreaming), deserializer: ProtobufDeserializer<Input>(),
             serializer: ProtobufSerializer<Output>()
         ) { request, _ in
-            let notes = CallNotes(request.metadata)
+            let notes = BuildKitCallMetadata(request.metadata)
             return StreamingServerResponse { writer in
                 try await cancellable { try await body(request.messages, notes, writer) }
                 return [:]

@@ -222,7 +222,7 @@ extension Docker.Service {
     /// - Parameter keepers: ``Docker/NodeDescription/ServicesWithVolumes`` of all nodes.
     public func volumeTie(_ keepers: Set<String>) -> VolumeTie {
         guard let spec = Spec.placed else { return .none }
-        return keepers.contains(ID) ? spec.tieOfVolumes : spec.volumeTie
+        return keepers.contains(ID) ? spec.localVolumeTie : spec.volumeTie
     }
 }
 

@@ -171,7 +171,7 @@ extension EngineAPI {
     func networkConnect(_ name: String, _ exchange: Exchange) async throws -> Response {
         let body = try await exchange.body(Docker.NetworkConnect.self).value
         let id = try await network(name, for: body.Container)
-        try await refuseGuest(body.Container ?? "")
+        try await rejectSharedNetworkNamespace(body.Container ?? "")
         try await networks.connect(body.Container ?? "", to: id, body.EndpointConfig ?? Docker.EndpointSettings())
         return Reply.empty()
     }

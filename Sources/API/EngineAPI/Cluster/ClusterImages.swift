@@ -156,7 +156,7 @@ extension EngineAPI {
     private func clustersImage(_ image: String) async throws -> ResolvedImage? {
         let member = await cluster.membership()
         guard member.state == .active, member.isManager, let name = HostlessImageName(image),
-            let tables = try? await tablesSoon()
+            let tables = try? await tablesWithTimeout()
         else { return nil }
         if StoredFeature.refusal(of: [.clusterImage], in: tables) == nil, let record = try await unpushed(name),
             let digest = record.manifest?.digest

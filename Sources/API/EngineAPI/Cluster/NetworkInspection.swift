@@ -61,7 +61,7 @@ extension EngineAPI {
     }
 
     /// Rejects a container that shares another's network namespace, because the interface would be added there.
-    func refuseGuest(_ name: String) async throws {
+    func rejectSharedNetworkNamespace(_ name: String) async throws {
         do {
             guard try await containers.container(name).networkMode.hasPrefix("container:") else { return }
         } catch let failure as Failure where failure.code == .notFound {

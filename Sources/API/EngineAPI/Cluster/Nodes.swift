@@ -67,7 +67,7 @@ extension ClusterModel.Node: UpdatableKind {
         while clock.now < deadline {
             let node = try Lookup.node(name, in: try await api.managerTables())
             guard node.spec.role == .worker, node.manager != nil else { return }
-            try await Task.sleep(for: EngineLimits.demotionLook)
+            try await Task.sleep(for: EngineLimits.demotionPollInterval)
         }
     }
 

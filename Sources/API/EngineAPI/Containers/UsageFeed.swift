@@ -42,7 +42,7 @@ actor UsageFeed {
         followed[id, default: Followed()].readers[number] = reader
         followed[id]?.name = name
         if isNew { await look(at: [id]) }
-        if work == nil { work = Task { await lookAgainAndAgain() } }
+        if work == nil { work = Task { await sampleRepeatedly() } }
         return lines
     }
 
@@ -56,7 +56,7 @@ actor UsageFeed {
         meter?.forget(id)
     }
 
-    private func lookAgainAndAgain() async {
+    private func sampleRepeatedly() async {
         while !followed.isEmpty {
             try? await Task.sleep(for: pause)
             // Skip containers first sampled less than half an interval ago: the difference would say little.

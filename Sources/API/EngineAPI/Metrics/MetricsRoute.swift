@@ -80,7 +80,7 @@ actor Scrapes {
         measured = Set(ids)
         rest?.cancel()
         rest = Task {
-            try? await Task.sleep(for: EngineLimits.meterRest)
+            try? await Task.sleep(for: EngineLimits.meterIdleTimeout)
             if !Task.isCancelled { (self.meter, measured) = (nil, []) }
         }
         return await meter.read(ids)

@@ -53,7 +53,7 @@ public struct MetricsListener: Sendable {
         let server = Application(
             responder: MetricsResponder(api: api),
             server: .http1(
-                configuration: HTTP1Channel.Configuration(idleTimeout: TimeAmount(EngineLimits.metricsRest))),
+                configuration: HTTP1Channel.Configuration(idleTimeout: TimeAmount(EngineLimits.metricsIdleTimeout))),
             configuration: ApplicationConfiguration(
                 address: .hostname(host, port: port),
                 availableConnectionsDelegate: MaximumAvailableConnections(connections, logger: logger)),

@@ -80,14 +80,14 @@ extension BuildOrder {
     }
 
     /// Parses a JSON list of strings in the format of the command-line options.
-    private static func places(_ query: Query, _ name: String, isTarget: Bool) throws(Failure) -> [CachePlace] {
+    private static func places(_ query: Query, _ name: String, isTarget: Bool) throws(Failure) -> [CacheLocation] {
         guard let text = query[name] else { return [] }
         let texts: [String]
         do throws(Failure) {
             texts = try DockerJSON.decode([String]?.self, from: text.utf8) ?? []
         } catch { throw Failure(error.code, "\(name): \(error.message)") }
-        var places: [CachePlace] = []
-        for text in texts { places += try CachePlace.read(text, isTarget: isTarget) }
+        var places: [CacheLocation] = []
+        for text in texts { places += try CacheLocation.read(text, isTarget: isTarget) }
         return places
     }
 

@@ -128,14 +128,14 @@ enum BuildRoute: SubjectRoute {
     /// gone, and a connected client ignores it.
     private static func pulse(_ events: BuildOutputQueue<BuildEvent?>) async throws {
         while true {
-            try await Task.sleep(for: EngineLimits.buildPulse)
+            try await Task.sleep(for: EngineLimits.buildKeepAliveInterval)
             events.add(nil)
         }
     }
 
     private static func pulse(_ lines: Handover<ByteBuffer>) async throws {
         while true {
-            try await Task.sleep(for: EngineLimits.buildPulse)
+            try await Task.sleep(for: EngineLimits.buildKeepAliveInterval)
             await lines.send(ByteBuffer(string: "\n"))
         }
     }
@@ -170,7 +170,7 @@ enum BuildRoute: SubjectRoute {
             try Query.timeOrAge($0, "filters.until", now: now)
         }.min()
         // Called `keep-storage` until API 1.47.
-        let room = BuildCacheRoom(
+        let room = BuildCacheRetention(
             reserved: try byteCount("reserved-space", exchange.query) ?? byteCount("keep-storage", exchange.query) ?? 0,
             maximum: try byteCount("max-used-space", exchange.query) ?? 0,
             free: try byteCount("min-free-space", exchange.query) ?? 0)

@@ -116,7 +116,7 @@ extension EngineAPI {
         guard info.ControlAvailable else { return info }
         // A manager without a leader still responds, and reports the error.
         do {
-            let tables = try await tablesSoon()
+            let tables = try await tablesWithTimeout()
             info.Nodes = tables.nodes.count
             info.Managers = tables.nodes.sorted.count { $0.spec.role == .manager }
             info.Cluster = try tables.cluster.map {
@@ -129,7 +129,7 @@ extension EngineAPI {
     }
 
     /// Reads the state with a short timeout, so that a user who is diagnosing a problem is not blocked by it.
-    func tablesSoon() async throws -> ClusterTables {
+    func tablesWithTimeout() async throws -> ClusterTables {
         try await withThrowingTaskGroup(of: ClusterTables.self) { group in
             group.addTask { [cluster] in try await cluster.tables() }
             group.addTask {

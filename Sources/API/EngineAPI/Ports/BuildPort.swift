@@ -30,11 +30,11 @@ extension BuildPort {
     ///   - until: remove only records that were last used before this time.
     ///   - room: how much to keep.
     public func pruneCache(
-        includesShared: Bool, until: Timestamp?, room: BuildCacheRoom,
+        includesShared: Bool, until: Timestamp?, room: BuildCacheRetention,
         _ isWanted: @escaping @Sendable (BuildCacheRecord) -> Bool
     ) async throws -> (ids: [String], bytes: Int64) {
         var kept: Set<String> = []
-        if room != BuildCacheRoom() {
+        if room != BuildCacheRetention() {
             let records = try await cacheRecords().filter { !$0.isShared }
             kept = room.kept(of: records, diskFree: try await diskFreeBytes())
         }

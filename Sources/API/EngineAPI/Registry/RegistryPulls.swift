@@ -61,7 +61,7 @@ extension EngineAPI {
             status: part == nil ? .ok : .partialContent, headers: headers,
             body: ResponseBody(contentLength: Int(wanted.count)) { writer in
                 var rest = wanted.count
-                var pace = SendingPace(exchange.eventLoop)
+                var pace = TLSBackpressure(exchange.eventLoop)
                 if rest > 0 {
                     // An error here closes the connection, so that the client cannot mistake a partial blob for a
                     // complete one.

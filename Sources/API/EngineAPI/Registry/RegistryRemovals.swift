@@ -25,7 +25,7 @@ extension EngineAPI {
         case .digest(let digest):
             let (_, stored) = try await storedManifest(reference, in: name, registry)
             try Self.check(digest.description, of: name, isUnusedIn: tables)
-            for image in images where !image.isAboutAnother {
+            for image in images where !image.isReferrerTag {
                 let list = try await registry.manifest(image.digest, of: name.description, isListed: false)
                 let manifest = try? list.map { try RegistryManifest(decoding: $0.bytes, contentType: $0.mediaType) }
                 if manifest?.document.manifests?.contains(where: { $0.digest == digest.description }) == true {

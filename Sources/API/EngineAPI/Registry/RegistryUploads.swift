@@ -78,7 +78,7 @@ actor RegistryUploads {
     /// Throws when the upload reaches its idle timeout.
     private func watch(_ id: String) async throws {
         while let upload = table.uploads[id] {
-            let rest = upload.lastUse + EngineLimits.registryUploadRest - Clock.now
+            let rest = upload.lastUse + EngineLimits.registryUploadIdleTimeout - Clock.now
             guard rest > .zero else { break }
             try await Task.sleep(for: rest)
         }
@@ -89,7 +89,7 @@ actor RegistryUploads {
     private func expireLater() {
         guard expiry == nil else { return }
         expiry = Task { [weak self] in
-            var next: Instant? = Clock.now + EngineLimits.registryUploadRest
+            var next: Instant? = Clock.now + EngineLimits.registryUploadIdleTimeout
             while let time = next {
                 try? await Task.sleep(for: max(time - Clock.now, .seconds(1)))
                 next = await self?.expire()

@@ -26,7 +26,7 @@ struct UploadTable: Sendable {
         guard let upload = uploads[id], upload.repository == repository else {
             throw RegistryError(
                 .blobUploadUnknown,
-                "there is no such upload: it has ended, had a pause of \(EngineLimits.registryUploadRest.components.seconds) s, or "
+                "there is no such upload: it has ended, had a pause of \(EngineLimits.registryUploadIdleTimeout.components.seconds) s, or "
                     + "began at another manager")
         }
         return upload
@@ -70,9 +70,9 @@ struct UploadTable: Sendable {
     ///
     /// - Returns: their ids, and the next expiry time, which is nil if no uploads remain.
     mutating func expire(at now: Instant) -> (gone: [String], next: Instant?) {
-        let gone = uploads.filter { $0.value.lastUse + EngineLimits.registryUploadRest <= now }.keys
+        let gone = uploads.filter { $0.value.lastUse + EngineLimits.registryUploadIdleTimeout <= now }.keys
         for id in gone { uploads[id] = nil }
-        return (gone.sorted(), uploads.values.map { $0.lastUse + EngineLimits.registryUploadRest }.min())
+        return (gone.sorted(), uploads.values.map { $0.lastUse + EngineLimits.registryUploadIdleTimeout }.min())
     }
 }
 

@@ -142,7 +142,7 @@ final class RemoteRequests: ChannelDuplexHandler {
     private func join(_ call: RemoteCall, before encoder: ChannelHandlerContext) throws {
         let client = ClientEnd(eventLoop: encoder.eventLoop)
         try encoder.channel.pipeline.syncOperations.addHandler(client, position: .before(encoder.handler))
-        try encoder.channel.pipeline.syncOperations.addHandler(LoneHead(), position: .before(client))
+        try encoder.channel.pipeline.syncOperations.addHandler(SplitResponseHead(), position: .before(client))
         try encoder.channel.syncOptions?.setOption(.autoRead, value: false)
         let terms = StreamTerms(
             isTerminal: false, hasFrames: true, takesInput: true, endsInput: true, outlivesClient: false)

@@ -47,7 +47,7 @@ enum Reply {
         var response = Response(
             status: .ok, headers: headers,
             body: ResponseBody { writer in
-                var pace = SendingPace(exchange.eventLoop)
+                var pace = TLSBackpressure(exchange.eventLoop)
                 for try await piece in archive {
                     try await writer.write(piece)
                     try await pace.wait(after: piece)

@@ -48,11 +48,11 @@ final class AttachedClients: Sendable {
     private static func awaitReader(_ unread: Unread) async {
         var last: Int?
         var idleLooks = 0
-        for _ in 0..<EngineLimits.outputLooks {
-            guard let count = await unread(), idleLooks < EngineLimits.idleOutputLooks else { return }
+        for _ in 0..<EngineLimits.maxOutputPolls {
+            guard let count = await unread(), idleLooks < EngineLimits.idleOutputPolls else { return }
             idleLooks = count == last ? idleLooks + 1 : 0
             last = count
-            try? await Task.sleep(for: EngineLimits.outputLook)
+            try? await Task.sleep(for: EngineLimits.outputPollInterval)
         }
     }
 }

@@ -42,7 +42,7 @@ struct StreamRequest: Sendable {
         if case .attachWebSocket = route {
             try channel.pipeline.syncOperations.addHandler(WebSocketEnd(), position: .before(client))
         }
-        try channel.pipeline.syncOperations.addHandler(LoneHead(), position: .before(client))
+        try channel.pipeline.syncOperations.addHandler(SplitResponseHead(), position: .before(client))
         try channel.syncOptions?.setOption(.autoRead, value: false)
         let here = NIOLoopBound(client, eventLoop: channel.eventLoop)
         let begun = Clock.now

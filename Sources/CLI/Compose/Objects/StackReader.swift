@@ -225,7 +225,7 @@ extension StackReader {
                     throw object.error("has more than one of file, environment and content")
                 }
                 data = try payload(field)
-            case "template_driver": isTemplate = try field.saysNothing ? false : field.choice(["golang": true])
+            case "template_driver": isTemplate = try field.isNullOrEmpty ? false : field.choice(["golang": true])
             default: diagnostics.unsupported(field)
             }
         }

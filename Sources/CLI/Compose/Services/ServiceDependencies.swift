@@ -96,11 +96,11 @@ extension StackReader {
                 return true
             }
         }
-        dropCircles(in: &services, positions)
+        dropCycles(in: &services, positions)
     }
 
     /// Iterative depth-first search: a dependency on a service on the current path closes a cycle.
-    private mutating func dropCircles(in services: inout [ServicePlan], _ positions: [String: Int]) {
+    private mutating func dropCycles(in services: inout [ServicePlan], _ positions: [String: Int]) {
         enum Mark { case new, open, done }
         var marks = Array(repeating: Mark.new, count: services.count)
         for start in services.indices where marks[start] == .new {

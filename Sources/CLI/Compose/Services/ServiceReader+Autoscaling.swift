@@ -30,7 +30,7 @@ extension ServiceReader {
 
     /// Sets the initial replica count: the rule's minimum, unless the file gives one.
     private mutating func settleReplicas(_ rule: AutoscaleRule) throws(ComposeError) {
-        let written = [service["deploy"]?["replicas"], service["scale"]].compactMap { $0 }.first { !$0.saysNothing }
+        let written = [service["deploy"]?["replicas"], service["scale"]].compactMap { $0 }.first { !$0.isNullOrEmpty }
         guard let written else {
             spec.mode = .replicated(rule.replicas.lowerBound)
             return

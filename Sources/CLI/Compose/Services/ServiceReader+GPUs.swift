@@ -27,7 +27,7 @@ extension ServiceReader {
 
     private mutating func readRequest(_ request: Field) throws(ComposeError) {
         var found: Int64?
-        for field in try request.members() where !field.saysNothing {
+        for field in try request.members() where !field.isNullOrEmpty {
             switch field.key {
             case "count": found = try count(field)
             case "device_ids":

@@ -11,7 +11,7 @@ extension ServiceReader {
     mutating func readHost(_ field: Field) throws(ComposeError) -> Bool {
         guard Self.hostKeys.contains(field.key) else { return false }
         // `key:`, or a variable that is not set.
-        if field.saysNothing { return true }
+        if field.isNullOrEmpty { return true }
         if try readNamespace(field) { return true }
         switch field.key {
         case "privileged": spec.task.container.host.isPrivileged = try field.bool()
@@ -72,7 +72,7 @@ extension ServiceReader {
         case ("ipc", "host"): spec.task.container.host.interProcess = .host
         case ("ipc", "none"): spec.task.container.host.interProcess = .none
         case ("uts", "host"):
-            if let name = service["hostname"], !name.saysNothing {
+            if let name = service["hostname"], !name.isNullOrEmpty {
                 throw field.error("is host, which cannot be combined with a hostname")
             }
             spec.task.container.host.sharesHostname = true
@@ -116,7 +116,7 @@ extension ServiceReader {
     /// `use_api_socket`: mounts the node's API socket at Docker's default path.
     mutating func mountSocket() throws(ComposeError) {
         let path = "/var/run/docker.sock"
-        guard let field = service["use_api_socket"], !field.saysNothing, try field.bool(),
+        guard let field = service["use_api_socket"], !field.isNullOrEmpty, try field.bool(),
             !spec.task.container.mounts.contains(where: { $0.target == path })
         else { return }
         let socket = Mount.Source.bind(path: path, propagation: .rprivate, createsSource: false)
@@ -203,7 +203,7 @@ extension ServiceReader {
         let total = isEndless ? -1 : try field.bytes()
         if total == 0 { return }
         let limit = service["deploy"]?["resources"]?["limits"]?.written("memory") ?? service["mem_limit"]
-        guard let limit, !limit.saysNothing, case let memory = try limit.bytes(), memory > 0 else {
+        guard let limit, !limit.isNullOrEmpty, case let memory = try limit.bytes(), memory > 0 else {
             stack.diagnostics.warn(
                 "\(field.path) is ignored: it needs deploy.resources.limits.memory too", at: field.keyPlace)
             return
@@ -218,7 +218,7 @@ extension ServiceReader {
 
     private mutating func readBlockLimits(_ config: Field) throws(ComposeError) {
         var limits: [BlockLimit] = []
-        for field in try config.members() where !field.saysNothing {
+        for field in try config.members() where !field.isNullOrEmpty {
             if field.key == "weight" {
                 spec.task.container.host.blockWeight = try field.integer(in: 10...UInt32(1000))
                 continue
@@ -259,7 +259,7 @@ extension ServiceReader {
                 throw item.error("has no command")
             }
             var hook = ContainerHook(command: words)
-            for field in try item.members() where !field.saysNothing {
+            for field in try item.members() where !field.isNullOrEmpty {
                 switch field.key {
                 case "command": break
                 case "user": hook.user = try field.text()
@@ -282,7 +282,7 @@ extension ServiceReader {
 
 extension Field {
     /// Whether the value is null or an empty string.
-    var saysNothing: Bool {
+    var isNullOrEmpty: Bool {
         switch element.content {
         case .null: true
         case .scalar(let scalar): scalar.text.isEmpty

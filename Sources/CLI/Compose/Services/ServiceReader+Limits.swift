@@ -67,7 +67,7 @@ extension ServiceReader {
     }
 
     /// Returns nil if the setting is absent or empty, as with an unset variable.
-    private func said(_ key: String) -> Field? { service[key].flatMap { $0.saysNothing ? nil : $0 } }
+    private func said(_ key: String) -> Field? { service[key].flatMap { $0.isNullOrEmpty ? nil : $0 } }
 
     /// Returns a setting of the service, or nil if `deploy` overrides it.
     private mutating func written(_ key: String, unless deployed: Field?) throws(ComposeError) -> Field? {

@@ -4,7 +4,7 @@ import ClusterModel
 extension ServiceReader {
     /// Reads `platform`, and translates the extension keys that Docker lacks into their equivalent labels.
     mutating func readPlacementKeys() throws(ComposeError) {
-        if let platform = service["platform"], !platform.saysNothing { try readPlatform(platform) }
+        if let platform = service["platform"], !platform.isNullOrEmpty { try readPlatform(platform) }
         if let affinity = service["x-affinity"] { try readAffinity(affinity) }
         if let pause = service["x-rebalance"], !pause.element.isNull {
             _ = try pause.duration()

@@ -114,7 +114,7 @@ struct ServiceReader {
         case "secrets": secrets = try files(field, of: stack.secrets, kind: .secret)
         case "configs": configs = try files(field, of: stack.configs, kind: .config)
         case "depends_on": dependencies = try readDependencies(field)
-        case "restart": restart = field.saysNothing ? nil : try restartPolicy(field)
+        case "restart": restart = field.isNullOrEmpty ? nil : try restartPolicy(field)
         case "logging": try readLogging(field)
         case "healthcheck": spec.task.container.healthcheck = try healthcheck(field)
         case "build":
@@ -128,10 +128,10 @@ struct ServiceReader {
         // Read by `readPlacementKeys` and `mountSocket`.
         case "platform", "use_api_socket": break
         case "links": stack.links += try links(field)
-        case "pre_start" where !field.saysNothing:
+        case "pre_start" where !field.isNullOrEmpty:
             stack.diagnostics.unsupported(
                 field, advice: ": write x-pre-deploy, whose command runs to its end before the service is changed")
-        case "volumes_from" where !field.saysNothing:
+        case "volumes_from" where !field.isNullOrEmpty:
             stack.diagnostics.unsupported(
                 field, advice: ": declare the volumes under volumes, and mount them in each service that uses them")
         // These have no effect on running containers, which reach all ports of each other within a network.

@@ -57,7 +57,7 @@ extension Element {
     }
 
     private static func key(_ key: String) -> String {
-        isSafe(key) && !PrintedValue.isMoreThanText(key) ? key : quotedKey(key)
+        isSafe(key) && !PrintedValue.needsQuotesAsString(key) ? key : quotedKey(key)
     }
 
     private static func quoted(_ text: String) -> String { quotedKey(text.replacing("$", with: "$$")) }

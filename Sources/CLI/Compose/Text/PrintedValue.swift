@@ -6,7 +6,7 @@ enum PrintedValue {
     /// - Parameter path: the keys that lead to the value.
     /// - Returns: nil for a text that needs quotes.
     static func text(of scalar: Element.Scalar, at path: [String]) -> String? {
-        guard isMoreThanText(scalar.text) else {
+        guard needsQuotesAsString(scalar.text) else {
             return scalar.isPlain && Element.isSafe(scalar.text) ? scalar.text : nil
         }
         switch meaning(at: path) {
@@ -19,7 +19,7 @@ enum PrintedValue {
     }
 
     /// Whether YAML may read the unquoted text as a number, boolean, date or null.
-    static func isMoreThanText(_ text: String) -> Bool {
+    static func needsQuotesAsString(_ text: String) -> Bool {
         guard let first = text.first else { return false }
         return first.isNumber || "+-.".contains(first) || text == "~" || text.lowercased() == "null"
             || Scalars.bool(text) != nil

@@ -43,8 +43,8 @@ struct BuildContentOptions: ParsableArguments {
         options.platform = platform ?? ""
         options.ignoresCache = noCache
         options.pulls = pull
-        for text in cacheFrom { options.cacheSources += try CachePlace.read(text) }
-        for text in cacheTo { options.cacheTargets += try CachePlace.read(text, isTarget: true) }
+        for text in cacheFrom { options.cacheSources += try CacheLocation.read(text) }
+        for text in cacheTo { options.cacheTargets += try CacheLocation.read(text, isTarget: true) }
         guard let network = RunInstruction.Network(rawValue: network == "bridge" ? "default" : network) else {
             throw CommandFailure("--network \(network): not one of default, none, host")
         }

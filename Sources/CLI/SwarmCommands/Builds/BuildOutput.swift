@@ -90,7 +90,7 @@ struct BuildOutput: Hashable {
         definition.config.Image = id
         definition.config.Cmd = Docker.Words(["/"])
         definition.config.NetworkDisabled = true
-        let container = try await OwnContainer(definition, engine)
+        let container = try await TemporaryContainer(definition, engine)
         do {
             try await body(try await engine.stream("GET", container.path + ["export"]))
         } catch {

@@ -214,7 +214,7 @@ struct AtomicFile: BackupTarget {
         guard rename(aside, path) == 0 else {
             throw CommandFailure("cannot write \(path): \(String(cString: strerror(errno)))")
         }
-        try DurableName.keep(path)
+        try DirectorySync.keep(path)
     }
 
     /// Like ``commit()``, but never replaces an existing file.
@@ -224,14 +224,14 @@ struct AtomicFile: BackupTarget {
             throw CommandFailure("cannot create \(path): \(String(cString: strerror(errno)))")
         }
         unlink(aside)
-        try DurableName.keep(path)
+        try DirectorySync.keep(path)
     }
 
     func abandon() { unlink(aside) }
 }
 
 /// Persists a file's directory entry.
-private enum DurableName {
+private enum DirectorySync {
     /// Syncs the parent directory: a backup is useless if its key file is lost.
     static func keep(_ path: String) throws {
         do throws(Errno) {

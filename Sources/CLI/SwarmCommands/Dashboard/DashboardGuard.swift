@@ -63,7 +63,7 @@ struct DashboardGuard {
     private let isSecure: Bool
     private var door: Door
     private var sessions = DashboardSessions()
-    private var pace = DashboardPace()
+    private var pace = LoginRateLimiter()
 
     /// - Parameters:
     ///   - name: unique among the dashboards of a machine.
@@ -124,7 +124,7 @@ struct DashboardGuard {
         _ given: String, _ caller: DashboardCaller, session: String, at now: Duration
     ) -> Login {
         guard case .password(let password) = door else { return .isWrong }
-        let client = DashboardPace.client(at: caller.address)
+        let client = LoginRateLimiter.client(at: caller.address)
         if let wait = pace.wait(of: client, at: now) { return .wait(seconds: wait) }
         guard password.isSame(as: given) else {
             pace.noteWrong(client, at: now)

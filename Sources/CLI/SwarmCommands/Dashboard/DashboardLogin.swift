@@ -66,7 +66,7 @@ struct DashboardSessions {
 ///
 /// Each wrong password adds a delay for its client, and a shorter one for all clients together. A limited burst is
 /// allowed.
-struct DashboardPace {
+struct LoginRateLimiter {
     private struct Rate {
         var atOnce: Int64
         var seconds: Int64
@@ -89,8 +89,8 @@ struct DashboardPace {
 
     /// Seconds until the client may try again; nil if it may try now.
     func wait(of client: String, at now: Duration) -> Int64? {
-        let own = DashboardPace.ofOne.wait(until: clients[client] ?? .zero, at: now)
-        let longest = max(own, DashboardPace.ofAll.wait(until: all, at: now))
+        let own = LoginRateLimiter.ofOne.wait(until: clients[client] ?? .zero, at: now)
+        let longest = max(own, LoginRateLimiter.ofAll.wait(until: all, at: now))
         guard longest > .zero else { return nil }
         let (seconds, rest) = longest.components
         return seconds + (rest > 0 ? 1 : 0)
@@ -98,8 +98,8 @@ struct DashboardPace {
 
     mutating func noteWrong(_ client: String, at now: Duration) {
         clients = clients.filter { $0.value > now }
-        clients[client] = max(clients[client] ?? now, now) + .seconds(DashboardPace.ofOne.seconds)
-        all = max(all, now) + .seconds(DashboardPace.ofAll.seconds)
+        clients[client] = max(clients[client] ?? now, now) + .seconds(LoginRateLimiter.ofOne.seconds)
+        all = max(all, now) + .seconds(LoginRateLimiter.ofAll.seconds)
     }
 
     /// Treats an IPv6 /64 as one client, because a host can use many addresses in it.

@@ -8,7 +8,7 @@ import Synchronization
 /// The dashboard's HTTP server.
 final class DashboardServer: Sendable {
     private let engine: EngineClient
-    private let look: DashboardLook
+    private let look: DashboardBackend
     private let access: Mutex<DashboardGuard>
     private let certificate: DashboardCertificate?
     private let start = ContinuousClock.now
@@ -19,7 +19,7 @@ final class DashboardServer: Sendable {
     init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
         self.engine = engine
         self.certificate = certificate
-        look = DashboardLook(engine)
+        look = DashboardBackend(engine)
         let token = DashboardGuard.secret()
         link = "/?token=\(token)"
         access = Mutex(
@@ -37,7 +37,7 @@ final class DashboardServer: Sendable {
     ) {
         self.engine = engine
         self.certificate = certificate
-        look = DashboardLook(engine)
+        look = DashboardBackend(engine)
         link = "/"
         access = Mutex(
             DashboardGuard(name: name, password: password, hostNames: hostNames, isSecure: certificate != nil))

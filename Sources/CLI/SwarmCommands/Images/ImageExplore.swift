@@ -38,7 +38,7 @@ struct ImageExplore: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let image = try await contents(engine)
-        let figures = ImageFigures(image)
+        let figures = ImageEfficiency(image)
         let checks = ci || [lowestEfficiency, highestWastedBytes, highestUserWastedPercent].contains { $0 != nil }
         if json { Console.line(try DockerJSON.text(ImageReport(image, figures), pretty: true)) }
         if checks { return try check(figures) }
@@ -64,7 +64,7 @@ struct ImageExplore: EngineCommand {
         }
     }
 
-    private func check(_ figures: ImageFigures) throws {
+    private func check(_ figures: ImageEfficiency) throws {
         func part(_ threshold: Threshold?, _ usual: Double) -> Double? {
             switch threshold {
             case nil: usual

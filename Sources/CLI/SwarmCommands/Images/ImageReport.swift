@@ -28,7 +28,7 @@ struct ImageReport: Encodable {
     var layer: [Layer]
     var image: Image
 
-    init(_ contents: ImageContents, _ figures: ImageFigures) {
+    init(_ contents: ImageContents, _ figures: ImageEfficiency) {
         layer = contents.layers.enumerated().map { index, layer in
             Layer(
                 index: index, id: layer.digest.text, digestId: layer.digest.text, sizeBytes: layer.sizeBytes,
@@ -41,13 +41,13 @@ struct ImageReport: Encodable {
     }
 
     /// The plain-text report, for output that is not a terminal.
-    static func lines(_ image: ImageContents, _ figures: ImageFigures) -> [String] {
+    static func lines(_ image: ImageContents, _ figures: ImageEfficiency) -> [String] {
         let rows = image.layers.map { [PrintableText(bytes: $0.sizeBytes).text, $0.command.text] }
         return Table(rows: [["SIZE", "LAYER"]] + rows).lines(width: nil) + [""] + figureLines(figures)
             + wasteLines(figures)
     }
 
-    static func figureLines(_ figures: ImageFigures) -> [String] {
+    static func figureLines(_ figures: ImageEfficiency) -> [String] {
         [
             "efficiency: \(PrintableText(part: figures.efficiency))",
             "wastedBytes: \(figures.wastedBytes) bytes (\(PrintableText(bytes: figures.wastedBytes)))",
@@ -57,7 +57,7 @@ struct ImageReport: Encodable {
 
     private static let wastedPaths = 20
 
-    private static func wasteLines(_ figures: ImageFigures) -> [String] {
+    private static func wasteLines(_ figures: ImageEfficiency) -> [String] {
         guard !figures.waste.isEmpty else { return [] }
         let rows = figures.waste.prefix(wastedPaths).map {
             [PrintableText(bytes: $0.wastedBytes).text, "\($0.layers)", $0.path.text]

@@ -238,7 +238,7 @@ extension EngineClient {
         query += givers.map { ("portsFrom", $0.ID) }
         let answer = try await post(
             ["services", service.ID, "update"], query,
-            spec.givingUpAddresses(of: service.Spec).givingUpHost(of: service.Spec),
+            spec.clearingOmittedAddresses(of: service.Spec).clearingOmittedHostSettings(of: service.Spec),
             headers: headers,
             as: Docker.Updated.self)
         for warning in answer.Warnings ?? [] { Console.error("WARNING: \(warning)") }
@@ -274,7 +274,7 @@ extension Docker.ServiceSpec {
 
     /// Clears omitted addresses explicitly, because the service would otherwise keep them. A service without addresses
     /// sends none, for older managers.
-    func givingUpAddresses(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
+    func clearingOmittedAddresses(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
         guard current.hasOwnAddress else { return self }
         var spec = self
         spec.TaskTemplate?.Networks = TaskTemplate?.Networks?.map { attachment in
@@ -286,7 +286,7 @@ extension Docker.ServiceSpec {
     }
 
     /// Clears omitted host settings and hooks explicitly, because the service would otherwise keep them.
-    func givingUpHost(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
+    func clearingOmittedHostSettings(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
         guard let former = current.TaskTemplate?.ContainerSpec, var container = TaskTemplate?.ContainerSpec else {
             return self
         }

@@ -124,8 +124,8 @@ extension BuildJob {
         options.network = network
         contexts = build.contexts
         options.contextNames = Set(contexts.keys)
-        for text in build.cacheSources { options.cacheSources += try CachePlace.read(text) }
-        for text in build.cacheTargets { options.cacheTargets += try CachePlace.read(text, isTarget: true) }
+        for text in build.cacheSources { options.cacheSources += try CacheLocation.read(text) }
+        for text in build.cacheTargets { options.cacheTargets += try CacheLocation.read(text, isTarget: true) }
         secrets = build.secrets
         hosts = build.hosts
         sharedMemoryBytes = build.sharedMemoryBytes

@@ -72,7 +72,7 @@ extension StackDeployment {
         do {
             _ = try await engine.rollBackStack(plan.name, to: number, forgets: true)
             say("Rolling back stack \(plan.name)")
-            let services = try await StackLook(at: plan.name, engine).requested
+            let services = try await StackSnapshot(at: plan.name, engine).requested
             if !services.isEmpty {
                 try await StackWait(engine: engine, stack: plan.name, options: wait, requested: services).run()
             }
@@ -96,7 +96,7 @@ extension StackDeployment {
 extension StackDeployment {
     /// Whether another command has changed a service since we deployed it.
     private func isOvertaken() async throws -> Bool {
-        !ReplacedSpecs(among: try await StackLook(at: plan.name, engine).services, requested).isEmpty
+        !ReplacedSpecs(among: try await StackSnapshot(at: plan.name, engine).services, requested).isEmpty
     }
 }
 

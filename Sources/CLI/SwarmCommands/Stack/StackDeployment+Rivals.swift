@@ -9,7 +9,7 @@ extension StackDeployment {
     /// the known objects.
     ///
     /// - Parameter kind: `network`, `secret`, `config`
-    mutating func isRivals(_ kind: String, _ name: String, _ failure: CommandFailure) async throws -> Bool {
+    mutating func isCreatedConcurrently(_ kind: String, _ name: String, _ failure: CommandFailure) async throws -> Bool {
         guard failure.httpStatus == 409 else { return false }
         try await objects.look(engine)
         let isThere =
@@ -18,11 +18,11 @@ extension StackDeployment {
             case "secret": objects.secrets.contains { $0.Spec.Name == name }
             default: objects.configs.contains { $0.Spec.Name == name }
             }
-        if isThere { noteRival("\(kind) \(name)") }
+        if isThere { noteConcurrentCreation("\(kind) \(name)") }
         return isThere
     }
 
-    private mutating func noteRival(_ object: String) {
+    private mutating func noteConcurrentCreation(_ object: String) {
         hasRival = true
         notes.finish(object)
         say("Another deployment of stack \(plan.name) has created \(object)")
@@ -32,7 +32,7 @@ extension StackDeployment {
     ///
     /// - Returns: false if the error has another cause.
     /// - Throws: ``CommandFailure`` if the service differs, because it is unknown which files are newer.
-    mutating func isRivalsService(_ service: ServicePlan, _ failure: CommandFailure) async throws -> Bool {
+    mutating func isServiceCreatedConcurrently(_ service: ServicePlan, _ failure: CommandFailure) async throws -> Bool {
         let name = service.spec.name
         guard failure.httpStatus == 409, !objects.services.contains(where: { $0.Spec.Name == name }) else {
             return false
@@ -40,7 +40,7 @@ extension StackDeployment {
         let services = try await engine.get(["services"], as: [Docker.Service].self)
         guard let made = services.first(where: { $0.Spec.Name == name }) else { return false }
         objects.services.append(made)
-        noteRival("service \(name)")
+        noteConcurrentCreation("service \(name)")
         switch try objects.step(for: service, resolution: resolution(for: service), restarts: false) {
         case .keep, .create:
             requested[made.ID] = RequestedSpec(made)

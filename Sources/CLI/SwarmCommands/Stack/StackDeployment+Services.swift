@@ -15,7 +15,7 @@ extension StackDeployment {
         var dependencies: DependencyWait
         var printer: ProgressPrinter
         /// The last poll of the stack; nil if a service was deployed since.
-        var look: StackLook?
+        var look: StackSnapshot?
         /// The dependencies being waited for in this pass.
         var waits: [String] = []
     }
@@ -83,8 +83,8 @@ extension StackDeployment {
             }
             return true
         }
-        let seen: StackLook
-        if let look = progress.look { seen = look } else { seen = try await StackLook(at: plan.name, engine) }
+        let seen: StackSnapshot
+        if let look = progress.look { seen = look } else { seen = try await StackSnapshot(at: plan.name, engine) }
         progress.look = seen
         let replaced = ReplacedSpecs(among: seen.services, requested)
         guard replaced.isEmpty else { throw replaced.failure(networks: try await engine.networkNames()) }
@@ -140,12 +140,12 @@ extension StackDeployment {
                     throw failure
                 }
                 objects.services[index] = try await engine.get(["services", objects.services[index].ID])
-            } catch let rival as FormerJobDone {
+            } catch let rival as ConcurrentJobFinished {
                 left -= 1
                 if left == 0 { throw rival.failure }
                 objects.services = try await engine.get(["services"], as: [Docker.Service].self)
             } catch let failure as CommandFailure {
-                guard try await isRivalsService(service, failure) else { throw failure }
+                guard try await isServiceCreatedConcurrently(service, failure) else { throw failure }
                 return false
             }
         }

@@ -6,7 +6,7 @@ extension StackDeployment {
     ///
     /// - Parameter existing: the current service; nil if it is new.
     func warnOfVolumes(of spec: ServiceSpec, _ existing: Docker.Service?) async {
-        guard spec.tieOfVolumes == .firm else { return }
+        guard spec.localVolumeTie == .firm else { return }
         if spec.volumeTie == .none {
             guard let existing, let keepers = try? await engine.servicesWithVolumes(), keepers.contains(existing.ID)
             else { return }

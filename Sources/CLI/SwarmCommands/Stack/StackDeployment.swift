@@ -47,7 +47,7 @@ struct StackDeployment {
     }
 
     mutating func run(prunes: Bool) async throws {
-        try await lookAfterFormerJobs()
+        try await fetchAfterConcurrentJobs()
         if prunes { try checkPruning() }
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
@@ -112,7 +112,7 @@ struct StackDeployment {
         do {
             created = try await engine.post(["networks", "create"], [], Docker.NetworkCreate(stack: spec))
         } catch var failure as CommandFailure where failure.httpStatus != nil {
-            if try await isRivals("network", spec.name, failure) { return keep(spec) }
+            if try await isCreatedConcurrently("network", spec.name, failure) { return keep(spec) }
             if !failure.message.contains(spec.name) { failure.message = "network \(spec.name): \(failure.message)" }
             throw failure
         }
@@ -143,7 +143,7 @@ struct StackDeployment {
             do {
                 created = try await engine.post([kind.rawValue, "create"], [], spec)
             } catch let failure as CommandFailure {
-                guard try await isRivals(kind.singular, payload.name, failure) else { throw failure }
+                guard try await isCreatedConcurrently(kind.singular, payload.name, failure) else { throw failure }
                 return try await deploy(payload, kind: kind)
             }
             noteCreated(StackObjects.Unused(kind: kind.rawValue, id: created.ID, name: payload.name))

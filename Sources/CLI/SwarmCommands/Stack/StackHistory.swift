@@ -70,7 +70,7 @@ struct StackRollback: EngineCommand {
         if !wait.quiet { Console.line("Rolling back stack \(name) to revision \(number)") }
         guard !wait.detach else { return }
         try await StackWait(
-            engine: engine, stack: name, options: wait, requested: try await StackLook(at: name, engine).requested
+            engine: engine, stack: name, options: wait, requested: try await StackSnapshot(at: name, engine).requested
         ).run()
     }
 }

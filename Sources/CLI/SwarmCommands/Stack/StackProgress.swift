@@ -19,7 +19,7 @@ struct StackProgress {
     /// - Parameters:
     ///   - requested: specs by service ID; other services are ignored.
     ///   - count: the total number of services to deploy; nil if all are deployed.
-    init(_ look: StackLook, _ requested: [String: RequestedSpec], of count: Int? = nil) {
+    init(_ look: StackSnapshot, _ requested: [String: RequestedSpec], of count: Int? = nil) {
         services = look.services.filter { requested[$0.ID] != nil }
             .map { service in
                 let (own, current) = look.tasks(of: service)

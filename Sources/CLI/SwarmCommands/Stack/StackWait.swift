@@ -60,8 +60,8 @@ struct StackWait {
         }
     }
 
-    private func look() async throws -> StackLook {
-        let look = try await StackLook(at: stack, engine)
+    private func look() async throws -> StackSnapshot {
+        let look = try await StackSnapshot(at: stack, engine)
         let missing = requested.filter { id, _ in !look.services.contains { $0.ID == id } }
         guard missing.isEmpty else {
             let names = missing.map { $1.spec.Name ?? $0 }.sorted().joined(separator: ", ")

@@ -41,7 +41,7 @@ struct BuildContainers: CommandRunner {
     }
 
     /// The container for a command, with Docker's defaults for all unspecified settings.
-    private func container(_ id: ContainerID, _ command: BuildCommand) throws -> KeptContainer {
+    private func container(_ id: ContainerID, _ command: BuildCommand) throws -> StoredContainer {
         var definition = Docker.ContainerCreate(config: Docker.ContainerConfig(), HostConfig: host)
         definition.config.Image = "a build's step"
         definition.config.Cmd = Docker.Words(command.arguments)
@@ -58,12 +58,12 @@ struct BuildContainers: CommandRunner {
         }
         let record = try PlainContainer.Record(
             id: id, name: "build-\(id.description.prefix(12))", created: Clock.wallTime, definition: definition)
-        return KeptContainer(
+        return StoredContainer(
             record, image: ContentDigest(hashing: []).description, definition: definition, inheritedMounts: [])
     }
 
     private func run(
-        _ kept: KeptContainer, _ command: BuildCommand, _ said: @escaping @Sendable (String) -> Void
+        _ kept: StoredContainer, _ command: BuildCommand, _ said: @escaping @Sendable (String) -> Void
     ) async throws -> (exitCode: Int32, reason: String) {
         do {
             let made = try await maker.make(kept, [:], layers: command.layers) { configuration in

@@ -49,7 +49,7 @@ extension PlainContainers {
         }
         details.networks = await maker.networks.endpoints(of: id.task)
         if let process = running[id], await process.hasRunOutOfMemory { details.state.wasOutOfMemory = true }
-        if running[id] != nil, await maker.networks.leadsIn(to: id.task) {
+        if running[id] != nil, await maker.networks.hasReachablePorts(to: id.task) {
             details.ports = ContainerDetails.ports(kept.ports.map(\.config), hasIPv6: NodeNetwork.hasIPv6)
         }
         details.logPath = maker.runtime.folder(of: kept.id) + "/container-json.log"

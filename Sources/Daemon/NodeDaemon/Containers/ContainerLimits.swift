@@ -14,7 +14,7 @@ enum ContainerLimits {
     static let startSeconds = 600
     /// Timeout for waiting on a copy into a stopped container. The copy blocks the container's start and other copies.
     static let copySeconds = 120
-    static let copyLook = Duration.milliseconds(50)
+    static let copyPollInterval = Duration.milliseconds(50)
     static let stopSeconds = 10
     /// How long to wait for the supervisor to report that a program has exited.
     static let endNoticeWait = Duration.seconds(2)

@@ -34,13 +34,13 @@ struct ContainerMaker: Sendable {
 
     // MARK: Configuration
 
-    private func taskID(of kept: KeptContainer) throws(Failure) -> TaskID {
+    private func taskID(of kept: StoredContainer) throws(Failure) -> TaskID {
         guard let id = ContainerID(kept.id) else { throw Failure(.dataLoss, "\"\(kept.id)\" is not a container's id") }
         return id.task
     }
 
     /// Represents a plain container as a task without a service.
-    func task(_ kept: KeptContainer) throws(Failure) -> ClusterTask {
+    func task(_ kept: StoredContainer) throws(Failure) -> ClusterTask {
         let id = try taskID(of: kept)
         let mounts = try kept.mounts()
         let spec = try TaskSpec(kept.definition, mounts: mounts)
@@ -53,7 +53,7 @@ struct ContainerMaker: Sendable {
     ///
     /// - Parameter steps: layer directories of build steps that are not an image yet, topmost first.
     func configuration(
-        _ kept: KeptContainer, _ task: ClusterTask, _ neighbours: Neighbours, layers steps: [String]? = nil
+        _ kept: StoredContainer, _ task: ClusterTask, _ neighbours: Neighbours, layers steps: [String]? = nil
     ) async throws -> ContainerConfiguration {
         guard let image = ContentDigest(kept.image) else {
             throw Failure(.dataLoss, "container \(kept.name): \"\(kept.image)\" is not an image's id")
@@ -118,13 +118,13 @@ struct ContainerMaker: Sendable {
     // MARK: Ports
 
     /// Assigns host ports to the published ports. Earlier assignments are kept if the port is still free.
-    func ports(of kept: KeptContainer) async throws -> [KeptContainer.Port] {
+    func ports(of kept: StoredContainer) async throws -> [StoredContainer.Port] {
         guard LocalNetworks.Mode(kept.definition).mayPublish else { return [] }
-        var ports: [KeptContainer.Port] = []
+        var ports: [StoredContainer.Port] = []
         let id = try taskID(of: kept)
         let hasIPv6 = NodeNetwork.hasIPv6
         for wish in try kept.definition.publishedPorts().map({ hasIPv6 ? $0 : $0.withoutIPv6 }) {
-            var port = KeptContainer.Port(
+            var port = StoredContainer.Port(
                 kind: wish.kind.dockerName, target: wish.target, address: wish.binding.text ?? "", published: 0)
             if let choice = wish.choice, choice.count == 1 {
                 port.published = choice.lowerBound
@@ -165,7 +165,7 @@ struct ContainerMaker: Sendable {
     ///   - change: adds settings that plain containers do not have.
     /// - Throws: ``Failure`` or ``LaunchFailure``. Files from the container's earlier runs are preserved.
     func make(
-        _ kept: KeptContainer, _ neighbours: Neighbours, layers: [String]? = nil,
+        _ kept: StoredContainer, _ neighbours: Neighbours, layers: [String]? = nil,
         _ change: (inout ContainerConfiguration) -> Void = { _ in }
     ) async throws -> ContainerHost.Made {
         var task = try task(kept)

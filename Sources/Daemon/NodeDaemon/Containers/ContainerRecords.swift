@@ -17,7 +17,7 @@ struct ContainerRecords: Sendable {
 
     private func path(_ id: String) -> String { "\(folder)/\(id).json" }
 
-    func save(_ container: KeptContainer) async throws {
+    func save(_ container: StoredContainer) async throws {
         let path = path(container.id)
         try await NIOThreadPool.singleton.runIfActive {
             let bytes = try DockerJSON.encode(container)
@@ -44,8 +44,8 @@ struct ContainerRecords: Sendable {
     /// Loads all records, ordered by id. An unreadable record and its container are left untouched.
     ///
     /// - Returns: the containers, and the ids of the unreadable records.
-    func load(_ log: Logger) throws -> (containers: [KeptContainer], unreadable: Set<String>) {
-        var containers: [KeptContainer] = []
+    func load(_ log: Logger) throws -> (containers: [StoredContainer], unreadable: Set<String>) {
+        var containers: [StoredContainer] = []
         var unreadable: Set<String> = []
         let names: [String]
         do throws(Errno) {
@@ -63,16 +63,16 @@ struct ContainerRecords: Sendable {
         return (containers, unreadable)
     }
 
-    private func read(_ id: String) throws -> KeptContainer {
+    private func read(_ id: String) throws -> StoredContainer {
         let bytes = try File.read(path(id), maximumBytes: ContainerLimits.recordBytes)
         let form = try DockerJSON.decode(Form.self, from: bytes)
-        guard form.version <= KeptContainer.currentVersion else {
+        guard form.version <= StoredContainer.currentVersion else {
             throw Failure(
                 .failedPrecondition,
-                "it has the form \(form.version), this swarmd reads up to \(KeptContainer.currentVersion): start the "
+                "it has the form \(form.version), this swarmd reads up to \(StoredContainer.currentVersion): start the "
                     + "newer one again")
         }
-        let container = try DockerJSON.decode(KeptContainer.self, from: bytes)
+        let container = try DockerJSON.decode(StoredContainer.self, from: bytes)
         _ = try container.record()
         return container
     }

@@ -37,7 +37,7 @@ extension PlainContainers {
     ) async throws -> (id: String, warnings: [String]) {
         let record = try PlainContainer.Record(
             id: id, name: name, created: Clock.wallTime, definition: definition)
-        var container = KeptContainer(
+        var container = StoredContainer(
             record, image: image.description, definition: definition,
             inheritedMounts: try await inheritedMounts(of: definition))
         do {
@@ -66,7 +66,7 @@ extension PlainContainers {
     }
 
     /// Flushes the images to disk, so that they survive a power failure together with the container's record.
-    private func keepImages(of container: KeptContainer) async throws {
+    private func keepImages(of container: StoredContainer) async throws {
         if container.definition.HostConfig?.AutoRemove == true { return }
         for image in [container.image] + (container.mountedImages ?? [:]).values.sorted() {
             if let id = ContentDigest(image) { try await maker.images.store().keepOnDisk(id) }
@@ -96,7 +96,7 @@ extension PlainContainers {
     }
 
     /// - Returns: warnings about settings that will not take effect as requested, one sentence each.
-    private func check(_ container: inout KeptContainer) async throws -> [String] {
+    private func check(_ container: inout StoredContainer) async throws -> [String] {
         let definition = container.definition
         _ = try Signal.named(definition.config.StopSignal ?? "")
         try ProcessorList.check(nanoCPUs: definition.HostConfig?.NanoCpus, available: Machine.cpus)

@@ -38,7 +38,7 @@ extension PlainContainers {
                 throw Failure(
                     .conflict, "files are still being copied into container \(id): try again when that has ended")
             }
-            try await Task.sleep(for: ContainerLimits.copyLook)
+            try await Task.sleep(for: ContainerLimits.copyPollInterval)
         }
     }
 }

@@ -35,7 +35,7 @@ extension PlainContainers {
     }
 
     /// The environment variables and /etc/hosts lines for the container's links.
-    func links(of container: KeptContainer) async throws -> (variables: [String], hosts: [String]) {
+    func links(of container: StoredContainer) async throws -> (variables: [String], hosts: [String]) {
         let host = container.definition.HostConfig
         guard let texts = host?.Links, !texts.isEmpty, let id = ContainerID(container.id),
             ["", "default", NetworkDefinition.bridgeName].contains(host?.NetworkMode ?? "")

@@ -19,7 +19,7 @@ extension PlainContainers {
         return true
     }
 
-    private static func hasStarted(_ sighting: Sighting, _ id: ContainerID) throws -> Void? {
+    private static func hasStarted(_ sighting: ContainerObservation, _ id: ContainerID) throws -> Void? {
         switch sighting.notice {
         case .started: return ()
         case .startFailed(let end):
@@ -47,7 +47,7 @@ extension PlainContainers {
         return true
     }
 
-    private static func hasEnded(_ sighting: Sighting) -> Void? {
+    private static func hasEnded(_ sighting: ContainerObservation) -> Void? {
         if case .ended = sighting.notice { return () }
         switch sighting.container?.phase {
         case nil, .resting, .removing: return ()
@@ -69,7 +69,7 @@ extension PlainContainers {
         }
     }
 
-    private static func isDown(_ sighting: Sighting) -> Void? { sighting.container?.isUp == true ? nil : () }
+    private static func isDown(_ sighting: ContainerObservation) -> Void? { sighting.container?.isUp == true ? nil : () }
 
     func restart(_ id: ContainerID, _ order: StopOrder) async throws {
         _ = try Signal.named(order.signal ?? "")

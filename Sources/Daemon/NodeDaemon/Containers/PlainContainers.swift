@@ -21,9 +21,9 @@ actor PlainContainers {
     nonisolated let events: EventHub
     let log: Logger
     var engine = Engine()
-    var kept: [ContainerID: KeptContainer] = [:]
+    var kept: [ContainerID: StoredContainer] = [:]
     var running: [ContainerID: Container] = [:]
-    private var observers: [ContainerID: [Int: AsyncStream<Sighting>.Continuation]] = [:]
+    private var observers: [ContainerID: [Int: AsyncStream<ContainerObservation>.Continuation]] = [:]
     private var observerNumber = 0
     /// Per-container queue of steps. They run in order, so a state change is on disk before it is reported.
     private var waiting: [ContainerID: [Step]] = [:]
@@ -38,11 +38,11 @@ actor PlainContainers {
     private enum Step: Sendable {
         case directive(Engine.Directive)
         /// Registers an observer at this point of the queue.
-        case observe(number: Int, AsyncStream<Sighting>.Continuation)
+        case observe(number: Int, AsyncStream<ContainerObservation>.Continuation)
     }
 
     /// The state of a container as reported to an observer. The first report has no notice.
-    struct Sighting: Sendable {
+    struct ContainerObservation: Sendable {
         var container: PlainContainer?
         var notice: Engine.Notice?
     }
@@ -123,9 +123,9 @@ actor PlainContainers {
     /// Performs a request's directives and waits for the outcome: `look` is called for each update until it returns a
     /// value. Its first call comes after the request has been persisted.
     func finish<Result: Sendable>(
-        _ id: ContainerID, _ directives: [Engine.Directive], _ look: (Sighting) throws -> Result?
+        _ id: ContainerID, _ directives: [Engine.Directive], _ look: (ContainerObservation) throws -> Result?
     ) async throws -> Result {
-        let (stream, source) = AsyncStream.makeStream(of: Sighting.self)
+        let (stream, source) = AsyncStream.makeStream(of: ContainerObservation.self)
         observerNumber += 1
         let number = observerNumber
         defer {
@@ -161,7 +161,7 @@ actor PlainContainers {
             case .directive(let directive): await perform(directive)
             case .observe(let number, let source):
                 observers[id, default: [:]][number] = source
-                source.yield(Sighting(container: engine[id], notice: nil))
+                source.yield(ContainerObservation(container: engine[id], notice: nil))
             }
         }
         waiting[id] = nil
@@ -192,7 +192,7 @@ actor PlainContainers {
     private func tell(_ id: ContainerID, _ notice: Engine.Notice) {
         publish(notice, of: id)
         for observer in (observers[id] ?? [:]).sorted(by: { $0.key < $1.key }) {
-            observer.value.yield(Sighting(container: engine[id], notice: notice))
+            observer.value.yield(ContainerObservation(container: engine[id], notice: notice))
         }
         if notice == .removed { kept[id] = nil }
     }

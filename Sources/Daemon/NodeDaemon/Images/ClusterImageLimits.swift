@@ -7,12 +7,12 @@ enum ClusterImageLimits {
     static let readTime = Duration.seconds(300)
     /// Intervals at which a manager checks for pushed images, and for which of them services still need.
     static let look = Duration.seconds(1)
-    static let longLook = Duration.seconds(30)
+    static let retentionCheckInterval = Duration.seconds(30)
     /// Delay before a failed image fetch is retried.
     static let retry = Duration.seconds(60)
     /// Timeout and polling interval for a pushed image to reach another manager.
     static let copyTime = Duration.seconds(300)
-    static let copyLook = Duration.milliseconds(250)
+    static let copyPollInterval = Duration.milliseconds(250)
     /// Chunk size for sending a blob to a registry client.
     static let registryPieceBytes = 64 << 10
 }

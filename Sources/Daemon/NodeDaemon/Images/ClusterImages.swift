@@ -129,7 +129,7 @@ final class ClusterImages: ImagePeers {
                     "no other manager has room for a copy: " + full.map(\.message).joined(separator: "; "))
             }
             guard Clock.now < deadline else { return false }
-            try await Task.sleep(for: ClusterImageLimits.copyLook)
+            try await Task.sleep(for: ClusterImageLimits.copyPollInterval)
         }
     }
 }

@@ -38,7 +38,7 @@ struct ImageKeeper {
                 }
                 resting = resting.filter { kept.contains($0.key) }
                 pushed = present
-                nextLook = Clock.now + ClusterImageLimits.longLook
+                nextLook = Clock.now + ClusterImageLimits.retentionCheckInterval
             }
             for image in kept where resting[image].map({ $0 <= Clock.now }) ?? true {
                 if await store.hasCopy(of: image) { continue }

@@ -62,6 +62,6 @@ struct FollowedTasks: Sendable {
         }
         let since = restsSince ?? now
         restsSince = since
-        return since + LogLimits.restPeriod <= now
+        return since + LogLimits.followIdleTimeout <= now
     }
 }

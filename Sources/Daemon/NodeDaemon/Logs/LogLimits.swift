@@ -7,5 +7,5 @@ enum LogLimits {
     /// Delay before reconnecting to a node whose stream broke.
     static let retryPause = Duration.seconds(5)
     /// Following a service ends when none of its tasks has run for this long.
-    static let restPeriod = Duration.seconds(10)
+    static let followIdleTimeout = Duration.seconds(10)
 }

@@ -27,7 +27,7 @@ struct TaskLogReader: Sendable {
     ///
     /// - Parameter service: a service whose new tasks are followed too; nil for only the given tasks.
     func lines(of tasks: [TaskID], following service: ServiceID?) -> AsyncThrowingStream<LogLine, any Error> {
-        let lines = TakenLines(tail: options.newest) { exchange in await feed(exchange, tasks, following: service) }
+        let lines = MergedLineReader(tail: options.newest) { exchange in await feed(exchange, tasks, following: service) }
         return AsyncThrowingStream(unfolding: { await lines.next() })
     }
 
@@ -118,7 +118,7 @@ struct TaskLogReader: Sendable {
 }
 
 /// Hands merged lines to the consumer one at a time. The background work is cancelled when the consumer releases it.
-private final class TakenLines: Sendable {
+private final class MergedLineReader: Sendable {
     private let exchange: LineExchange
     private let work: Task<Void, Never>
     private let rest = Mutex<ArraySlice<LogLine>>([])

@@ -269,7 +269,7 @@ final class Machine: NodePort {
         return check
     }
 
-    var containerCounts: RuntimeFigures { runtime.figures }
+    var containerCounts: RuntimeMetrics { runtime.figures }
     func networkCounters() async throws -> NetworkCounters { try await network.counters() }
 
     /// The overlay MTU in bytes, as derived from this machine's underlay.

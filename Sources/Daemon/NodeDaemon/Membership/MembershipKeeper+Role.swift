@@ -96,13 +96,13 @@ extension MembershipKeeper {
         await worker.follow(admission.managers.map(\.address))
         try await take(renewed, admission, after: known)
         standing.onReadmission()
-        pace = RenewalPace()
+        pace = RenewalBackoff()
     }
 
     /// Applies an admission. Admissions are applied one at a time, because two managers with the same Raft id could
     /// vote twice.
     ///
-    /// - Parameter known: the value of ``NodeStanding/answersTaken`` when the admission was requested.
+    /// - Parameter known: the value of ``NodeMembershipState/answersTaken`` when the admission was requested.
     private func take(_ renewed: Credentials, _ admission: Admission, after known: Int) async throws {
         while standing.isTaking { await withCheckedContinuation { turns.append($0) } }
         let role = renewed.identity.role

@@ -16,7 +16,7 @@ import WorkerNode
 /// match them, or half of the certificate's lifetime has passed, it asks the leader for a new certificate with the role
 /// from the cluster state. A manager whose certificate has expired signs its own.
 ///
-/// ``NodeStanding`` makes the decisions; this actor carries them out.
+/// ``NodeMembershipState`` makes the decisions; this actor carries them out.
 actor MembershipKeeper {
     /// Operations that open a manager and dispose of its log.
     struct Parts: Sendable {
@@ -27,7 +27,7 @@ actor MembershipKeeper {
         var setAside: @Sendable () throws(Failure) -> Void
     }
 
-    typealias Standing = NodeStanding<RunningManager>
+    typealias Standing = NodeMembershipState<RunningManager>
 
     let record: MembershipRecord
     let credentials: CredentialStore
@@ -51,10 +51,10 @@ actor MembershipKeeper {
     /// Nil while the node is leaving or being readmitted. Its role does not change then.
     private var session: Task<Void, Never>?
     nonisolated let marks: SessionMarkBook
-    var pace = RenewalPace()
+    var pace = RenewalBackoff()
     /// Admissions that wait for the previous one to be applied.
     var turns: [CheckedContinuation<Void, Never>] = []
-    let complaints = ComplaintFilter()
+    let complaints = RepeatedLogFilter()
     /// When to next check whether the cluster's root certificate is about to expire.
     var nextRootLook = Clock.now
     /// Signals that there may be work. Pending wake-ups are coalesced.
@@ -66,8 +66,8 @@ actor MembershipKeeper {
     /// The warning about an expiring root is logged once a day.
     static let rootLook = Duration.seconds(86_400)
     /// Timeout for setting the log aside, which has to wait for a renewal in progress.
-    private static let longestSettingAside = Duration.seconds(60)
-    private static let settingAsideLook = Duration.milliseconds(20)
+    private static let setAsideTimeout = Duration.seconds(60)
+    private static let setAsidePollInterval = Duration.milliseconds(20)
 
     /// - Parameters:
     ///   - marks: session marks, which outlive a paused session.
@@ -251,7 +251,7 @@ actor MembershipKeeper {
     ///
     /// - Throws: ``Failure`` `unavailable` on timeout.
     func findLostLog() async throws -> Bool {
-        let deadline = Clock.now + MembershipKeeper.longestSettingAside
+        let deadline = Clock.now + MembershipKeeper.setAsideTimeout
         while true {
             // Any failure other than data loss makes the daemon exit.
             switch standing.part {
@@ -266,7 +266,7 @@ actor MembershipKeeper {
             guard Clock.now < deadline else {
                 throw Failure(.unavailable, "the manager of this node is still ending: try again in a moment")
             }
-            try await Task.sleep(for: MembershipKeeper.settingAsideLook)
+            try await Task.sleep(for: MembershipKeeper.setAsidePollInterval)
         }
     }
 }

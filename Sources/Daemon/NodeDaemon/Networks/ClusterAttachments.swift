@@ -42,7 +42,7 @@ actor ClusterAttachments {
         isUntold = true
         upkeep?.cancel()
         upkeep = nil
-        if case .member = new { keepTold() }
+        if case .member = new { startResending() }
     }
 
     /// Registers the attachments of a container that was already running when the daemon started.
@@ -72,7 +72,7 @@ actor ClusterAttachments {
             guard found.count == wishes.count, found.allSatisfy({ $0.address != nil }) else {
                 throw Failure(.unavailable, "the container's networks have changed meanwhile: try again")
             }
-            keepTold()
+            startResending()
             return found
         } catch {
             keep(former, for: container)
@@ -165,11 +165,11 @@ actor ClusterAttachments {
         guard case .member = standing else { return }
         do { try await persistently { _ in try await self.tell() } } catch {
             log.warning("the managers do not know yet which networks containers have left: \(error)")
-            keepTold()
+            startResending()
         }
     }
 
-    private func keepTold() {
+    private func startResending() {
         if upkeep == nil { upkeep = Task { await repeatMessages() } }
     }
 

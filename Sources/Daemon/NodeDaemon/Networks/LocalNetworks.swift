@@ -51,7 +51,7 @@ actor LocalNetworks: ContainerNetworks {
     let tasks: RunningTasks
     var table: NetworkTable
     private var attached: [TaskID: ClusterTask] = [:]
-    private var promisedPorts = PromisedPorts()
+    private var promisedPorts = ReservedPorts()
 
     /// - Parameters:
     ///   - folder: `STATE/engine/networks`.
@@ -353,7 +353,7 @@ actor LocalNetworks: ContainerNetworks {
     func endpoints(of container: TaskID) -> [String: Docker.EndpointSettings] { table.endpoints(of: container) }
 
     /// Whether the container's published ports are reachable.
-    func leadsIn(to container: TaskID) -> Bool { table.leadsIn(to: container) }
+    func hasReachablePorts(to container: TaskID) -> Bool { table.hasReachablePorts(to: container) }
 
     /// The targets of the container's links.
     func bridgeLinks(of container: TaskID, _ texts: [String]) throws(Failure) -> [ContainerLink] {

@@ -115,7 +115,7 @@ extension NetworkTable {
 
     /// IPv4 addresses that must not be allocated, because other containers requested the IPv6 addresses derived from
     /// them.
-    func ipv6Places(in network: NetworkDefinition, besides container: TaskID) -> Set<IPv4Address> {
+    func ipv4AddressesBlockedByIPv6(in network: NetworkDefinition, besides container: TaskID) -> Set<IPv4Address> {
         guard let subnet = network.dualSubnet else { return [] }
         let others = members.filter { $0.key != container }.values.flatMap(\.endpoints)
         return Set(others.filter { $0.network == network.id }.compactMap(\.askedIPv6).compactMap(subnet.ipv4))

@@ -39,7 +39,7 @@ extension NetworkTable {
 
     /// Whether the container's published ports are reachable, which needs a network that is neither internal nor
     /// macvlan.
-    func leadsIn(to container: TaskID) -> Bool {
+    func hasReachablePorts(to container: TaskID) -> Bool {
         let own = (members[container]?.endpoints ?? []).compactMap { networks[$0.network] }
         return own.contains { network in
             [.bridge, .overlay].contains(network.kind) && !network.isInternal

@@ -229,7 +229,7 @@ struct NetworkTable: Hashable, Sendable {
             }
             let busy = taken(in: network.id, besides: container, runningOnly: false)
                 .union(addresses.reserved.values).union([addresses.gateway])
-                .union(ipv6Places(in: network, besides: container))
+                .union(ipv4AddressesBlockedByIPv6(in: network, besides: container))
             let free = AddressPlan.address(in: addresses.subnet, range: addresses.range, besides: busy)
             guard let free else {
                 throw Failure(

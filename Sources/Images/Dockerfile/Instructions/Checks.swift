@@ -34,7 +34,7 @@ struct Checks {
         for place in places { warn("NoEmptyContinuation", "Empty continuation line", at: place) }
     }
 
-    mutating func look(at instruction: Instruction, _ reading: InstructionReading) {
+    mutating func look(at instruction: Instruction, _ reading: InstructionParser) {
         let place = instruction.place
         keywords.append(reading.keyword)
         switch instruction.action {
@@ -99,7 +99,7 @@ struct Checks {
         }
     }
 
-    private mutating func look(at from: FromInstruction, _ reading: InstructionReading) {
+    private mutating func look(at from: FromInstruction, _ reading: InstructionParser) {
         single = [:]
         hasFolder = false
         hasShell = false

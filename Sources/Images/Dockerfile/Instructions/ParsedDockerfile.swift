@@ -26,7 +26,7 @@ public struct ParsedDockerfile: Hashable, Sendable {
                     "this is no Dockerfile: it has NUL characters, as UTF-16 and archives have",
                     at: SourcePlace(line: 1, column: 1))
             }
-            var file = try FileReading(text, checks: wanted)
+            var file = try DockerfileLineReader(text, checks: wanted)
             var checks = Checks()
             var instructions: [Instruction] = []
             while let reading = try ParsedDockerfile.next(&file) {
@@ -50,9 +50,9 @@ public struct ParsedDockerfile: Hashable, Sendable {
         if directives.failsOnWarnings, let first = warnings.first { throw first.asError.named(name) }
     }
 
-    private static func next(_ file: inout FileReading) throws(DockerfileError) -> InstructionReading? {
+    private static func next(_ file: inout DockerfileLineReader) throws(DockerfileError) -> InstructionParser? {
         guard let (line, _) = file.line() else { return nil }
-        var reading = InstructionReading(line, escape: file.directives.escape)
+        var reading = InstructionParser(line, escape: file.directives.escape)
         var heredocs = reading.announcedHeredocs()
         for index in heredocs.indices {
             heredocs[index].content = try file.content(of: heredocs[index], at: reading.keyword.place)
@@ -65,7 +65,7 @@ public struct ParsedDockerfile: Hashable, Sendable {
     public static func trigger(_ text: String, of image: String, at place: SourcePlace) throws(DockerfileError)
         -> Instruction
     {
-        var file = try FileReading(text, known: ParserDirectives())
+        var file = try DockerfileLineReader(text, known: ParserDirectives())
         do throws(DockerfileError) {
             guard let reading = try next(&file) else { throw DockerfileError("it is empty", at: place) }
             var instruction = try reading.instruction(lastLine: place.line)

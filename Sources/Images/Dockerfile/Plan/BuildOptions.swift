@@ -20,9 +20,9 @@ public struct BuildOptions: Hashable, Sendable {
     /// The names of additional contexts. A context overrides a stage of the same name.
     public var contextNames: Set<String> = []
     /// `--cache-from`
-    public var cacheSources: [CachePlace] = []
+    public var cacheSources: [CacheLocation] = []
     /// `--cache-to`
-    public var cacheTargets: [CachePlace] = []
+    public var cacheTargets: [CacheLocation] = []
 
     public init() {}
 

@@ -20,7 +20,7 @@ extension StageScope {
         for option in run.mounts {
             let place = option.place
             var scope = self
-            var mount = try MountReading.mount(option, workingDirectory: workingDirectory, agents: agents) {
+            var mount = try MountParser.mount(option, workingDirectory: workingDirectory, agents: agents) {
                 (text: String) throws(DockerfileError) -> String in try scope.replaced(text, at: place)
             }
             self = scope

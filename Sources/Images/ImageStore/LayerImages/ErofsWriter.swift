@@ -104,9 +104,9 @@ final class ErofsWriter {
         let bytes = inode.count + rest.count
         var places = inodePlaces
         var place = places.take(bytes)
-        if inodes.bytes.isEmpty || places.end > Limits.inodeStretchBytes {
+        if inodes.bytes.isEmpty || places.end > Limits.inodeBatchBytes {
             try writeInodes()
-            let blocks = max(blocks(Limits.inodeStretchBytes), blocks(bytes))
+            let blocks = max(blocks(Limits.inodeBatchBytes), blocks(bytes))
             inodes.offset = Int(try takeBlocks(blocks)) * Erofs.blockBytes
             places = Places()
             place = places.take(bytes)

@@ -106,7 +106,7 @@ extension LocalImages {
     ///
     /// - Throws: ``Failure`` with code `notFound`; `resourceExhausted` for an image that this disk has no room for.
     public func open(_ blob: ContentDigest, at offset: Int64) async throws -> OpenBlob {
-        if let reason = copiesWithoutRoom[blob], !index.needed.blobs.contains(blob) {
+        if let reason = diskFullCopies[blob], !index.needed.blobs.contains(blob) {
             throw Failure(.resourceExhausted, reason)
         }
         guard offset >= 0, index.needed.blobs.contains(blob) else {

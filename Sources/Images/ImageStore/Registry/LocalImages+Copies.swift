@@ -39,10 +39,10 @@ extension LocalImages {
                 // For a single image that was just pulled, this only records its repository.
                 if !isWhole(digest) { try await copyContent(found, of: image, from: peers) }
             }
-            copiesWithoutRoom[digest] = nil
+            diskFullCopies[digest] = nil
         } catch {
             let failure = Self.failure("copy", image, error)
-            copiesWithoutRoom[digest] = FileError.isDiskFull(error) ? "\(failure)" : nil
+            diskFullCopies[digest] = FileError.isDiskFull(error) ? "\(failure)" : nil
             throw failure
         }
     }

@@ -117,7 +117,7 @@ extension LocalImages {
     public func keepManifests(below roots: Set<ContentDigest>, atOnce: Bool) async throws -> Int64 {
         let now = Clock.now
         let reached = index.manifests(below: roots)
-        var gone = Set(awaited.filter { now - $0.value > Limits.pushTime }.keys)
+        var gone = Set(awaited.filter { now - $0.value > Limits.pushGracePeriod }.keys)
         for digest in index.manifests.keys where !reached.contains(digest) && awaited[digest] == nil {
             if atOnce { gone.insert(digest) } else { awaited[digest] = now }
         }

@@ -48,7 +48,7 @@ struct ObservationQueue {
     /// Queues the reports that have been delayed for a whole turn.
     mutating func turn(at now: Instant) {
         guard now >= nextTurn else { return }
-        nextTurn = now + LeaderLimits.preparationRest
+        nextTurn = now + LeaderLimits.preparationReportDelay
         for subject in restingSince.lastTurn where resting.remove(subject) != nil { order.append(subject) }
         restingSince = ([], restingSince.thisTurn)
     }

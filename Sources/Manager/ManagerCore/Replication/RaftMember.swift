@@ -46,7 +46,7 @@ public struct RaftMember: Sendable {
     /// The leader's view of the members; empty on a non-leader.
     public var peers: KnownPeers {
         let members = node.membership.members
-        let beats = MemberLimits.heartbeatsOfLife
+        let beats = MemberLimits.livenessHeartbeats
         return KnownPeers(
             active: Set(members.filter { node.isRecentlyActive($0) == true }),
             answering: Set(members.filter { node.isHeard($0, withinHeartbeats: beats) == true }),
@@ -195,7 +195,7 @@ public struct RaftMember: Sendable {
 public struct KnownPeers: Equatable, Sendable {
     /// Members that responded recently, including the leader.
     public var active: Set<RaftID> = []
-    /// Members that answered one of the last ``MemberLimits/heartbeatsOfLife`` heartbeats.
+    /// Members that answered one of the last ``MemberLimits/livenessHeartbeats`` heartbeats.
     public var answering: Set<RaftID> = []
     /// Members that have caught up: learners that can be promoted, and voters that can take over leadership.
     public var ready: Set<RaftID> = []

@@ -49,7 +49,7 @@ public struct SnapshotPace: Sendable {
 
     /// - Returns: the backoff before the next attempt.
     mutating func onFailure(_ now: Instant) -> Duration {
-        let rest = MemberLimits.failedSnapshotRest * (1 << min(failures, MemberLimits.failedSnapshotShifts))
+        let rest = MemberLimits.failedSnapshotBackoff * (1 << min(failures, MemberLimits.failedSnapshotShifts))
         failures += 1
         restsUntil = now + rest
         return rest

@@ -19,7 +19,7 @@ extension Manager {
             // A newly elected leader that is not ready yet must not redirect to itself.
             if !isLeader, let address = leaderAddress { return .elsewhere(address) }
             if Clock.now >= deadline { return .unknown }
-            try await Task.sleep(for: ManagerLimits.electionLook)
+            try await Task.sleep(for: ManagerLimits.electionPollInterval)
         }
     }
 }

@@ -61,7 +61,7 @@ extension Manager {
     /// not heard from yet.
     func checkRoles(_ transaction: Transaction) async throws {
         let deadline = Clock.now + ManagerLimits.signOfLife
-        try await Task.sleep(for: ManagerLimits.heartbeatsOfLifeTime)
+        try await Task.sleep(for: ManagerLimits.livenessProbeDuration)
         while let refusal = rolePlan(\.answering).refusal(of: transaction) {
             // Only the leader knows which members respond, so the new leader must decide.
             guard isLeader else { throw Failure.noLongerLeading }

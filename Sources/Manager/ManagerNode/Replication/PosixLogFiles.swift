@@ -256,10 +256,10 @@ private final class Removals: Sendable {
         let begun = Clock.now
         let end = begun + ManagerLimits.removalWait
         while state.withLock({ $0.pending }) > 0, Clock.now < end { hasEnded.wait(until: end) }
-        guard let last = state.withLock({ $0.lastClose }), begun < last + ManagerLimits.closedElsewhere else {
+        guard let last = state.withLock({ $0.lastClose }), begun < last + ManagerLimits.inheritedDescriptorTimeout else {
             return false
         }
-        if last < begun { ThreadSignal().wait(until: begun + ManagerLimits.closedElsewhereLook) }
+        if last < begun { ThreadSignal().wait(until: begun + ManagerLimits.inheritedDescriptorPollInterval) }
         return true
     }
 }

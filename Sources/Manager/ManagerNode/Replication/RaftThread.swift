@@ -80,7 +80,7 @@ struct RaftLoop<Storage: RaftStorage> {
     /// The job that writes a received snapshot.
     var receivedJob: SnapshotJob?
     private var published = KnownPeers()
-    private var crowd = WriteCrowd()
+    private var crowd = SchedulingLoad()
     private var nextTick = Clock.now
     /// The end of the batching delay for the next proposals.
     private var nextProposals = Clock.now
@@ -143,7 +143,7 @@ struct RaftLoop<Storage: RaftStorage> {
     /// - Returns: nil if there are no proposals among the inputs.
     private func company(of inputs: ArraySlice<RaftInput>) -> Duration? {
         let count = inputs.count { if case .propose = $0 { true } else { false } }
-        return count == 0 ? nil : min(ManagerLimits.companyPerProposal * count, ManagerLimits.longestCompany)
+        return count == 0 ? nil : min(ManagerLimits.batchDelayPerProposal * count, ManagerLimits.maximumBatchDelay)
     }
 
     // MARK: Inputs

@@ -34,7 +34,7 @@ final class SnapshotJob: Sendable {
             try SystemThread.start(name: "snapshot") {
                 // A cancelled snapshot is incomplete, but is never adopted.
                 let pieces = Snapshot.pieces(tables, metadata).lazy.prefix { _ in
-                    job.wake.wait(until: Clock.now + ManagerLimits.snapshotRest)
+                    job.wake.wait(until: Clock.now + ManagerLimits.snapshotChunkPause)
                     return !job.isGivenUp.load(ordering: .relaxed)
                 }
                 let outcome = Result { try write(pieces) }

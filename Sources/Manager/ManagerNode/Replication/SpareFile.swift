@@ -78,7 +78,7 @@ final class SpareFile: Sendable {
         while state.withLock({ if case .filling = $0 { true } else { false } }), Clock.now < deadline {
             wasFilling = true
             // Wait only briefly, since another thread may have consumed the signal.
-            hasEnded.wait(until: min(deadline, Clock.now + ManagerLimits.closedElsewhereLook))
+            hasEnded.wait(until: min(deadline, Clock.now + ManagerLimits.inheritedDescriptorPollInterval))
         }
         return state.withLock { state in
             guard case .full(let descriptor, _) = state else { return wasFilling }

@@ -140,7 +140,7 @@ public struct AllocationLoop: ControlLoop {
                     guard let network = tables.networks[wish.network], !network.isRemoved else {
                         throw Failure(.notFound, "network \(wish.network) not found")
                     }
-                    if let refusal = network.refusalOfContainers { throw refusal }
+                    if let refusal = network.attachmentError { throw refusal }
                     // A network allocated in this run has its subnet in the next.
                     guard book.has(wish.network) else { continue }
                     node.attachments[index].outcome = .given(try book.take(wish.asked, from: wish.network))

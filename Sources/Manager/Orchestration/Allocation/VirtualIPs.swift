@@ -85,7 +85,7 @@ struct TaskReserve {
     static func mayLeaveRoom(in network: NetworkID, _ book: AddressBook, isFirst: Bool, wanted: Int = 0) -> Bool {
         guard let (free, size) = book.room(in: network) else { return false }
         let share =
-            isFirst ? OrchestrationLimits.addressesPerReservedOne : OrchestrationLimits.addressesPerReservedOneOfSeveral
+            isFirst ? OrchestrationLimits.taskReserveDivisor : OrchestrationLimits.extraVirtualIPReserveDivisor
         return free > wanted + max(1, size / share)
     }
 }

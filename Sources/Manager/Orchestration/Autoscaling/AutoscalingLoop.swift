@@ -57,7 +57,7 @@ public struct AutoscalingLoop: ControlLoop {
             var watch = watches[id] ?? Watch()
             let next = watch.next(rule, current, now: now) { used(by: service, tables, now: now) }
             watches[id] = watch
-            agenda.wake(id, at: watch.nextLook > now ? watch.nextLook : now + OrchestrationLimits.autoscaleLook)
+            agenda.wake(id, at: watch.nextLook > now ? watch.nextLook : now + OrchestrationLimits.autoscaleInterval)
             guard let next, StoredFeature.refusal(of: [.autoscaling], in: tables) == nil else { continue }
             batch.add(.update(.service(service.autoscaled(to: next, from: current, now: now)), bySpec: false))
         }
@@ -65,10 +65,10 @@ public struct AutoscalingLoop: ControlLoop {
     }
 
     /// The usage of each slot whose task has warmed up and has a recent report. Usage at startup is not representative.
-    private func used(by service: Service, _ tables: ClusterTables, now: Timestamp) -> [AutoscaleWish.Use] {
+    private func used(by service: Service, _ tables: ClusterTables, now: Timestamp) -> [AutoscaleRecommendation.Use] {
         let heartbeats = (tables.cluster?.spec.heartbeatPeriod ?? .zero) * 3
-        let patience = max(OrchestrationLimits.usagePatience, heartbeats)
-        var slots: [UInt64: AutoscaleWish.Use] = [:]
+        let patience = max(OrchestrationLimits.usageReportLifetime, heartbeats)
+        var slots: [UInt64: AutoscaleRecommendation.Use] = [:]
         for task in tables.tasks(of: service.id, desiring: .running) where task.status.state == .running {
             guard let report = task.nodeID.flatMap({ reports[$0] }), let usage = report.usage[task.id],
                 now <= report.at + patience,
@@ -76,7 +76,7 @@ public struct AutoscalingLoop: ControlLoop {
             else { continue }
             // While one task replaces another, they share the slot's CPU load, but each has its own memory.
             let other = slots[task.slot]
-            slots[task.slot] = AutoscaleWish.Use(
+            slots[task.slot] = AutoscaleRecommendation.Use(
                 nanoCPUs: usage.nanoCPUs.saturatingAdd(other?.nanoCPUs ?? 0),
                 memoryBytes: max(usage.memoryBytes, other?.memoryBytes ?? 0))
         }
@@ -87,8 +87,8 @@ public struct AutoscalingLoop: ControlLoop {
 extension AutoscalingLoop.Watch {
     /// - Returns: the new replica count and the reason; nil if it stays the same.
     fileprivate mutating func next(
-        _ rule: AutoscaleRule, _ current: UInt64, now: Timestamp, used: () -> [AutoscaleWish.Use]
-    ) -> AutoscaleWish? {
+        _ rule: AutoscaleRule, _ current: UInt64, now: Timestamp, used: () -> [AutoscaleRecommendation.Use]
+    ) -> AutoscaleRecommendation? {
         // On a new leader or after a user's change, the current count is treated as a recommendation.
         if ![replicas, proposed].contains(current) { window.note(current, at: now) }
         (replicas, proposed) = (current, nil)
@@ -96,19 +96,19 @@ extension AutoscalingLoop.Watch {
         if within != current {
             let bound = within > current ? "at least" : "at most"
             proposed = within
-            return AutoscaleWish(replicas: within, reason: "the service must have \(bound) \(within)")
+            return AutoscaleRecommendation(replicas: within, reason: "the service must have \(bound) \(within)")
         }
         // A next check more than one interval ahead means that the clock was set back.
-        guard nextLook <= now || nextLook > now + OrchestrationLimits.autoscaleLook else { return nil }
-        nextLook = now + OrchestrationLimits.autoscaleLook
-        let wish = AutoscaleWish(rule, current: current, used: used())
+        guard nextLook <= now || nextLook > now + OrchestrationLimits.autoscaleInterval else { return nil }
+        nextLook = now + OrchestrationLimits.autoscaleInterval
+        let wish = AutoscaleRecommendation(rule, current: current, used: used())
         let wished = rule.clamped(wish?.replicas ?? current)
         window.note(wished, at: now)
         let highest = window.highest(of: rule.downAfter, until: now) ?? current
-        let next = AutoscaleWish.step(from: current, toward: wished > current ? wished : min(current, highest))
+        let next = AutoscaleRecommendation.step(from: current, toward: wished > current ? wished : min(current, highest))
         guard next != current, let wish else { return nil }
         proposed = next
-        return AutoscaleWish(replicas: next, reason: wish.reason)
+        return AutoscaleRecommendation(replicas: next, reason: wish.reason)
     }
 }
 
@@ -119,7 +119,7 @@ extension AutoscaleRule {
 }
 
 extension Service {
-    fileprivate func autoscaled(to next: AutoscaleWish, from current: UInt64, now: Timestamp) -> Service {
+    fileprivate func autoscaled(to next: AutoscaleRecommendation, from current: UInt64, now: Timestamp) -> Service {
         var updated = self
         updated.spec.mode = .replicated(next.replicas)
         updated.autoscale = AutoscaleStatus(

@@ -57,11 +57,11 @@ extension ClusterTables {
     public var imagesToKeep: [String] {
         guard let images = cluster?.images, !images.isEmpty else { return [] }
         var kept: [String: Set<String>] = [:]
-        for image in images.filter(\.isAboutAnother) + images.filter({ !$0.isAboutAnother }) {
+        for image in images.filter(\.isReferrerTag) + images.filter({ !$0.isReferrerTag }) {
             // Artifacts are listed first, since a repository may contain nothing else.
             kept[image.repository] = [image.digest]
         }
-        for image in images where image.isAboutAnother { kept[image.repository]?.insert(image.digest) }
+        for image in images where image.isReferrerTag { kept[image.repository]?.insert(image.digest) }
         services.forEachUnordered { service in
             for spec in [service.spec, service.previousSpec].compactMap(\.self) {
                 for image in spec.task.container.imageNames {

@@ -68,14 +68,14 @@ struct Departures {
         let others = tables.tasks(in: slot).filter { $0.isActive && $0.id != task.id }
         let successors = isFirstLook ? others.map(\.meta.createdAt).filter { $0 > task.meta.createdAt } : []
         let since = min(now, former[slot] ?? successors.max() ?? now)
-        var end = since + OrchestrationLimits.handoverPatience
+        var end = since + OrchestrationLimits.drainHandoverTimeout
         for other in others where other.status.isServing && isSuccessor(other, of: task) {
             end = min(end, other.status.timestamp.past(at: now) + service.spec.update.monitor)
         }
         for other in others where other.awaitsPredecessor && !other.isUnassigned {
             if other.status.state == .ready, other.earliestStart(at: now) <= now { return false }
             // Allow time for an image pull.
-            if !other.status.state.isTerminal { end = since + OrchestrationLimits.movePatience }
+            if !other.status.state.isTerminal { end = since + OrchestrationLimits.moveTimeout }
         }
         if end <= now { return false }
         if others.isEmpty {

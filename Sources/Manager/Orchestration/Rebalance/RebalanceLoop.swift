@@ -38,7 +38,7 @@ public struct RebalanceLoop: ControlLoop {
                 // successor.
                 let left = rebalance == nil ? [] : tables.activeTasks(of: id).filter(\.awaitsSuccessor)
                 for task in left { batch.add(.update(task.withoutSuccessor)) }
-                if let pause = service.spec.rebalancePause, service.spec.mode.kind == .replicated {
+                if let pause = service.spec.autoRebalanceDelay, service.spec.mode.kind == .replicated {
                     agenda.wake(id, at: begin(service, after: pause, tables, now, &batch))
                 }
             }
@@ -91,6 +91,6 @@ extension ClusterTables {
         guard let last = service.rebalance, last.state == .stopped, let end = last.completedAt?.past(at: now) else {
             return false
         }
-        return now < end + OrchestrationLimits.stoppedRebalanceRest && lastChangeOfPlaces(for: service, now: now) <= end
+        return now < end + OrchestrationLimits.stoppedRebalanceBackoff && lastChangeOfPlaces(for: service, now: now) <= end
     }
 }

@@ -122,7 +122,7 @@ struct RebalancePass {
 
     private func patience(with task: ClusterTask) -> Timestamp {
         max(task.meta.createdAt.past(at: now), rebalance.startedAt)
-            + (task.isUnassigned ? OrchestrationLimits.placementPatience : OrchestrationLimits.movePatience)
+            + (task.isUnassigned ? OrchestrationLimits.placementTimeout : OrchestrationLimits.moveTimeout)
     }
 
     private mutating func stop(_ reason: String, _ slots: SlotTable) {

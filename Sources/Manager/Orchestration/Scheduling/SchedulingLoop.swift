@@ -147,10 +147,10 @@ struct SchedulingRound {
         var users: VolumeUsers?
         for task in tasks where task.nodeID == nil {
             if ties[task.serviceID] == VolumeTie.none { continue }
-            guard let spec = tables.services[task.serviceID]?.spec, spec.tieOfVolumes != .none else { continue }
+            guard let spec = tables.services[task.serviceID]?.spec, spec.localVolumeTie != .none else { continue }
             let known = users ?? VolumeUsers(tables)
             users = known
-            let tie = known.services.contains(task.serviceID) ? spec.tieOfVolumes : spec.volumeTie
+            let tie = known.services.contains(task.serviceID) ? spec.localVolumeTie : spec.volumeTie
             ties[task.serviceID] = tie
             if tie == .none { continue }
             if tie == .firm {
@@ -409,7 +409,7 @@ extension ClusterTables {
     /// A message suffix that says until when the predecessor on a drained node keeps running.
     fileprivate func noteOnHandover(to task: ClusterTask, now: Timestamp) -> String? {
         guard tasks(in: TaskSlot(of: task)).contains(where: { $0.id != task.id && isDrained($0) }) else { return nil }
-        let end = task.meta.createdAt + OrchestrationLimits.handoverPatience
+        let end = task.meta.createdAt + OrchestrationLimits.drainHandoverTimeout
         return "; the one before it, whose node is drained, runs on until \(end.clockTime(seenAt: now)) at the latest"
     }
 }

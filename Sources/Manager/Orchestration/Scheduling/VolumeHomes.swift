@@ -6,7 +6,7 @@ extension ClusterTables {
     /// How strongly a service's tasks are tied to the nodes with their named or anonymous volumes.
     public func volumeTie(of service: Service) -> VolumeTie {
         let tie = service.spec.volumeTie
-        return tie == .none && handsOnVolumes(service) ? service.spec.tieOfVolumes : tie
+        return tie == .none && handsOnVolumes(service) ? service.spec.localVolumeTie : tie
     }
 
     /// Whether a slot's next task inherits volumes that two tasks must not write concurrently: anonymous volumes, and

@@ -32,7 +32,7 @@ extension ServiceValidation {
     static func checkRebalance(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
         let label = Rebalance.label
         guard let value = spec.labels[label], value != former?.labels[label] else { return }
-        guard let pause = spec.rebalancePause, pause >= OrchestrationLimits.rebalancePauseMinimum else {
+        guard let pause = spec.autoRebalanceDelay, pause >= OrchestrationLimits.rebalancePauseMinimum else {
             throw refuse("the label \(label) is \"\(value)\": it is a duration of one minute or more, such as 10m")
         }
         if spec.mode.isJob { throw refuse("the label \(label) has no effect on a job, whose tasks end by themselves") }

@@ -30,7 +30,7 @@ struct PlacementWait {
                 free = max(free, other.status.timestamp.past(at: now))
             }
         }
-        return free + OrchestrationLimits.placementPatience
+        return free + OrchestrationLimits.placementTimeout
     }
 
     /// Stopping or stopped tasks that hold or held one of the ports: in host mode on any node, otherwise in another

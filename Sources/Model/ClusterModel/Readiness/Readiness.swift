@@ -130,7 +130,7 @@ extension Readiness {
     /// How long an update waits for a new task before counting it as failed. Allows for a few probes, however short the
     /// start period is.
     public var patience: Duration {
-        max(startPeriod, (timeout + ModelLimits.readinessStartPause) * ModelLimits.readinessFirstProbes)
+        max(startPeriod, (timeout + ModelLimits.readinessStartInterval) * ModelLimits.readinessFirstProbes)
     }
 }
 

@@ -72,7 +72,7 @@ extension KernelNetwork {
             .addAddress(IPv6LinkAddress(link: link, address: address, prefixLength: subnet.prefixLength)))
     }
 
-    static func leadByIPv6(
+    static func setIPv6DefaultRoute(
         out endpoint: DesiredEndpoint, link: Int32, _ netlink: inout NetlinkSocket
     ) throws(Errno) {
         guard let gateway = endpoint.ipv6Gateway, let everywhere = NetworkLimits.everywhereIPv6, !isWithoutIPv6 else {
@@ -106,7 +106,7 @@ extension KernelNetwork {
         guard let index = try netlink.link(named: endpoint.name)?.index else { throw Errno.noDevice }
         try allowIPv6(endpoint)
         try addIPv6(endpoint, link: index, &netlink)
-        try leadByIPv6(out: endpoint, link: index, &netlink)
+        try setIPv6DefaultRoute(out: endpoint, link: index, &netlink)
     }
 
     // MARK: Reconciling
@@ -145,7 +145,7 @@ extension KernelNetwork {
         for setting in settings where setting.difference != nil { try setting.apply() }
     }
 
-    private typealias Places = (wanted: IPv6Places, present: IPv6Places)
+    private typealias Places = (wanted: IPv6NamespaceState, present: IPv6NamespaceState)
 
     private static func nodePlaces(_ networks: [DesiredNetwork]) throws(Errno) -> Places {
         var netlink = try NetlinkSocket()
@@ -153,15 +153,15 @@ extension KernelNetwork {
         for name in [NetworkLimits.uplink] + networks.map(\.bridge) {
             links[name] = try netlink.link(named: name)?.index
         }
-        let wanted = IPv6Places(node: networks, links: links)
-        return (wanted, try IPv6Places(&netlink, links: wanted.links))
+        let wanted = IPv6NamespaceState(node: networks, links: links)
+        return (wanted, try IPv6NamespaceState(&netlink, links: wanted.links))
     }
 
     private static func hostPlaces(_ locals: [LocalNetwork]) throws(Errno) -> Places {
         var netlink = try NetlinkSocket()
         guard let link = try netlink.link(named: NetworkLimits.hostLink)?.index else { throw .noDevice }
-        let wanted = IPv6Places(host: locals, link: link)
-        return (wanted, try IPv6Places(&netlink, links: wanted.links))
+        let wanted = IPv6NamespaceState(host: locals, link: link)
+        return (wanted, try IPv6NamespaceState(&netlink, links: wanted.links))
     }
 
     private func settle(_ places: Places) throws {

@@ -167,7 +167,7 @@ final class NetworkCarrier {
     /// from now on.
     private func handOver(to socket: ProcessSocket) {
         names.stop()
-        let place = RelayHandoverPlace()
+        let place = RelayHandoverBox()
         relays.post(.handOver(place))
         let sessions = member?.dataplane.handOver() ?? []
         member = nil

@@ -37,7 +37,7 @@ final class NetworkKeeper {
     private var duties: [String: Duty] = [:]
     private var client: Peer?
     private var carrier: (peer: Peer, pid: Int32)?
-    private var pace = RestartPace()
+    private var pace = RestartBackoff()
     private var restartAt: Instant?
     private var lastToken = Token.firstDynamic
     /// Another process has taken over the sockets, so no new carrier may be started.

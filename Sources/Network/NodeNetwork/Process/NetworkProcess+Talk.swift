@@ -8,7 +8,7 @@ extension NetworkProcess {
     private struct Talk {
         var link: Link?
         var token: UInt64 = 0
-        var pace = RestartPace()
+        var pace = RestartBackoff()
         var startAt = Instant(nanoseconds: 0)
     }
 
@@ -129,10 +129,10 @@ extension NetworkProcess {
         do throws(Errno) { try tellAll(link) } catch { lose("does not listen: \(error)", &talk) }
     }
 
-    /// - Parameter held: as in ``nextWord(holding:)``.
+    /// - Parameter held: as in ``nextRequest(holding:)``.
     /// - Throws: if the connection is broken. A request that fails for lack of memory or descriptors is retried later.
     func tellAll(_ link: Link, holding held: String? = nil) throws(Errno) {
-        while let word = nextWord(holding: held) {
+        while let word = nextRequest(holding: held) {
             try hearAll(link)
             do throws(Errno) { try say(word, to: link) } catch {
                 guard error.isShortage else { throw error }

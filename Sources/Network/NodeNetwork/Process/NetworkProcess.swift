@@ -201,7 +201,7 @@ final class NetworkProcess: Sendable {
     /// The next request to send, or nil if there is none. A count request is sent only after all duty changes.
     ///
     /// - Parameter held: the name of a duty to hold back. Count requests are then held back too.
-    func nextWord(holding held: String? = nil) -> Word? {
+    func nextRequest(holding held: String? = nil) -> Word? {
         state.withLock { state in
             if let name = state.untold.lazy.filter({ $0 != held }).min(by: DutyName.precedes) {
                 state.untold.remove(name)
@@ -255,7 +255,7 @@ final class NetworkProcess: Sendable {
         if isNew { report(text) }
     }
 
-    /// Records that a duty was not taken or dropped. The process is healthy, and ``tellRefusedAgain()`` resends the
+    /// Records that a duty was not taken or dropped. The process is healthy, and ``resendRejectedDuties()`` resends the
     /// request.
     func refuse(_ name: String, _ reason: String) {
         let isNew = state.withLock { state in
@@ -286,7 +286,7 @@ final class NetworkProcess: Sendable {
     /// Whether the process may still serve a relay that it should have dropped, or forward it to a stale port.
     var refusesRelays: Bool { state.withLock { $0.refusals.keys.contains { DutyName.relay(of: $0) != nil } } }
 
-    func tellRefusedAgain() {
+    func resendRejectedDuties() {
         let areThere = state.withLock { state in
             state.untold.formUnion(state.refusals.keys)
             return !state.refusals.isEmpty

@@ -81,7 +81,7 @@ extension HandedFlow {
 }
 
 /// Passes the handover from the relay loop to the thread that sends it.
-final class RelayHandoverPlace: Sendable {
+final class RelayHandoverBox: Sendable {
     private let content = Mutex(RelayHandover())
 
     func put(_ handover: RelayHandover) { content.withLock { $0 = handover } }

@@ -9,7 +9,7 @@ struct RelayLoop: ThreadLoop {
         /// Existing TCP connections continue until they close.
         case forget(PortRelay)
         /// Hands all ports, connections and flows to another process.
-        case handOver(RelayHandoverPlace)
+        case handOver(RelayHandoverBox)
         /// Must be posted after the `serve` commands.
         case resume(RelayHandover)
     }

@@ -156,7 +156,7 @@ final class ServiceTranslator: Sendable {
     /// Records that the DNS rules are restored, and that the virtual IP rules have to be rewritten.
     ///
     /// - Parameter damaged: the tables from which rules were removed externally.
-    func expectAnew(_ task: TaskID, _ generation: UInt32?, _ damaged: [String]) {
+    func markForRewrite(_ task: TaskID, _ generation: UInt32?, _ damaged: [String]) {
         state.withLock { state in
             state.generations[task] = generation
             state.containers[task]?.rules = nil

@@ -127,8 +127,8 @@ extension NodeConnections {
                     channel.eventLoop.makeCompletedFuture {
                         let security = try NIOSSLClientHandler(
                             context: context, serverHostname: nil, customVerificationCallbackWithMetadata: verification)
-                        try channel.pipeline.syncOperations.addHandlers([security, HeldBytes()])
-                        channel.endWhenHostIsSilent()
+                        try channel.pipeline.syncOperations.addHandlers([security, TunnelReadBuffer()])
+                        channel.enableTCPKeepAlive()
                     }
                 }
                 .connect(host: host, port: port).get()
@@ -140,7 +140,7 @@ extension NodeConnections {
             try await channel.writeAndFlush(ByteBuffer(bytes: Preface.tunnel))
             try await channel.eventLoop.submit {
                 try channel.syncOptions?.setOption(ChannelOptions.autoRead, value: false)
-                try channel.pipeline.syncOperations.handler(type: HeldBytes.self).open()
+                try channel.pipeline.syncOperations.handler(type: TunnelReadBuffer.self).open()
             }.get()
             return channel
         } catch {

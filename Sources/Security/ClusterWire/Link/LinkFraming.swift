@@ -117,6 +117,6 @@ enum LinkFramingError: Error, CustomStringConvertible {
 
 extension IdleStateHandler {
     static func ofLinks() -> IdleStateHandler {
-        IdleStateHandler(readTimeout: .init(WireLimits.linkSilence), writeTimeout: .init(WireLimits.linkRest))
+        IdleStateHandler(readTimeout: .init(WireLimits.linkReadTimeout), writeTimeout: .init(WireLimits.linkKeepAliveInterval))
     }
 }

@@ -206,7 +206,7 @@ final class LinkHandler: ChannelInboundHandler {
             write(LinkFrame(bytes: []), context)
             context.flush()
         case IdleStateHandler.IdleStateEvent.read:
-            end(Failure(.unavailable, "the other end was silent for \(WireLimits.linkSilence)"))
+            end(Failure(.unavailable, "the other end was silent for \(WireLimits.linkReadTimeout)"))
         case is ChannelShouldQuiesceEvent: end(Failure(.unavailable, "this node's listener ends"))
         default: context.fireUserInboundEventTriggered(event)
         }

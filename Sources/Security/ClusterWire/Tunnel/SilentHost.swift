@@ -5,7 +5,7 @@ internal import Primitives
 extension Channel {
     /// Enables TCP keepalive, so that the kernel closes the connection if the peer's host is down. The program itself
     /// may be idle for days. Must be called on the channel's event loop.
-    func endWhenHostIsSilent() {
+    func enableTCPKeepAlive() {
         let (rest, patience) = (WireLimits.keepaliveTime, WireLimits.keepaliveTimeout)
         let seconds = Int(patience.components.seconds)
         let options: [(NIOBSDSocket.Option, Int)] = [

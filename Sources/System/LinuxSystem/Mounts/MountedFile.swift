@@ -31,7 +31,7 @@ public struct MountedFile: Hashable, Sendable {
     }
 
     /// The topmost mounts in a namespace whose source is a file that was deleted from this location.
-    public func formerOnes(in mounts: [MountInfo]) -> [MountInfo] {
+    public func staleMounts(in mounts: [MountInfo]) -> [MountInfo] {
         mounts.filter { mount in
             mount.device == device && mount.root == root + MountedFile.removed && mount.isUppermost(in: mounts)
         }

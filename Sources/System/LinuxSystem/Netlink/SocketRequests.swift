@@ -1,5 +1,5 @@
 /// The kinds of sockets that accept traffic from any peer.
-public enum WaitingSockets: Sendable {
+public enum ServerSocketKind: Sendable {
     case listeningTCP
     case unconnectedUDP
 }
@@ -20,7 +20,7 @@ private enum SocketMessage {
 
 extension NetlinkRequest {
     /// Dumps the IPv6 sockets of a kind.
-    static func dumpSockets(_ kind: WaitingSockets) -> NetlinkRequest {
+    static func dumpSockets(_ kind: ServerSocketKind) -> NetlinkRequest {
         let isTCP = kind == .listeningTCP
         var payload = NetlinkBytes()
         payload.append(SocketMessage.ipv6)
@@ -46,7 +46,7 @@ extension NetlinkReply {
 /// For sockets of the family `sockets`.
 extension NetlinkSocket {
     /// The inodes of the IPv6-only sockets (IPV6_V6ONLY) of a kind.
-    public mutating func ipv6OnlySockets(_ kind: WaitingSockets) throws(Errno) -> [UInt32] {
+    public mutating func ipv6OnlySockets(_ kind: ServerSocketKind) throws(Errno) -> [UInt32] {
         var found: [UInt32] = []
         try dump(.dumpSockets(kind)) { reply in
             if let inode = reply.ipv6OnlySocket { found.append(inode) }

@@ -107,7 +107,7 @@ public struct Engine: Sendable {
 
     // MARK: Container events
 
-    /// - Parameter hasEmptyStorage: see ``Healthcheck/withDockersPace``.
+    /// - Parameter hasEmptyStorage: see ``Healthcheck/withDockerProbeInterval``.
     public mutating func onStarted(
         _ id: ContainerID, hasEmptyStorage: Bool = false, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
@@ -121,7 +121,7 @@ public struct Engine: Sendable {
         containers[id]?.phase = .running
         containers[id]?.upSince = now
         let record = containers[id]?.record
-        let check = hasEmptyStorage ? record?.healthcheck?.withDockersPace : record?.healthcheck
+        let check = hasEmptyStorage ? record?.healthcheck?.withDockerProbeInterval : record?.healthcheck
         containers[id]?.health = HealthMonitor(check, startedAt: now, known: record?.health)
     }
 

@@ -55,7 +55,7 @@ struct ReadinessMonitor: Hashable, Sendable {
         isReady = false
         fault = answer
         let pause = Duration.seconds((1 << min(faultsTold, 16)) - 1)
-        nextFaultAt = now + min(pause, AgentLimits.greatestReadinessNewsPause)
+        nextFaultAt = now + min(pause, AgentLimits.maxReadinessReportDelay)
         faultsTold += 1
     }
 

@@ -5,7 +5,7 @@ import LinuxSystem
 extension ContainerFiles {
     /// Removes empty mount points at these paths, and parent directories that become empty, unless the image contains
     /// them. Call after the container has exited.
-    public func removeMountPlaces(_ paths: [String], of tree: ContainerTree) async throws {
+    public func removeMountPoints(_ paths: [String], of tree: ContainerTree) async throws {
         try await copyWork {
             try reporting("clear the places of mounts") {
                 let upper = try AnchoredFolder(path: tree.upper)

@@ -77,7 +77,7 @@ final class VolumePlugins: Sendable {
     }
 
     func list(_ plugin: String) async throws(PluginFault) -> [PluginAnswer.Volume] {
-        try await call(plugin, .list, PluginRequest(), timeLimit: VolumeLimits.pluginQuestion).Volumes ?? []
+        try await call(plugin, .list, PluginRequest(), timeLimit: VolumeLimits.pluginQueryTimeout).Volumes ?? []
     }
 
     func scope(of plugin: String) -> Volume.Scope {

@@ -43,7 +43,7 @@ extension ContainerHost {
 extension Container {
     /// Waits while the container is paused: a user paused it, and expects to find it unchanged.
     func awaitUnpaused() async throws {
-        while try await isPaused() { try await Task.sleep(for: WorkerLimits.pauseLook) }
+        while try await isPaused() { try await Task.sleep(for: WorkerLimits.unpausePollInterval) }
     }
 }
 

@@ -50,7 +50,7 @@ public struct ContainerPlan: Sendable {
     ///
     /// - Throws: ``Failure`` naming the part of the spec that cannot be met; volumes may stay mounted in that case.
     func configuration(with volumes: NodeVolumes, for user: VolumeUser) async throws -> ContainerConfiguration {
-        let wishes = (spec.mounts + imageVolumes).compactMap { VolumeWish($0, of: task) }
+        let wishes = (spec.mounts + imageVolumes).compactMap { VolumeRequest($0, of: task) }
         try await volumes.claim(wishes, for: user)
         volumes.note(task, declared: image.volumes)
         return try configuration(volumes, try await volumes.mount(for: user.id, filling: layers))

@@ -51,7 +51,7 @@ extension ContainerSpec {
     }
 }
 
-extension VolumeWish {
+extension VolumeRequest {
     /// Nil if the mount is not a volume.
     init?(_ mount: ClusterModel.Mount, of task: ClusterTask) {
         guard case .volume(let name, let copiesImageContent, let definition) = mount.source else { return nil }

@@ -34,7 +34,7 @@ extension ContainerTasks {
     func awaitListener(of task: TaskID, at ports: [UInt16]) async {
         guard let container = container(of: task) else { return }
         var deadline = Clock.now + WorkerLimits.listenTime
-        var pause = WorkerLimits.firstListenerLook
+        var pause = WorkerLimits.firstListenerPollInterval
         var isPartlyOpen = false
         while Clock.now < deadline, let open = try? container.listeningPorts() {
             let missing = ports.filter { !open.contains($0) }
@@ -44,7 +44,7 @@ extension ContainerTasks {
                 deadline = min(deadline, Clock.now + WorkerLimits.furtherListenTime)
             }
             do { try await Task.sleep(for: pause) } catch { return }
-            pause = min(pause * 2, WorkerLimits.longestListenerLook)
+            pause = min(pause * 2, WorkerLimits.maxListenerPollInterval)
         }
     }
 

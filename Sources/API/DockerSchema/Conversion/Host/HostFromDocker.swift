@@ -8,7 +8,7 @@ extension ClusterModel.HostSettings {
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field, with Docker's message if there is one.
     init(_ docker: Docker.HostConfig, isPlain: Bool) throws(Failure) {
         self.init()
-        try docker.refuseWhatIsMissing()
+        try docker.rejectUnsupportedOptions()
         isPrivileged = docker.Privileged ?? false
         for mapping in docker.Devices ?? [] { devices.append(try HostDevice(mapping)) }
         for text in docker.DeviceCgroupRules ?? [] {
@@ -161,7 +161,7 @@ extension Docker.HostConfig {
     }
 
     /// Rejects options that would have no effect.
-    fileprivate func refuseWhatIsMissing() throws(Failure) {
+    fileprivate func rejectUnsupportedOptions() throws(Failure) {
         func refuse(_ field: String, _ value: String, _ advice: String) throws(Failure) {
             throw Failure(.invalidArgument, "\(field) \"\(value)\" is not supported: \(advice)")
         }

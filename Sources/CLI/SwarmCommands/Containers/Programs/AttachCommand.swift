@@ -31,7 +31,7 @@ struct AttachCommand: EngineCommand {
         let hasTerminal = found.Config.Tty == true
         let input = !noStdin && found.Config.OpenStdin == true
         try Terminal.check(input: input, hasTerminal: hasTerminal)
-        let joined = JoinedContainer(
+        let joined = AttachedContainer(
             engine: engine, name: ContainerName(found.Id), hasTerminal: hasTerminal,
             streams: Set(["stdout", "stderr"] + (input ? ["stdin"] : [])), detachKeys: keys,
             passesSignals: sigProxy && !hasTerminal)
@@ -70,7 +70,7 @@ struct StartCommand: EngineCommand {
         let input = interactive && found.Config.OpenStdin == true
         try Terminal.check(input: input, hasTerminal: hasTerminal)
         let name = ContainerName(found.Id)
-        let joined = JoinedContainer(
+        let joined = AttachedContainer(
             engine: engine, name: name, hasTerminal: hasTerminal,
             streams: Set(["stdout", "stderr"] + (input ? ["stdin"] : [])), detachKeys: keys,
             passesSignals: !hasTerminal)

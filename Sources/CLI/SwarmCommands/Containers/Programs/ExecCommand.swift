@@ -45,8 +45,8 @@ struct ExecCommand: ProgramCommand {
             try await engine.send("POST", ["exec", id, "start"], [], start)
             return
         }
-        let target = JoinedSignals.Target(engine: engine, resizing: ["exec", id, "resize"], signalling: nil)
-        let signals = await JoinedSignals(target, hasTerminal: tty && Terminal.isInput)
+        let target = SignalForwarder.Target(engine: engine, resizing: ["exec", id, "resize"], signalling: nil)
+        let signals = await SignalForwarder(target, hasTerminal: tty && Terminal.isInput)
         defer { withExtendedLifetime(signals) {} }
         let copying = ProgramStreams(
             hasFrames: !tty, input: interactive, output: true, detachKeys: tty ? keys : nil)

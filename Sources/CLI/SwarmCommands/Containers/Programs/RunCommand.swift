@@ -62,7 +62,7 @@ struct RunCommand: ProgramCommand {
             return nil
         }
         if config.AttachStdout != true, config.AttachStderr != true { Console.line(id) }
-        let joined = JoinedContainer(
+        let joined = AttachedContainer(
             engine: engine, name: name, hasTerminal: config.Tty == true,
             streams: Set(streams.filter { $0.1 == true }.map(\.0)), detachKeys: keys, passesSignals: sigProxy)
         return try await joined.run(until: options.program.remove ? "removed" : "next-exit") {

@@ -2,7 +2,7 @@ import Compose
 import DockerSchema
 
 /// Thrown after waiting for another deployment's job, so that the step is decided again.
-struct FormerJobDone: Error {
+struct ConcurrentJobFinished: Error {
     /// The conflict that prevented the job from starting.
     var failure: CommandFailure
 }
@@ -11,10 +11,10 @@ struct FormerJobDone: Error {
 /// completion.
 extension StackDeployment {
     /// Fetches the cluster's state once no job of another deployment is left.
-    mutating func lookAfterFormerJobs() async throws {
+    mutating func fetchAfterConcurrentJobs() async throws {
         try await look()
         while objects.services(of: plan.name).contains(where: \.isPreDeploy) {
-            try await awaitFormerJobs()
+            try await awaitConcurrentJobs()
             try await look()
         }
     }
@@ -22,7 +22,7 @@ extension StackDeployment {
     /// Waits even with `--detach`.
     ///
     /// - Throws: ``CommandFailure`` if a job still runs after `--timeout`.
-    mutating func awaitFormerJobs() async throws {
+    mutating func awaitConcurrentJobs() async throws {
         let clock = ContinuousClock()
         let start = clock.now
         let limit = try wait.limit()
@@ -30,7 +30,7 @@ extension StackDeployment {
         defer { printer.end() }
         var ends: [String: ContinuousClock.Instant] = [:]
         while true {
-            let look = try await StackLook(at: plan.name, engine)
+            let look = try await StackSnapshot(at: plan.name, engine)
             let jobs = look.services.filter(\.isPreDeploy)
             guard let job = jobs.first else { return }
             for job in jobs where look.hasEnded(job) {
@@ -61,7 +61,7 @@ extension Docker.Service {
     var isPreDeploy: Bool { Spec.Labels?[PreDeploy.label] != nil }
 }
 
-extension StackLook {
+extension StackSnapshot {
     fileprivate func hasEnded(_ job: Docker.Service) -> Bool {
         let (tasks, current) = tasks(of: job)
         return ServiceProgress(job, tasks: tasks, current: current, expectsRun: true).verdict != .working

@@ -16,7 +16,7 @@ extension StackDeployment {
     /// Runs the service's x-pre-deploy before a step. Waits even with `--detach`, because the step depends on the job.
     ///
     /// - Returns: the step, pinned to the image that the job ran with.
-    /// - Throws: ``CommandFailure`` if the job fails, which leaves the service unchanged; ``FormerJobDone`` after
+    /// - Throws: ``CommandFailure`` if the job fails, which leaves the service unchanged; ``ConcurrentJobFinished`` after
     ///   waiting for another deployment's job.
     mutating func prepared(
         _ step: StackObjects.Step, of service: ServicePlan, asksRegistry: [(String, String)]
@@ -54,8 +54,8 @@ extension StackDeployment {
             let other = services.first { $0.Spec.Name == job.name }
             // An unrelated service has the name, so waiting would not help.
             if let other, other.Spec.Labels?[StackLabels.namespace] != plan.name || !other.isPreDeploy { throw failure }
-            try await awaitFormerJobs()
-            throw FormerJobDone(failure: failure)
+            try await awaitConcurrentJobs()
+            throw ConcurrentJobFinished(failure: failure)
         }
         notes.run(job.name)
         defer { notes.run(nil) }

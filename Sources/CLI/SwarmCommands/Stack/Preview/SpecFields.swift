@@ -98,7 +98,7 @@ struct SpecFields {
         }
         guard case .object(let members) = value else {
             if value != .null, !SpecFields.unsaid.contains(path) {
-                add(ComposeWords.name(of: path), ComposeWords.text(of: value, at: path))
+                add(ComposeFieldNames.name(of: path), ComposeFieldNames.text(of: value, at: path))
             }
             return
         }

@@ -1,0 +1,53 @@
+import ArgumentParser
+import DockerSchema
+
+/// Attaches this process to a container's program: its streams, its signals and its exit code.
+struct AttachedContainer {
+    var engine: EngineClient
+    var name: ContainerName
+    var hasTerminal: Bool
+    /// `stdin`, `stdout`, `stderr`.
+    var streams: Set<String>
+    var detachKeys: DetachKeys
+    var passesSignals: Bool
+
+    /// Attaches, starts the container if it is not running yet, and copies the streams until the program exits.
+    ///
+    /// - Parameter condition: what to wait for; see ``EngineClient/waiting(for:_:)``.
+    /// - Returns: the program's exit code; nil if the client detached.
+    func run(until condition: String, start: () async throws -> Void) async throws -> Int32? {
+        let target = SignalForwarder.Target(
+            engine: engine, resizing: name.path("resize"), signalling: passesSignals ? name.path("kill") : nil)
+        let signals = await SignalForwarder(target, hasTerminal: hasTerminal && Terminal.isInput)
+        defer { withExtendedLifetime(signals) {} }
+        let query = [("stream", "1")] + streams.sorted().map { ($0, "1") }
+        return try await engine.hijack("POST", name.path("attach"), query) { connection in
+            // Attach and wait before the start, so that an immediate exit is not missed.
+            let waiting = try await engine.waiting(for: name, condition)
+            try await start()
+            if hasTerminal { await SignalForwarder.resize(target) }
+            let output = streams.contains("stdout") || streams.contains("stderr")
+            let copying = ProgramStreams(
+                hasFrames: !hasTerminal, input: streams.contains("stdin"), output: output,
+                detachKeys: hasTerminal ? detachKeys : nil)
+            guard try await copying.copy(&connection) == .ended, output else { return nil }
+            return try await engine.end(waiting)
+        }
+    }
+}
+
+extension ExitCode {
+    /// Exits with the program's exit code; does nothing for nil and 0.
+    static func pass(_ code: Int32?) throws {
+        if let code, code != 0 { throw ExitCode(code) }
+    }
+}
+
+extension Terminal {
+    /// - Throws: ``CommandFailure`` if the program needs terminal input, but standard input is not a terminal.
+    static func check(input: Bool, hasTerminal: Bool) throws {
+        guard !input || !hasTerminal || isInput else {
+            throw CommandFailure("-t needs a terminal, but standard input is not one: remove -t")
+        }
+    }
+}

@@ -1,0 +1,67 @@
+import Foundation
+
+/// Forwards signals and terminal size changes to the program that this process is attached to.
+final class SignalForwarder: Sendable {
+    /// The API paths for resizing the program's terminal and for signaling it.
+    struct Target: Sendable {
+        var engine: EngineClient
+        var resizing: [String]
+        /// If nil, a signal restores the terminal and terminates this process.
+        var signalling: [String]?
+    }
+
+    private let task: Task<Void, Never>
+
+    /// Returns once the signal handlers are installed.
+    init(_ target: Target, hasTerminal: Bool) async {
+        var caught = hasTerminal ? [SIGWINCH, SIGCONT] : []
+        if hasTerminal || target.signalling != nil { caught += ProcessSignals.forwarded }
+        let signals = await ProcessSignals(caught)
+        task = Task {
+            var interrupts = 0
+            for await number in signals.numbers {
+                switch number {
+                case SIGWINCH: await SignalForwarder.resize(target)
+                case SIGCONT:
+                    // The shell changed the terminal mode while this process was stopped. Errors are ignored: a closed
+                    // terminal has no more input.
+                    try? Terminal.renewRaw()
+                    await SignalForwarder.resize(target)
+                default:
+                    interrupts += [SIGINT, SIGTERM].contains(number) ? 1 : 0
+                    await SignalForwarder.pass(number, to: target, interrupts)
+                }
+            }
+        }
+    }
+
+    deinit { task.cancel() }
+
+    /// Sends the terminal's size to the program.
+    static func resize(_ target: Target) async {
+        guard let size = Terminal.size else { return }
+        // Errors are ignored: the program already has its initial size, and may be exiting.
+        _ = try? await target.engine.send("POST", target.resizing, [("h", "\(size.rows)"), ("w", "\(size.columns)")])
+    }
+
+    private static func pass(_ number: Int32, to target: Target, _ interrupts: Int) async {
+        guard let path = target.signalling else {
+            Terminal.restore()
+            exit(128 + number)
+        }
+        guard interrupts < CommandLimits.interruptsMax else {
+            Terminal.restore()
+            Console.error(
+                "swarmctl: detached after \(interrupts) signals; the container is still running: `swarmctl kill` stops it"
+            )
+            exit(128 + number)
+        }
+        do {
+            try await target.engine.send("POST", path, [("signal", "\(number)")])
+        } catch let failure as CommandFailure where [404, 409].contains(failure.httpStatus) {
+            // The container has already exited.
+        } catch {
+            Console.error("swarmctl: cannot forward signal \(number) to the container: \(error)")
+        }
+    }
+}

@@ -1,0 +1,27 @@
+import DockerSchema
+
+/// A snapshot of a stack's services and their tasks.
+struct StackSnapshot {
+    var services: [Docker.Service]
+    private var tasks: [Docker.Task]
+    /// IDs of the tasks created from their service's newest spec.
+    private var current: Set<String>
+
+    init(at stack: String, _ engine: EngineClient) async throws {
+        let label = EngineClient.stackFilter(stack)
+        services = try await engine.get(["services"], try EngineClient.filters([label]), as: [Docker.Service].self)
+        tasks = try await engine.get(["tasks"], try EngineClient.filters([label]), as: [Docker.Task].self)
+        let fresh = try await engine.get(
+            ["tasks"], try EngineClient.filters([label, ("_up-to-date", "true")]), as: [Docker.Task].self)
+        current = Set(fresh.map(\.ID))
+    }
+
+    /// The current specs by service ID, for a command that has just requested them.
+    var requested: [String: RequestedSpec] {
+        Dictionary(services.map { ($0.ID, RequestedSpec($0)) }) { first, _ in first }
+    }
+
+    func tasks(of service: Docker.Service) -> (all: [Docker.Task], current: Set<String>) {
+        (tasks.filter { $0.ServiceID == service.ID }, current)
+    }
+}

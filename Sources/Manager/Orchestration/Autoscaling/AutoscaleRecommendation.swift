@@ -1,0 +1,75 @@
+import ClusterModel
+
+/// The recommended number of replicas for a service's current resource usage.
+struct AutoscaleRecommendation: Hashable, Sendable {
+    /// The resource usage of one slot.
+    struct Use: Hashable, Sendable {
+        var nanoCPUs: Int64
+        var memoryBytes: Int64
+    }
+
+    var replicas: UInt64
+    /// For users: the resource that calls for the most replicas.
+    var reason: String
+
+    init(replicas: UInt64, reason: String) {
+        self.replicas = replicas
+        self.reason = reason
+    }
+
+    /// - Parameters:
+    ///   - current: the service's replicas.
+    ///   - used: the usage of the slots that have reported it.
+    /// - Returns: nil if no usage is known.
+    init?(_ rule: AutoscaleRule, current: UInt64, used: [Use]) {
+        guard !used.isEmpty else { return nil }
+        var wishes: [AutoscaleRecommendation] = []
+        if let target = rule.nanoCPUs {
+            wishes.append(AutoscaleRecommendation(target, used.map(\.nanoCPUs), current, Self.processors))
+        }
+        if let target = rule.memoryBytes {
+            wishes.append(AutoscaleRecommendation(target, used.map(\.memoryBytes), current, Self.memory))
+        }
+        guard let most = wishes.max(by: { $0.replicas < $1.replicas }) else { return nil }
+        self = most
+    }
+
+    /// The recommendation for one resource.
+    private init(_ target: Int64, _ used: [Int64], _ current: UInt64, _ text: (Double) -> String) {
+        let sum = used.reduce(0.0) { $0 + Double(max(0, $1)) }
+        // The total usage, in tasks at the target.
+        let needed = sum / Double(target)
+        // Tasks without a report have just started, or their node is unreachable. They count as idle when scaling up
+        // and as busy when scaling down.
+        let unknown = Double(current) - Double(min(current, UInt64(used.count)))
+        let (upper, lower) = (1 + AutoscaleRule.tolerance, 1 - AutoscaleRule.tolerance)
+        if needed > Double(current) * upper {
+            replicas = Self.whole(needed)
+        } else if needed + unknown < Double(current) * lower {
+            replicas = Self.whole(needed + unknown)
+        } else {
+            replicas = current
+        }
+        reason = "its tasks use \(text(sum / Double(used.count))) each, the target is \(text(Double(target)))"
+    }
+
+    private static func whole(_ tasks: Double) -> UInt64 {
+        UInt64(min(tasks.rounded(.up), Double(OrchestrationLimits.replicasPerService)))
+    }
+
+    /// `0.45 processors`.
+    private static func processors(_ billionths: Double) -> String {
+        let hundredths = Int64((billionths / 1e7).rounded())
+        let fraction = hundredths % 100
+        return "\(hundredths / 100).\(fraction < 10 ? "0" : "")\(fraction) processors"
+    }
+
+    private static func memory(_ bytes: Double) -> String { "\(Int64((bytes / 1_048_576).rounded())) MiB" }
+
+    /// Limits one scaling step: up to twice as many or four more, down to half. This bounds the harm of a wrong
+    /// measurement.
+    static func step(from current: UInt64, toward wanted: UInt64) -> UInt64 {
+        if wanted > current { return min(wanted, max(current * 2, current + OrchestrationLimits.autoscaleStep)) }
+        return max(wanted, (current + 1) / 2)
+    }
+}

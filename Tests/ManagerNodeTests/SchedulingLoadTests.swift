@@ -1,0 +1,49 @@
+import LinuxSystem
+import Testing
+
+@testable import ManagerNode
+
+@Suite struct SchedulingLoadTests {
+    private let limit = ManagerLimits.batchSchedulingThreshold
+
+    @Test func threadsStopInterruptingEachOtherWhereManyWrite() {
+        var crowd = SchedulingLoad()
+        crowd.onBatch(underWay: limit)
+        #expect(crowd.look() == .batch)
+        // Fewer in a batch than at its beginning: it stays.
+        crowd.onBatch(underWay: limit / 2)
+        #expect(crowd.look() == nil)
+        crowd.onBatch(underWay: limit / 2 - 1)
+        #expect(crowd.look() == .normal)
+    }
+
+    @Test func whoeverWritesAloneIsNoCrowdHoweverOften() {
+        var crowd = SchedulingLoad()
+        for _ in 0..<100 { crowd.onBatch(underWay: 1) }
+        #expect(crowd.look() == nil)
+    }
+
+    @Test func itEndsWithTheWrites() {
+        var crowd = SchedulingLoad()
+        crowd.onBatch(underWay: 10 * limit)
+        #expect(crowd.look() == .batch)
+        #expect(crowd.look() == .normal)
+        #expect(crowd.look() == nil)
+    }
+
+    /// It is forgotten after two looks, when the others have gone.
+    @Test func halfOfThoseWhoWriteGoTogether() {
+        var crowd = SchedulingLoad()
+        #expect(crowd.company == 0)
+        crowd.onBatch(underWay: 1)
+        #expect(crowd.company == 1)
+        crowd.onBatch(underWay: 64)
+        crowd.onBatch(underWay: 31)
+        #expect(crowd.company == 32)
+        _ = crowd.look()
+        #expect(crowd.company == 32)
+        crowd.onBatch(underWay: 3)
+        _ = crowd.look()
+        #expect(crowd.company == 2)
+    }
+}

@@ -1,0 +1,23 @@
+import ClusterModel
+import Primitives
+import Testing
+
+@testable import NodeDaemon
+
+@Suite struct ReservedPortsTests {
+    private let first = TaskID(value: 1)
+    private let second = TaskID(value: 2)
+    private let now = Instant(nanoseconds: 1_000_000_000)
+
+    /// As many containers as a range has ports can have one each: `-p 8000-8001:80`, twice.
+    @Test func `A container gets at its start the port that it got when it was made`() {
+        var ports = ReservedPorts()
+        ports.promise(8000, to: first, now: now)
+        #expect(ports.taken(besides: first, now: now) == [])
+        #expect(ports.taken(besides: second, now: now) == [8000] && ports.taken(now: now) == [8000])
+        ports.promise(8001, to: second, now: now)
+        ports.forget(those: first)
+        #expect(ports.taken(now: now) == [8001])
+        #expect(ports.taken(now: now + .seconds(LocalNetworkLimits.portSeconds)) == [])
+    }
+}
