@@ -91,23 +91,23 @@ import Testing
     }
 
     @Test func outputOptionsThatChangeNothingAreTaken() throws {
-        let pushed = try BuildOutput(
+        let pushed = try BuildExport(
             "moby", ["push": "true", "name": "r:5000/a:1,b", "unpack": "false", "tar": "true"])
         #expect(pushed.isPushed && pushed.names == ["r:5000/a:1", "b"])
-        #expect(try !BuildOutput("moby", ["push": "false"]).isPushed)
-        #expect(try BuildOutput("moby", ["name": "a:1", "push": ""]).isPushed)
-        #expect(try BuildOutput("local", ["mode": "delete"]).kind == .folder)
+        #expect(try !BuildExport("moby", ["push": "false"]).isPushed)
+        #expect(try BuildExport("moby", ["name": "a:1", "push": ""]).isPushed)
+        #expect(try BuildExport("local", ["mode": "delete"]).kind == .folder)
         // The node's own images of these names stay as they are.
-        let archive = try BuildOutput("oci", ["name": "a:1"])
+        let archive = try BuildExport("oci", ["name": "a:1"])
         #expect(archive.names == ["a:1"] && archive.nodeNames == [] && pushed.nodeNames == pushed.names)
-        let response = try pushed.response(BuiltImage(id: "sha256:1", digest: "sha256:2"))
+        let response = try pushed.response(ExportedBuild(id: "sha256:1", digest: "sha256:2"))
         #expect(
             response["containerimage.config.digest"] == "sha256:1" && response["containerimage.digest"] == "sha256:2")
     }
 
     /// What buildx 0.36 sends by default, what its documents name, and what a later version may send.
     @Test func outputOptionsWithoutEffectEndNoBuild() throws {
-        let quiet = try BuildOutput(
+        let quiet = try BuildExport(
             "moby",
             [
                 "prefer-image-digest": "true", "rewrite-timestamp": "true", "source-date-epoch": "1700000000",
@@ -117,7 +117,7 @@ import Testing
         var options = BuildOptions()
         quiet.apply(to: &options)
         #expect(options.arguments == ["SOURCE_DATE_EPOCH": "1700000000"])
-        let told = try BuildOutput(
+        let told = try BuildExport(
             "moby", ["annotation.org.example.title": "Shop", "compression": "zstd", "invented-tomorrow": "x"])
         #expect(told.warnings.count == 3 && told.warnings[0].contains("annotation.org.example.title=Shop"))
         #expect(told.warnings[1].contains("compression=zstd") && told.warnings[2].contains("invented-tomorrow=x"))
@@ -128,7 +128,7 @@ import Testing
         ["local": ["platform-split": "true"]], ["oci": ["name": "Web:1"]], ["other": [:]],
     ])
     func otherOutputsAreRefused(_ output: [String: [String: String]]) {
-        for (type, options) in output { #expect(throws: Failure.self) { try BuildOutput(type, options) } }
+        for (type, options) in output { #expect(throws: Failure.self) { try BuildExport(type, options) } }
     }
 
     @Test func filesAreListedAsClientsWantThem() {

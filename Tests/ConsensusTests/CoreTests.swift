@@ -126,7 +126,7 @@ import Testing
     @Test func slicesEndAtTheByteLimitButHoldOneEntry() {
         let log = log([1, 1, 1])
         #expect(log.slice(from: 1, through: 3, maximumBytes: 0).count == 1)
-        #expect(log.slice(from: 1, through: 3, maximumBytes: 2 * Limits.entryOverheadBytes).count == 2)
+        #expect(log.slice(from: 1, through: 3, maximumBytes: 2 * RaftLimits.entryOverheadBytes).count == 2)
         #expect(log.slice(from: 3, through: 9, maximumBytes: .max).count == 1)
         #expect(log.slice(from: 4, through: 9, maximumBytes: .max).isEmpty)
     }
@@ -151,11 +151,11 @@ import Testing
 
     @Test func inflightsFillByCountAndByBytes() {
         var inflights = Inflights()
-        for index in 1...UInt64(Limits.maximumInflightAppends) { inflights.add(last: index, bytes: 1) }
+        for index in 1...UInt64(RaftLimits.maximumInflightAppends) { inflights.add(last: index, bytes: 1) }
         #expect(inflights.isFull)
         inflights.free(through: 1)
         #expect(!inflights.isFull)
-        inflights.add(last: 1000, bytes: Limits.maximumInflightBytes)
+        inflights.add(last: 1000, bytes: RaftLimits.maximumInflightBytes)
         #expect(inflights.isFull)
     }
 }

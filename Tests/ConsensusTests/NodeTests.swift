@@ -149,12 +149,12 @@ import Testing
     @Test func pipelineStopsAtTheInflightLimitAndResumes() throws {
         var cluster = try TestCluster(voters: [1, 2])
         try cluster.elect(1)
-        for _ in 0..<Limits.maximumInflightAppends + 50 {
+        for _ in 0..<RaftLimits.maximumInflightAppends + 50 {
             try cluster.propose(1, "x")
             try cluster.process(1)
         }
         let appends = cluster.network.filter { if case .append = $0.message.payload { true } else { false } }
-        #expect(appends.count == Limits.maximumInflightAppends)
+        #expect(appends.count == RaftLimits.maximumInflightAppends)
         try cluster.stabilize()
         #expect(try cluster[2].node.appliedIndex == cluster[1].node.lastIndex)
     }
@@ -162,12 +162,12 @@ import Testing
     @Test func appendsStayBelowTheByteLimit() throws {
         var cluster = try TestCluster(voters: [1, 2])
         try cluster.elect(1)
-        let half = [UInt8](repeating: 7, count: Limits.maximumAppendBytes / 2)
+        let half = [UInt8](repeating: 7, count: RaftLimits.maximumAppendBytes / 2)
         _ = try cluster.with(1) { try $0.node.propose([half, half, half, half]) }
         try cluster.process(1)
         for envelope in cluster.network {
             guard case .append(let append) = envelope.message.payload else { continue }
-            #expect(append.entries.reduce(0) { $0 + $1.cost } <= Limits.maximumAppendBytes)
+            #expect(append.entries.reduce(0) { $0 + $1.cost } <= RaftLimits.maximumAppendBytes)
         }
         try cluster.stabilize()
         #expect(try cluster[2].node.appliedIndex == 5)
@@ -178,11 +178,11 @@ import Testing
         #expect(throws: ProposalRefused.notLeader(leader: nil)) { try cluster.propose(1, "a") }
         try cluster.elect(1)
         #expect(throws: ProposalRefused.notLeader(leader: 1)) { try cluster.propose(2, "a") }
-        let large = [UInt8](repeating: 0, count: Limits.maximumEntryBytes + 1)
-        #expect(throws: ProposalRefused.entryTooLarge(bytes: large.count, maximum: Limits.maximumEntryBytes)) {
+        let large = [UInt8](repeating: 0, count: RaftLimits.maximumEntryBytes + 1)
+        #expect(throws: ProposalRefused.entryTooLarge(bytes: large.count, maximum: RaftLimits.maximumEntryBytes)) {
             try cluster.with(1) { _ = try $0.node.propose([large]) }
         }
-        let full = [[UInt8]](repeating: [UInt8](repeating: 0, count: Limits.maximumEntryBytes), count: 31)
+        let full = [[UInt8]](repeating: [UInt8](repeating: 0, count: RaftLimits.maximumEntryBytes), count: 31)
         _ = try cluster.with(1) { try $0.node.propose(full) }
         #expect(throws: ProposalRefused.overloaded) { try cluster.with(1) { _ = try $0.node.propose(full) } }
         try cluster.stabilize()
@@ -393,8 +393,8 @@ import Testing
         #expect(try cluster[1].disk.snapshot.index == 4)
         // Not for ever: a slow receiver would fill the leader's memory.
         var slow = cluster
-        let large = [UInt8](repeating: 7, count: Limits.maximumEntryBytes)
-        for _ in 0...Limits.maximumHeldBytes / (8 * large.count) {
+        let large = [UInt8](repeating: 7, count: RaftLimits.maximumEntryBytes)
+        for _ in 0...RaftLimits.maximumHeldBytes / (8 * large.count) {
             _ = try slow.with(1) { try $0.node.propose([[UInt8]](repeating: large, count: 8)) }
             try slow.stabilize([1, 2])
         }

@@ -165,7 +165,7 @@ struct CopyingTests {
         let archive = ByteBuffer(bytes: try archive(of: "a", in: try source.write("1", to: "a")))
         let gate = Gate()
         try await withThrowingTaskGroup(of: Void.self) { group in
-            for number in 0...Limits.foldersAtOnce {
+            for number in 0...ContainerFileLimits.foldersAtOnce {
                 let folder = "\(target.folder)/new/\(number)"
                 try File.createFolders(folder)
                 let (body, source) = AsyncThrowingStream.makeStream(of: ByteBuffer.self)
@@ -180,13 +180,13 @@ struct CopyingTests {
                     try await files.receive(held, into: folder)
                 }
             }
-            while gate.begun.load(ordering: .relaxed) < Limits.foldersAtOnce {
+            while gate.begun.load(ordering: .relaxed) < ContainerFileLimits.foldersAtOnce {
                 try await Task.sleep(for: .milliseconds(1))
             }
             gate.isOpen.store(true, ordering: .relaxed)
             try await group.waitForAll()
         }
-        #expect(try shell("cat '\(target.folder)'/new/*/a | wc -c") == "\(Limits.foldersAtOnce + 1)\n")
+        #expect(try shell("cat '\(target.folder)'/new/*/a | wc -c") == "\(ContainerFileLimits.foldersAtOnce + 1)\n")
     }
 
     @Test func whoWaitsForATurnCanLeave() async throws {

@@ -66,7 +66,7 @@ import Testing
     ])
     func escapesAsDockerDoes(text: String, expected: String) {
         var output: [UInt8] = []
-        JSONText.append(Array(text.utf8)[...], to: &output)
+        JSONEscaping.append(Array(text.utf8)[...], to: &output)
         #expect(String(decoding: output, as: UTF8.self) == expected)
     }
 
@@ -76,7 +76,7 @@ import Testing
         ] as [([UInt8], Int)])
     func whatIsNotUTF8BecomesReplacements(bytes: [UInt8], count: Int) {
         var output: [UInt8] = []
-        JSONText.append((bytes + [UInt8(ascii: "a")])[...], to: &output)
+        JSONEscaping.append((bytes + [UInt8(ascii: "a")])[...], to: &output)
         #expect(String(decoding: output, as: UTF8.self) == String(repeating: #"\ufffd"#, count: count) + "a")
     }
 }

@@ -37,7 +37,7 @@ import Testing
 
     @Test func lineIsReadWithItsEscapes() throws {
         let line = #"{"log":"a\"\\\n\t\u003c\u00fc\ud83d\ude00","stream":"stderr","time":"2023-11-14T22:13:20Z"}"#
-        let entry = try #require(LogEntry(jsonLine: Array(line.utf8)[...]))
+        let entry = try #require(ContainerLogEntry(jsonLine: Array(line.utf8)[...]))
         #expect(String(decoding: entry.text, as: UTF8.self) == "a\"\\\n\t<ü😀")
         #expect(entry.stream == .stderr)
         #expect(entry.time.nanoseconds == 1_700_000_000_000_000_000)
@@ -47,7 +47,7 @@ import Testing
         "", "{}", #"{"log":"a"}"#, #"{"log":"a","stream":"x","time":"2023-11-14T22:13:20Z"}"#, "{\"log\":\"a",
     ])
     func whatIsNoLineIsLeftOut(text: String) {
-        #expect(LogEntry(jsonLine: Array(text.utf8)[...]) == nil)
+        #expect(ContainerLogEntry(jsonLine: Array(text.utf8)[...]) == nil)
     }
 
     @Test func rotatedFilesAreReadOldestFirst() throws {

@@ -140,7 +140,7 @@ import Testing
 
     @Test func aCheckMayBeTakenAwayWithOptionsBeforeIt() throws {
         let found = try steps("FROM a\nHEALTHCHECK --interval=5s NONE")
-        #expect(found[0].changes == [.healthcheck(Healthcheck(test: ["NONE"]))])
+        #expect(found[0].changes == [.healthcheck(HealthcheckInstruction(test: ["NONE"]))])
     }
 
     @Test func theNodesOwnPlatformIsAllThatThereIs() throws {

@@ -159,7 +159,7 @@ import Testing
     }
 
     private func chunks(_ bytes: [UInt8]) -> (start: [UInt8], chunks: [ArraySlice<UInt8>]) {
-        let start = SnapshotHeader.bytes + marker.count + SnapshotStream.overhead
+        let start = SnapshotFileHeader.bytes + marker.count + SnapshotStream.overhead
         let chunk = 32 + SnapshotStream.overhead
         return (
             Array(bytes[..<start]),
@@ -196,7 +196,7 @@ import Testing
     @Test func chunkOfAnotherSnapshotIsRefused() throws {
         let files = TornFiles()
         var (log, _) = try open(files)
-        let name = SnapshotHeader.name(index: 1, term: 1)
+        let name = SnapshotFileHeader.name(index: 1, term: 1)
         var contents: [[UInt8]] = []
         for _ in 0..<2 {
             try log.saveSnapshot(StoredSnapshot(index: 1, term: 1, metadata: marker, bytes: marker + marker))
@@ -262,8 +262,8 @@ import Testing
             }
             // Three are new; the last one was lost before.
             for nonce in found.suffix(3) { #expect(nonces.insert(nonce).inserted) }
-            let snapshot = try #require(whole[SnapshotHeader.name(index: 1, term: 1)])
-            #expect(keys.insert(Array(snapshot.prefix(SnapshotHeader.bytes))).inserted)
+            let snapshot = try #require(whole[SnapshotFileHeader.name(index: 1, term: 1)])
+            #expect(keys.insert(Array(snapshot.prefix(SnapshotFileHeader.bytes))).inserted)
             var torn = whole
             let name = try #require(logs.last)
             let last = try #require(batches(torn[name] ?? []).last)

@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test func onlyAMemberComesBackAndItKeepsItsAddresses() async throws {
-        let expired = Membership(
+        let expired = SwarmMembership(
             nodeID: NodeID(value: 77), address: "10.1.0.1", state: .error, isManager: false, error: "expired")
         var member = expired
         member.isExpired = true
@@ -64,7 +64,7 @@ import Testing
             #expect(try await client.send("POST", "/swarm/join", join).status == 200)
             #expect(await engine.cluster.hasRenewed)
         }
-        try await FakeEngine.serve(member: Membership(state: .inactive)) { engine in
+        try await FakeEngine.serve(member: SwarmMembership(state: .inactive)) { engine in
             var join = Docker.SwarmJoin()
             join.JoinToken = "SWMTKN-worker"
             join.Renew = true

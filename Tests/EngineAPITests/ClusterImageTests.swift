@@ -76,7 +76,7 @@ import Testing
     }
 
     @Test func workersTakeNone() async throws {
-        try await FakeEngine.serve(member: Membership(state: .active, isManager: false)) { engine in
+        try await FakeEngine.serve(member: SwarmMembership(state: .active, isManager: false)) { engine in
             let push = try await TestClient(engine: engine).send("POST", "/images/web/push?tag=1")
             #expect(push.text.contains("which only works on a manager"), "\(push.text)")
         }

@@ -141,7 +141,7 @@ import Testing
             #expect(
                 lines.dropFirst().first
                     == #"{"id":"abcdef012345","progressDetail":{"current":10,"total":100},"status":"Downloading"}"#)
-            #expect(await engine.images.credentials == RegistryCredentials(username: "u", password: "p"))
+            #expect(await engine.images.credentials == APICredentials(username: "u", password: "p"))
             let broken = try await client.send("POST", "/images/create?fromImage=broken&tag=1")
             #expect(broken.status == 200)
             #expect(broken.text.split(separator: "\r\n").last?.contains(#""error":"the registry closed"#) == true)
@@ -262,7 +262,7 @@ import Testing
     }
 
     @Test func aSwarmBeginsAndEnds() async throws {
-        try await FakeEngine.serve(member: Membership(state: .inactive)) { engine in
+        try await FakeEngine.serve(member: SwarmMembership(state: .inactive)) { engine in
             let client = TestClient(engine: engine)
             var request = Docker.SwarmInit()
             request.DefaultAddrPool = ["10.20.0.0/16", "10.20.1.0/24"]

@@ -63,11 +63,11 @@ import Testing
     }
 
     @Test(arguments: [
-        (Membership(state: .inactive), "This node is not a swarm manager. Use"),
-        (Membership(state: .active), "This node is not a swarm manager. Worker nodes can't be used"),
-        (Membership(state: .locked), "Swarm is encrypted and needs to be unlocked"),
+        (SwarmMembership(state: .inactive), "This node is not a swarm manager. Use"),
+        (SwarmMembership(state: .active), "This node is not a swarm manager. Worker nodes can't be used"),
+        (SwarmMembership(state: .locked), "Swarm is encrypted and needs to be unlocked"),
     ])
-    func aNodeThatIsNoManagerSaysSo(member: Membership, text: String) async throws {
+    func aNodeThatIsNoManagerSaysSo(member: SwarmMembership, text: String) async throws {
         try await FakeEngine.serve(member: member) { engine in
             let client = TestClient(engine: engine)
             for path in ["/nodes", "/services", "/tasks", "/secrets", "/configs", "/swarm"] {

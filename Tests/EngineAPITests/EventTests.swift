@@ -146,7 +146,7 @@ import Testing
     }
 
     @Test func aWorkerTellsOfItselfAlone() async throws {
-        try await FakeEngine.serve(member: Membership(state: .active, isManager: false)) { engine in
+        try await FakeEngine.serve(member: SwarmMembership(state: .active, isManager: false)) { engine in
             let client = TestClient(engine: engine)
             #expect(
                 try await client.get("/events" + filters(#"{"type":["service"]}"#).replacing("&", with: "?")).status

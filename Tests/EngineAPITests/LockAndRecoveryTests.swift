@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func aLockedManagerTakesTheRightKeyOnly() async throws {
-        try await FakeEngine.serve(member: Membership(state: .locked, isManager: true)) { engine in
+        try await FakeEngine.serve(member: SwarmMembership(state: .locked, isManager: true)) { engine in
             let client = TestClient(engine: engine)
             #expect(try await client.get("/info").decoded(Docker.Info.self).Swarm.LocalNodeState == "locked")
             #expect(try await client.get("/swarm/unlockkey").status == 503)

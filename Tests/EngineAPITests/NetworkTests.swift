@@ -24,8 +24,8 @@ import Testing
     }
 
     /// What `docker-compose` 1.29 does before it makes a container.
-    @Test(arguments: [nil, Membership(state: .inactive), Membership(state: .active)])
-    func `A network is a bridge of this node unless an overlay is asked for`(member: Membership?) async throws {
+    @Test(arguments: [nil, SwarmMembership(state: .inactive), SwarmMembership(state: .active)])
+    func `A network is a bridge of this node unless an overlay is asked for`(member: SwarmMembership?) async throws {
         try await FakeEngine.serve(member: member) { engine in
             let client = TestClient(engine: engine)
             #expect(try await client.get("/networks/app_default").status == 404)

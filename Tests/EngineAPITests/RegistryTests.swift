@@ -318,7 +318,7 @@ import Testing
     }
 
     @Test func workersNameTheManagers() async throws {
-        try await FakeEngine.serve(member: Membership(state: .active, isManager: false)) { engine in
+        try await FakeEngine.serve(member: SwarmMembership(state: .active, isManager: false)) { engine in
             let client = TestClient(engine: engine)
             #expect(try await client.get("/v2/").status == 200)
             let answer = try await client.send("POST", "/v2/web/blobs/uploads/")

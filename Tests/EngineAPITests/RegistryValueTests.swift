@@ -37,7 +37,7 @@ import Testing
         String(repeating: "a", count: 238), String(repeating: "0", count: 64),
     ])
     func whatNodesWouldNotTakeForANameIsRefused(_ name: String) {
-        let error = #expect(throws: RegistryError.self) { _ = try RepositoryName(name) }
+        let error = #expect(throws: RegistryErrorResponse.self) { _ = try RepositoryName(name) }
         #expect(error?.code == .nameInvalid && error?.status == .badRequest)
     }
 
@@ -58,7 +58,7 @@ import Testing
 
     @Test(arguments: ["bytes=10-", "bytes=5-4", "bytes=-0", "bytes=99999999999999999999-"])
     func aPartThatThereIsNot(_ header: String) {
-        let error = #expect(throws: RegistryError.self) { _ = try ByteRange.wanted(header, ofBytes: 10) }
+        let error = #expect(throws: RegistryErrorResponse.self) { _ = try ByteRange.wanted(header, ofBytes: 10) }
         #expect(error?.status == .rangeNotSatisfiable && error?.headers[.contentRange] == "bytes */10")
     }
 
@@ -68,12 +68,12 @@ import Testing
         let start = Instant(nanoseconds: 0)
         try table.begin("a", to: name, at: start)
         #expect(try table.find("a", in: name).fields("a")[.range] == "0-0")
-        #expect(throws: RegistryError.self) { _ = try table.find("a", in: other) }
+        #expect(throws: RegistryErrorResponse.self) { _ = try table.find("a", in: other) }
         try table.claim("a", in: name, 0...4, at: start)
-        #expect(throws: RegistryError.self) { try table.claim("a", in: name, nil, at: start) }
+        #expect(throws: RegistryErrorResponse.self) { try table.claim("a", in: name, nil, at: start) }
         table.note("a", receivedBytes: 5, at: start)
         table.release("a", at: start)
-        let error = #expect(throws: RegistryError.self) { try table.claim("a", in: name, 4...9, at: start) }
+        let error = #expect(throws: RegistryErrorResponse.self) { try table.claim("a", in: name, 4...9, at: start) }
         #expect(error?.status == .rangeNotSatisfiable && error?.headers[.range] == "0-4")
         try table.claim("a", in: name, 5...9, at: start)
     }
@@ -90,7 +90,7 @@ import Testing
         table.end("b")
         #expect(table.expire(at: start).next == nil)
         for number in 0..<EngineLimits.registryUploads { try table.begin("\(number)", to: name, at: start) }
-        let error = #expect(throws: RegistryError.self) { try table.begin("more", to: name, at: start) }
+        let error = #expect(throws: RegistryErrorResponse.self) { try table.begin("more", to: name, at: start) }
         #expect(error?.status == .tooManyRequests)
     }
 
@@ -100,6 +100,6 @@ import Testing
         let second = try RegistryPage(of: ["c", "a", "b"], Query("n=2&last=b"))
         #expect(second.items == ["c"] && second.link("/x") == nil)
         #expect(try RegistryPage(of: ["a"], Query("n=0")) == RegistryPage(of: [], Query("")))
-        #expect(throws: RegistryError.self) { _ = try RegistryPage(of: [], Query("n=-1")) }
+        #expect(throws: RegistryErrorResponse.self) { _ = try RegistryPage(of: [], Query("n=-1")) }
     }
 }

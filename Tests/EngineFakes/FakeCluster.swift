@@ -8,7 +8,7 @@ public import Primitives
 public actor FakeCluster: ClusterPort {
     private var state: ClusterTables
     private var index: UInt64
-    private var member: Membership
+    private var member: SwarmMembership
     private var tokens = TokenPair(worker: "SWMTKN-worker", manager: "SWMTKN-manager")
     /// The lines that `logs` answers with.
     private let lines: [LogLine.Stream: String]
@@ -41,14 +41,14 @@ public actor FakeCluster: ClusterPort {
     private var past: [ClusterEvent] = []
     private var followers: [AsyncThrowingStream<ClusterEvent, any Error>.Continuation] = []
 
-    public init(member: Membership? = nil, lines: [LogLine.Stream: String] = [.stdout: "hello\n"]) {
+    public init(member: SwarmMembership? = nil, lines: [LogLine.Stream: String] = [.stdout: "hello\n"]) {
         let nodeID = NodeID(value: 77)
         clock = Timestamp(nanoseconds: 1_790_000_000_000_000_000)
         ids = IDSource()
         self.lines = lines
         self.member =
             member
-            ?? Membership(nodeID: nodeID, address: "10.1.0.1", state: .active, isManager: true)
+            ?? SwarmMembership(nodeID: nodeID, address: "10.1.0.1", state: .active, isManager: true)
         let node = Node(
             id: nodeID, meta: Meta(version: 3, specVersion: 3, createdAt: clock, updatedAt: clock),
             spec: NodeSpec(role: .manager),
@@ -64,7 +64,7 @@ public actor FakeCluster: ClusterPort {
         index = 3
     }
 
-    public func membership() -> Membership { member }
+    public func membership() -> SwarmMembership { member }
     public func knownManagers() -> [(id: NodeID, address: String)] {
         state.nodes.sorted.compactMap { node in node.manager.map { (node.id, $0.address) } }
     }
@@ -120,7 +120,7 @@ public actor FakeCluster: ClusterPort {
         guard force || !member.isManager else {
             throw Failure(.failedPrecondition, "this node is a manager; use --force")
         }
-        member = Membership(state: .inactive)
+        member = SwarmMembership(state: .inactive)
         return force ? "remove it there" : nil
     }
 

@@ -14,7 +14,7 @@ public struct FakeEngine: Sendable {
 
     /// Serves while `body` runs.
     public static func serve<Result: Sendable>(
-        member: Membership? = nil, lines: [LogLine.Stream: String] = [.stdout: "hello\n"],
+        member: SwarmMembership? = nil, lines: [LogLine.Stream: String] = [.stdout: "hello\n"],
         files: any ContainerFilePort = FakeFiles(), builds: any BuildPort = FakeBuilds(),
         metrics: (any MetricsPort)? = nil,
         scope: EngineServer.Scope = .all, node: FakeNode = FakeNode(),

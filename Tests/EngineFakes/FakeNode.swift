@@ -8,7 +8,7 @@ import Primitives
 public actor FakeImages: ImagePort {
     public private(set) var records: [ImageRecord]
     public private(set) var uploaded: [UInt8] = []
-    public private(set) var credentials: RegistryCredentials?
+    public private(set) var credentials: APICredentials?
     public private(set) var reclaimed: Int64 = 0
     /// What registries were asked for, in order, and by whom.
     public private(set) var lookups: [(image: String, username: String?)] = []
@@ -39,7 +39,7 @@ public actor FakeImages: ImagePort {
 
     public func list() -> [ImageRecord] { records }
 
-    public func inspect(_ name: String, platform: ImagePlatform?) throws -> ImageRecord {
+    public func inspect(_ name: String, platform: APIImagePlatform?) throws -> ImageRecord {
         guard let record = records.first(where: { $0.tags.contains(name) || $0.id == name }) else {
             throw Failure(.notFound, "No such image: \(name)")
         }
@@ -50,14 +50,14 @@ public actor FakeImages: ImagePort {
         return record
     }
 
-    public func pull(_ transfer: ImageTransfer, progress: @escaping @Sendable (ImageProgress) -> Void) throws {
+    public func pull(_ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void) throws {
         let reference = transfer.reference
         credentials = transfer.credentials
         if reference.hasPrefix("missing") { throw Failure(.notFound, "manifest for \(reference) not found") }
         if reference.hasPrefix("private") { throw Failure(.unauthenticated, "\(reference): log in") }
-        progress(ImageProgress(status: "Pulling \(reference)"))
+        progress(APIImageProgress(status: "Pulling \(reference)"))
         if reference.hasPrefix("broken") { throw Failure(.unavailable, "the registry closed the connection") }
-        progress(ImageProgress(id: "abcdef012345", status: "Downloading", currentBytes: 10, totalBytes: 100))
+        progress(APIImageProgress(id: "abcdef012345", status: "Downloading", currentBytes: 10, totalBytes: 100))
         let name = reference.replacing("docker.io/library/", with: "")
         for name in transfer.hasAllTags ? ["\(name):1", "\(name):2"] : [name] {
             if records.contains(where: { $0.tags.contains(name) }) { continue }
@@ -66,12 +66,12 @@ public actor FakeImages: ImagePort {
             record.manifest = Self.manifest(of: record)
             records.append(record)
         }
-        progress(ImageProgress(status: "Status: Downloaded newer image for \(reference)"))
+        progress(APIImageProgress(status: "Status: Downloaded newer image for \(reference)"))
     }
 
-    public func push(_ transfer: ImageTransfer, progress: @escaping @Sendable (ImageProgress) -> Void) throws {
-        progress(ImageProgress(status: "The push refers to repository [\(transfer.reference)]"))
-        if transfer.hasAllTags { progress(ImageProgress(status: "all tags")) }
+    public func push(_ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void) throws {
+        progress(APIImageProgress(status: "The push refers to repository [\(transfer.reference)]"))
+        if transfer.hasAllTags { progress(APIImageProgress(status: "all tags")) }
     }
 
     public func check(_ name: String) throws {
@@ -115,12 +115,12 @@ public actor FakeImages: ImagePort {
         return id
     }
 
-    public func load(_ body: UploadBody, platform: ImagePlatform?) async throws -> [String] {
+    public func load(_ body: UploadBody, platform: APIImagePlatform?) async throws -> [String] {
         for try await piece in body { uploaded += Array(piece.readableBytesView) }
         return uploaded == Array("nameless".utf8) ? ["sha256:" + String(repeating: "e", count: 64)] : ["loaded:1"]
     }
 
-    public func save(_ names: [String], platform: ImagePlatform?) throws -> ArchiveBody {
+    public func save(_ names: [String], platform: APIImagePlatform?) throws -> ArchiveBody {
         Self.stream(try names.map { try inspect($0, platform: platform).id }.joined(separator: " "))
     }
 
@@ -136,7 +136,7 @@ public actor FakeImages: ImagePort {
         }
     }
 
-    public func remove(_ name: String, platform: ImagePlatform?, force: Bool) throws -> [ImageRemoval] {
+    public func remove(_ name: String, platform: APIImagePlatform?, force: Bool) throws -> [APIImageRemoval] {
         let record = try inspect(name, platform: platform)
         records.removeAll { $0.id == record.id }
         return [.untagged(name), .deleted(record.id)]
@@ -148,7 +148,7 @@ public actor FakeImages: ImagePort {
     }
 
     /// A layer with two files, and one that changes one of them.
-    public func files(of name: String, platform: ImagePlatform?) throws -> ArchiveBody {
+    public func files(of name: String, platform: APIImagePlatform?) throws -> ArchiveBody {
         let record = try inspect(name, platform: platform)
         return Self.stream(
             """
@@ -164,7 +164,7 @@ public actor FakeImages: ImagePort {
             """)
     }
 
-    public func manifest(of reference: String, credentials: RegistryCredentials?) throws -> [UInt8] {
+    public func manifest(of reference: String, credentials: APICredentials?) throws -> [UInt8] {
         if reference.hasPrefix("lost") { throw Failure(.notFound, "\(reference) is in no registry") }
         return Array(#"{"schemaVersion":2,"manifests":[]}"#.utf8)
     }
@@ -195,18 +195,18 @@ public actor FakeImages: ImagePort {
         records.append(record)
     }
 
-    public func authenticate(_ credentials: RegistryCredentials) throws {
+    public func authenticate(_ credentials: APICredentials) throws {
         guard credentials.password == "right" else { throw Failure(.unauthenticated, "wrong password") }
     }
 
-    public func describe(_ reference: String, credentials: RegistryCredentials?) async throws -> ResolvedImage {
+    public func describe(_ reference: String, credentials: APICredentials?) async throws -> ResolvedImage {
         var image = try await resolveDigest(reference, credentials: credentials)
         (image.mediaType, image.sizeBytes) = ("application/vnd.oci.image.index.v1+json", 1_234)
-        image.platforms.append(ImagePlatform(architecture: "arm", variant: "v7"))
+        image.platforms.append(APIImagePlatform(architecture: "arm", variant: "v7"))
         return image
     }
 
-    public func resolveDigest(_ reference: String, credentials: RegistryCredentials?) async throws -> ResolvedImage {
+    public func resolveDigest(_ reference: String, credentials: APICredentials?) async throws -> ResolvedImage {
         lookups.append((reference, credentials?.username))
         while isHeld { try await Task.sleep(for: .milliseconds(20)) }
         if reference.hasPrefix("lost") { throw Failure(.notFound, "\(reference) is in no registry") }
@@ -215,7 +215,7 @@ public actor FakeImages: ImagePort {
         }
         return ResolvedImage(
             digest: moved[reference] ?? "sha256:" + String(repeating: "d", count: 64),
-            platforms: [ImagePlatform(architecture: "amd64")])
+            platforms: [APIImagePlatform(architecture: "amd64")])
     }
 
     /// As if somebody had pushed another image under the name.

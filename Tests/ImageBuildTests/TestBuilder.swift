@@ -108,7 +108,7 @@ struct FakeRunner: CommandRunner {
     let folder: String
 
     func run(
-        _ command: BuildCommand, said: @escaping @Sendable (String) -> Void
+        _ command: BuildStepCommand, said: @escaping @Sendable (String) -> Void
     ) async throws -> EndedCommand {
         let place = "\(folder)/\(UInt64.random(in: 0 ... .max))"
         try File.createFolders(place + "/upper")

@@ -86,7 +86,7 @@ import Testing
                 == "28000000" + "1400" + "0505" + "03000000" + "00000000" + "02180000" + "03000000"
                 + "08000200" + "0a000002" + "08000100" + "0a000002")
         let everywhere = try #require(IPv4Network("0.0.0.0/0"))
-        let route = NetworkRoute(destination: everywhere, gateway: IPv4Address(10, 0, 0, 1), link: 3)
+        let route = IPv4Route(destination: everywhere, gateway: IPv4Address(10, 0, 0, 1), link: 3)
         #expect(
             hex(NetlinkRequest.setRoute(route).encoded(sequence: 4))
                 == "2c000000" + "1800" + "0505" + "04000000" + "00000000" + "02000000" + "fe040001" + "00000000"
@@ -115,7 +115,7 @@ import Testing
             IPv6Route(destination: try #require(IPv6Network("fd20::/64")), gateway: nil, link: 4, source: gateway),
         ] {
             #expect(IPv6Route(try reply(.setRoute(route))) == route)
-            #expect(NetworkRoute(try reply(.setRoute(route))) == nil)
+            #expect(IPv4Route(try reply(.setRoute(route))) == nil)
         }
     }
 

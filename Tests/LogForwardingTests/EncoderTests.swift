@@ -50,10 +50,10 @@ import Testing
     /// 16 KiB of a line are a piece; the log has a newline behind the last one only.
     @Test func piecesOfALongLineCanBeJoined() throws {
         var pieces = LinePieces(containerID: source.containerID)
-        func line(_ count: Int, _ end: String, _ stream: LogEntry.Stream, _ offset: Int64) -> ForwardedLine {
+        func line(_ count: Int, _ end: String, _ stream: ContainerLogEntry.Stream, _ offset: Int64) -> ForwardedLine {
             let text = String(repeating: "x", count: count) + end
             return pieces.line(
-                LogEntry(
+                ContainerLogEntry(
                     stream: stream, time: Timestamp(nanoseconds: time.nanoseconds + offset), text: Array(text.utf8)))
         }
         let first = line(16384, "", .stdout, 0)

@@ -54,10 +54,10 @@ import Testing
         merge.open(0)
         merge.open(1)
         merge.begin()
-        merge.add((0...Int64(LogLimits.linesWaiting)).map { line($0, of: 0) }, from: 0)
+        merge.add((0...Int64(TaskLogLimits.linesWaiting)).map { line($0, of: 0) }, from: 0)
         #expect(merge.take().isEmpty && merge.isFull(0) && !merge.isFull(1))
         merge.close(1)
-        #expect(merge.take().count == LogLimits.linesWaiting + 1 && !merge.isFull(0))
+        #expect(merge.take().count == TaskLogLimits.linesWaiting + 1 && !merge.isFull(0))
     }
 
     /// R34: one node is dead, the others' lines come as they are written.
@@ -131,7 +131,7 @@ import Testing
         let lost = try #require(first[NodeID(value: 11)])
         followed.onBreak(of: lost, now: start)
         #expect(followed.take(in: tables, now: start).isEmpty)
-        #expect(followed.take(in: tables, now: start + LogLimits.retryPause) == [NodeID(value: 11): lost])
+        #expect(followed.take(in: tables, now: start + TaskLogLimits.retryPause) == [NodeID(value: 11): lost])
 
         followed.onEnd(of: [TaskID(value: 2)])
         try apply([.observeTask(TaskID(value: 2), TaskStatus(state: .failed)), task(6, on: 10, .assigned)])
@@ -158,7 +158,7 @@ import Testing
         followed.onEnd(of: [TaskID(value: 1)])
         alone.onEnd(of: [TaskID(value: 1)])
         #expect(areOver() == [false, true])
-        #expect(areOver(after: LogLimits.followIdleTimeout) == [true, true])
+        #expect(areOver(after: TaskLogLimits.followIdleTimeout) == [true, true])
         _ = try tables.apply(Transaction([.delete(.service(service), version: nil)], time: .zero), at: 2).get()
         #expect(areOver() == [true, true])
     }

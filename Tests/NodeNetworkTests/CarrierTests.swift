@@ -86,7 +86,7 @@ private struct Member {
     }
 
     func view(of other: Member) -> NetworkDuty {
-        let peer = ClusterModel.OverlayPeer(
+        let peer = OverlayPeer(
             node: other.membership.node, key: other.membership.keys.publicKey.bytes, endpoint: other.endpoint)
         return .view(NetworkView(networks: [], endpoints: [], peers: [peer]))
     }

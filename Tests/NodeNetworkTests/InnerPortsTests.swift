@@ -5,18 +5,18 @@ import Testing
 @testable import NodeNetwork
 
 @Suite struct InnerPortsTests {
-    private static func table(_ ports: [HostPort]) -> PortTable {
+    private static func table(_ ports: [BoundPort]) -> PortTable {
         var table = PortTable()
         table.ports = ports.map { port in
-            PublishedPort(
+            PortTranslation(
                 protocol: port.protocol, port: port.number, binding: port.binding, innerPort: port.number,
-                targets: [PublishedPort.Target(address: IPv4Address(10, 0, 1, 2), port: 80)])
+                targets: [PortTranslation.Target(address: IPv4Address(10, 0, 1, 2), port: 80)])
         }
         return table
     }
 
-    private static func loopback(_ numbers: UInt16...) -> [HostPort] {
-        numbers.map { HostPort(protocol: .tcp, number: $0, binding: .ipv4(IPv4Address(127, 0, 0, 1))) }
+    private static func loopback(_ numbers: UInt16...) -> [BoundPort] {
+        numbers.map { BoundPort(protocol: .tcp, number: $0, binding: .ipv4(IPv4Address(127, 0, 0, 1))) }
     }
 
     private func given(_ table: PortTable) -> [UInt16: UInt16] {
@@ -48,7 +48,7 @@ import Testing
 
     @Test func `After a restart ports have the numbers that the host leads to`() {
         let ports =
-            [HostPort(protocol: .tcp, number: 80), HostPort(protocol: .udp, number: 80, binding: .allIPv6)]
+            [BoundPort(protocol: .tcp, number: 80), BoundPort(protocol: .udp, number: 80, binding: .allIPv6)]
             + Self.loopback(3001, 3002)
         var numbers = InnerPorts()
         _ = numbers.assign(Self.table(Self.loopback(1, 2, 3)))
@@ -72,7 +72,7 @@ import Testing
             let led = host.led.map { ($0.key, $0.value) }
             let relayed = relays.map { relay, number in
                 let kind: PortProtocol = relay.transport == .tcp ? .tcp : .udp
-                return (HostPort(protocol: kind, number: relay.port, binding: .ipv6(relay.address)), number)
+                return (BoundPort(protocol: kind, number: relay.port, binding: .ipv6(relay.address)), number)
             }
             return (led + relayed).flatMap { port, number in
                 node.ports.filter { $0.protocol == port.protocol && $0.innerPort == number }
@@ -81,12 +81,12 @@ import Testing
         }
     }
 
-    private static let all: [HostPort] = {
+    private static let all: [BoundPort] = {
         let numbers: [UInt16] = [80, 81, 20_000, 20_001, 20_002]
         let addresses = [nil, "0.0.0.0", "127.0.0.1", "10.0.0.1", "::", "::1"]
         let bindings = addresses.compactMap { HostBinding($0) }
         return [PortProtocol.tcp, .udp].flatMap { kind in
-            numbers.flatMap { number in bindings.map { HostPort(protocol: kind, number: number, binding: $0) } }
+            numbers.flatMap { number in bindings.map { BoundPort(protocol: kind, number: number, binding: $0) } }
         }
     }()
 

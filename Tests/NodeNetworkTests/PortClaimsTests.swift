@@ -12,8 +12,8 @@ extension NodeNetwork {
 
 @Suite struct PortClaimsTests {
     private static let loopback = IPv4Address(127, 0, 0, 1)
-    private let all = HostPort(protocol: .tcp, number: 8080, binding: .allIPv4)
-    private let local = HostPort(protocol: .tcp, number: 8080, binding: .ipv4(loopback))
+    private let all = BoundPort(protocol: .tcp, number: 8080, binding: .allIPv4)
+    private let local = BoundPort(protocol: .tcp, number: 8080, binding: .ipv4(loopback))
 
     /// A service's port 8080, at all addresses or at one.
     private func ports(at address: String? = nil) -> PortTable {
@@ -27,7 +27,7 @@ extension NodeNetwork {
         var claims = PortClaims()
         var now = Instant(nanoseconds: 0)
 
-        mutating func look(_ table: PortTable, _ listeners: Set<HostPort>?) -> PortTable {
+        mutating func look(_ table: PortTable, _ listeners: Set<BoundPort>?) -> PortTable {
             now = now + .seconds(NetworkLimits.listenerPollSeconds)
             return claims.claim(table, now: now) { _ in listeners }
         }
@@ -89,20 +89,20 @@ extension NodeNetwork {
         #expect(left.contains("output ip daddr . tcp dport { 127.0.0.1 . 8080 } accept") && !left.contains("dnat"))
         #expect(PortClaims(rules: left).holders == [local: .program(.there)])
         looks = Looks()
-        let other = HostPort(protocol: .tcp, number: 8080, binding: .ipv4(IPv4Address(192, 0, 2, 1)))
+        let other = BoundPort(protocol: .tcp, number: 8080, binding: .ipv4(IPv4Address(192, 0, 2, 1)))
         let led = Rulesets.host(looks.look(ports(at: "127.0.0.1"), [other]))
         #expect(led.contains("output dnat ip addr . port to ip daddr . tcp dport map { 127.0.0.1 . 8080 :"))
     }
 
     @Test func `A port leaves IPv6 to a program, or is relayed there, by itself`() {
         var looks = Looks()
-        let apart = HostPort(protocol: .tcp, number: 8080, binding: .allIPv6)
+        let apart = BoundPort(protocol: .tcp, number: 8080, binding: .allIPv6)
         let led = looks.look(ports(), [apart])
         #expect(led.ports.map(\.isForeign) == [false] && led.ports.map(\.foreignAddresses) == [[]])
         #expect(Array(led.relays.values) == [8080])
         // One that has all addresses has those of IPv6, too.
         looks = Looks()
-        #expect(looks.look(ports(), [HostPort(protocol: .tcp, number: 8080)]).relays.isEmpty)
+        #expect(looks.look(ports(), [BoundPort(protocol: .tcp, number: 8080)]).relays.isEmpty)
         // Of an address of IPv6 there are no rules, and the relay's socket says whose it is.
         looks = Looks()
         let relayed = looks.look(ports(at: "::1"), nil)
@@ -139,7 +139,7 @@ extension NodeNetwork {
     }
 
     @Test func `Ports that programs have, or want too, are named`() {
-        func conflicts(_ looks: Looks, _ sockets: Result<[HostPort], Errno>) -> [String] {
+        func conflicts(_ looks: Looks, _ sockets: Result<[BoundPort], Errno>) -> [String] {
             let found = sockets.map { $0.map { BoundSocket(port: $0, inode: 7) } }
             return looks.claims.conflicts(ports(), [.tcp: found]) { $0.isEmpty ? nil : "nginx (pid 7)" }
         }
@@ -183,7 +183,7 @@ extension NodeNetwork {
         let table = PortTable(
             view: Example.view, node: Example.node, tasks: Example.tasks.merging([other.task.id: other]) { $1 })
         #expect(table.ports.isEmpty)
-        #expect(table.containerPorts == [HostPort(protocol: .tcp, number: 8080): "container db"])
+        #expect(table.containerPorts == [BoundPort(protocol: .tcp, number: 8080): "container db"])
     }
 
     @Test func `Sockets are found in the kernel's tables, and compared as it does`() {
@@ -212,15 +212,15 @@ extension NodeNetwork {
             ])
         #expect(sockets.map(\.port.binding)[3...4] == [.allIPv6, .everywhere])
         #expect(BoundSocket.all(first, second, .tcp, ipv6Only: [24]).map(\.port.binding)[4] == .allIPv6)
-        let other = HostPort(protocol: .tcp, number: 8080, binding: .ipv4(IPv4Address(192, 0, 2, 1)))
+        let other = BoundPort(protocol: .tcp, number: 8080, binding: .ipv4(IPv4Address(192, 0, 2, 1)))
         #expect(all.covers(local) && !local.covers(all) && local.overlaps(all) && !local.overlaps(other))
-        #expect(!all.overlaps(HostPort(protocol: .udp, number: 8080)))
+        #expect(!all.overlaps(BoundPort(protocol: .udp, number: 8080)))
     }
 
     @Test(.enabled(if: File.exists("/proc/net/if_inet6"), "the kernel has no IPv6"))
     func `A socket of all IPv6 addresses has the IPv4 port unless it was told not to`() throws {
         /// Listens at a free port.
-        func port(isIPv6Only: Bool) throws -> HostPort {
+        func port(isIPv6Only: Bool) throws -> BoundPort {
             let socket = OwnedDescriptor(adopting: Glibc.socket(AF_INET6, Int32(SOCK_STREAM.rawValue), 0))
             var option: Int32 = isIPv6Only ? 1 : 0
             let size = socklen_t(MemoryLayout<Int32>.size)

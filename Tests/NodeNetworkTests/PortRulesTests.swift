@@ -10,14 +10,14 @@ import Testing
 @Suite struct PortRulesTests {
     private static func port(
         _ kind: PortProtocol, _ number: UInt16, at address: String? = nil, to inner: UInt16, targets: UInt8 = 1
-    ) -> PublishedPort {
-        PublishedPort(
+    ) -> PortTranslation {
+        PortTranslation(
             protocol: kind, port: number, binding: HostBinding(address) ?? .everywhere, innerPort: inner,
-            targets: (0..<targets).map { PublishedPort.Target(address: IPv4Address(10, 0, 1, 2 + $0), port: 80) })
+            targets: (0..<targets).map { PortTranslation.Target(address: IPv4Address(10, 0, 1, 2 + $0), port: 80) })
     }
 
-    private static func hostPort(_ kind: PortProtocol, _ number: UInt16, _ address: String = "0.0.0.0") -> HostPort {
-        HostPort(protocol: kind, number: number, binding: HostBinding(address) ?? .everywhere)
+    private static func hostPort(_ kind: PortProtocol, _ number: UInt16, _ address: String = "0.0.0.0") -> BoundPort {
+        BoundPort(protocol: kind, number: number, binding: HostBinding(address) ?? .everywhere)
     }
 
     /// Ports of all kinds, `count` of each.

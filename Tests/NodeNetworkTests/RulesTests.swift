@@ -65,10 +65,10 @@ import Testing
         view.endpoints[3].isServing = false
         #expect(
             ports(view: view).ports.map(\.targets) == [
-                [PublishedPort.Target(address: IPv4Address(10, 0, 1, 21), port: 80)]
+                [PortTranslation.Target(address: IPv4Address(10, 0, 1, 21), port: 80)]
             ])
         #expect(
-            ports([:]).ports.map(\.targets) == [[PublishedPort.Target(address: IPv4Address(10, 0, 9, 22), port: 80)]])
+            ports([:]).ports.map(\.targets) == [[PortTranslation.Target(address: IPv4Address(10, 0, 9, 22), port: 80)]])
         #expect(ports([:], view: view).ports.isEmpty)
     }
 
@@ -82,7 +82,7 @@ import Testing
         var view = Example.view
         for index in view.endpoints.indices { view.endpoints[index].keepsClientAddress = true }
         let own = ports(view: view)
-        #expect(own.ports.map(\.targets) == [[PublishedPort.Target(address: IPv4Address(10, 0, 1, 21), port: 80)]])
+        #expect(own.ports.map(\.targets) == [[PortTranslation.Target(address: IPv4Address(10, 0, 1, 21), port: 80)]])
         // What is for a task of this node is not translated.
         #expect(own.localAddresses == [IPv4Address(10, 0, 1, 21)])
         #expect(ports([:], view: view).ports.isEmpty)

@@ -68,14 +68,14 @@ extension NodeNetwork {
     @Test func `A network without containers gives way to one that has some`() throws {
         let (back, bridge) = (try Self.network(5, "back", 20), try Self.network(6, "bridge", 1, isDefault: true))
         let locals = [back.id: back, bridge.id: bridge]
-        func segments(_ running: LocalTask...) -> Set<Segment> {
+        func segments(_ running: LocalTask...) -> Set<LinkSegment> {
             let tasks = Dictionary(uniqueKeysWithValues: running.map { ($0.task.id, $0) })
             let state = DesiredState(view: Example.view, node: Example.node, tasks: tasks, locals: locals)
             return Set(state.networks.map(\.segment))
         }
-        let (shop, ingress) = (Segment.overlay(4097), Segment.overlay(4096))
+        let (shop, ingress) = (LinkSegment.overlay(4097), LinkSegment.overlay(4096))
         let (inBack, inBridge) = (Self.container(30, in: back), Self.container(31, in: bridge))
-        let (ofBack, ofBridge) = (Segment.local(back.subnet.address), Segment.local(bridge.subnet.address))
+        let (ofBack, ofBridge) = (LinkSegment.local(back.subnet.address), LinkSegment.local(bridge.subnet.address))
         #expect(segments(Example.task(21), inBack) == [shop, ingress, ofBack])
         #expect(segments(inBridge) == [ingress, ofBridge])
         #expect(segments(Example.task(21), inBridge) == [shop, ingress, ofBridge], "nobody loses what he has")

@@ -47,7 +47,7 @@ import Testing
         let automatic = try network(&world, "automatic")
         try world.settle(.allocation)
         #expect(world.tables.networks[automatic]?.allocation?.subnet.description == "10.0.2.0/24")
-        let plan = NetworkPlan(world.tables, hostRoutes: [try #require(IPv4Network("10.0.8.0/21"))])
+        let plan = NetworkAllocator(world.tables, hostRoutes: [try #require(IPv4Network("10.0.8.0/21"))])
         func refusal(_ subnet: String, _ change: (inout NetworkSpec) -> Void = { _ in }) throws -> String? {
             var spec = NetworkSpec(name: "back")
             spec.subnet = IPv4Network(subnet)
@@ -331,7 +331,7 @@ import Testing
         let pool = try #require(IPv4Network("10.0.0.0/23"))
         var world = try World(pools: [pool])
         for number in 0..<3 { _ = try network(&world, "n\(number)") }
-        var plan = NetworkPlan(world.tables, hostRoutes: [])
+        var plan = NetworkAllocator(world.tables, hostRoutes: [])
         _ = try plan.allocate(NetworkSpec(name: "a"), mtu: 1398)
         _ = try plan.allocate(NetworkSpec(name: "b"), mtu: 1398)
         #expect(throws: Failure.self) { try plan.allocate(NetworkSpec(name: "c"), mtu: 1398) }

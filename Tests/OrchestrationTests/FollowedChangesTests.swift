@@ -45,8 +45,8 @@ import Testing
                 let versions = Set(world.tables.tasks(of: service).map(ServiceVersion.init)).sorted()
                 return "\(load.tasks(of: service)) \(versions.map { load.failures(of: $0, now: world.now) })"
             }
-            let ports = Set(world.tables.tasks.sorted.flatMap { HostPort.all(of: $0.ports) }.map(\.port)).sorted()
-            let free = ports.map { load.isFree(HostPort(port: $0, protocol: .tcp, binding: .everywhere)) }
+            let ports = Set(world.tables.tasks.sorted.flatMap { OccupiedPort.all(of: $0.ports) }.map(\.port)).sorted()
+            let free = ports.map { load.isFree(OccupiedPort(port: $0, protocol: .tcp, binding: .everywhere)) }
             return "\(load.node.id) \(load.reserved) \(load.taskCount) \(load.occupancy) \(services) \(free)"
         }
 

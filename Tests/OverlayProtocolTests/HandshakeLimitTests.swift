@@ -35,12 +35,12 @@ import Testing
         let (keysC, nodeC) = (try #require(KeyPair(using: &random)), NodeID(value: 3))
         var tables = pair.tables(for: nodeB)
         tables.peers.append(
-            OverlayPeer(
+            PeerEntry(
                 node: nodeC, publicKey: keysC.publicKey,
                 endpoint: UnderlayEndpoint(IPv4Address(192, 0, 2, 3), port: 4789)))
         pair.b.onTables(tables, now: pair.now, using: &pair.random)
         var c = OverlayInstance(identity: .init(cluster: cluster, node: nodeC, keys: keysC))
-        tables.peers = [OverlayPeer(node: nodeB, publicKey: pair.keysB.publicKey, endpoint: endpointB)]
+        tables.peers = [PeerEntry(node: nodeB, publicKey: pair.keysB.publicKey, endpoint: endpointB)]
         c.onTables(tables, now: pair.now, using: &pair.random)
         pair.advance(.milliseconds(250))
 

@@ -48,7 +48,7 @@ import Testing
         for round in 0..<40 {
             var tables = pair.tables(for: nodeA)
             let other = UnderlayEndpoint(IPv4Address(192, 0, 2, 3), port: 4789)
-            tables.peers.append(OverlayPeer(node: nodeC, publicKey: pair.keysB.publicKey, endpoint: other))
+            tables.peers.append(PeerEntry(node: nodeC, publicKey: pair.keysB.publicKey, endpoint: other))
             let owners = hosts.map { _ in [nodeA, nodeB, nodeC, nil].randomElement(using: &pair.random) ?? nil }
             for (host, owner) in zip(hosts, owners) {
                 guard let owner else { continue }

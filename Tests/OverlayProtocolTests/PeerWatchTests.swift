@@ -147,7 +147,7 @@ private struct Listeners {
 
         pair = try Pair()
         var tables = pair.tables(for: nodeA)
-        tables.nodeAddresses = NodeAddresses(vni: vni, [nodeA: hostA, nodeB: hostB])
+        tables.nodeAddresses = IngressAddresses(vni: vni, [nodeA: hostA, nodeB: hostB])
         pair.a.onTables(tables, now: pair.now, using: &pair.random)
         try pair.connect()
         pair.a.call(call, now: pair.now)

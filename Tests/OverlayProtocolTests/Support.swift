@@ -62,8 +62,8 @@ struct Pair {
 
     func tables(for node: NodeID) -> OverlayTables {
         let peers = [
-            OverlayPeer(node: nodeA, publicKey: keysA.publicKey, endpoint: endpointA),
-            OverlayPeer(node: nodeB, publicKey: keysB.publicKey, endpoint: endpointB),
+            PeerEntry(node: nodeA, publicKey: keysA.publicKey, endpoint: endpointA),
+            PeerEntry(node: nodeB, publicKey: keysB.publicKey, endpoint: endpointB),
         ]
         return OverlayTables(
             peers: peers.filter { $0.node != node },

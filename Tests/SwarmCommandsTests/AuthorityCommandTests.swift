@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test func infoPassesOnWhatTheNodeWarnsOf() async throws {
-        var member = Membership(nodeID: NodeID(value: 77), state: .active, isManager: true)
+        var member = SwarmMembership(nodeID: NodeID(value: 77), state: .active, isManager: true)
         member.warnings = ["the cluster's root certificate ends soon"]
         try await FakeEngine.serve(member: member) { engine in
             let info = try await swarmctl("info", on: engine)

@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test func withoutAClusterDockersFileKeepsIt() async throws {
-        try await FakeEngine.serve(member: Membership(state: .inactive)) { engine in
+        try await FakeEngine.serve(member: SwarmMembership(state: .inactive)) { engine in
             let folder = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent()
             let file = folder.appendingPathComponent(".docker/config.json")
             try FileManager.default.createDirectory(
@@ -60,7 +60,7 @@ import Testing
     }
 
     @Test func workersSendPeopleToManagers() async throws {
-        let worker = Membership(nodeID: NodeID(value: 77), address: "10.1.0.1", state: .active, isManager: false)
+        let worker = SwarmMembership(nodeID: NodeID(value: 77), address: "10.1.0.1", state: .active, isManager: false)
         try await FakeEngine.serve(member: worker) { engine in
             let output = try await swarmctl.run(
                 ["login", "registry:5000", "-u", "ann", "--password-stdin"], on: engine, input: "right")

@@ -70,7 +70,7 @@ import Testing
     }
 
     @Test func aTableIsCutToTheTerminal() {
-        let table = Table(rows: [["ID", "ERROR"], ["abc", String(repeating: "x", count: 50)]])
+        let table = TextTable(rows: [["ID", "ERROR"], ["abc", String(repeating: "x", count: 50)]])
         #expect(table.lines(width: 30).allSatisfy { $0.count <= 30 })
         #expect(table.lines(width: 30).last?.hasSuffix("…") == true)
         #expect(table.lines(width: nil).last?.count == 56)
@@ -120,9 +120,9 @@ import Testing
     }
 
     @Test func logFramesAreJoinedAcrossPieces() {
-        var frames = LogFrames(isRaw: false)
+        var frames = LogDemultiplexer(isRaw: false)
         let bytes: [UInt8] = [1, 0, 0, 0, 0, 0, 0, 2, 65, 10, 2, 0, 0, 0, 0, 0, 0, 1, 66]
-        var found: [LogFrames.Frame] = []
+        var found: [LogDemultiplexer.Frame] = []
         for byte in bytes { found += frames.add([byte]) }
         #expect(found == [.init(stream: 1, bytes: [65, 10]), .init(stream: 2, bytes: [66])])
     }

@@ -44,7 +44,7 @@ extension BuildKitServer {
     ) async throws -> String {
         let (given, request) = try await read(frontend, attributes, build)
         var wanted = given
-        let output = try BuildOutput(request.exporter, request.exporterAttributes)
+        let output = try BuildExport(request.exporter, request.exporterAttributes)
         output.apply(to: &wanted.options)
         for (name, place) in wanted.contexts {
             guard case .result(let input) = place else { continue }
@@ -57,7 +57,7 @@ extension BuildKitServer {
     }
 
     private func ready(
-        _ wanted: DockerfileRequest, _ output: BuildOutput, _ build: ClientBuild, _ session: String
+        _ wanted: DockerfileRequest, _ output: BuildExport, _ build: ClientBuild, _ session: String
     ) async throws -> any ReadyBuild {
         let ready = try await upload(for: build).prepare(wanted, for: session)
         for warning in output.warnings { build.tell(.warning(warning)) }
@@ -113,7 +113,7 @@ extension BuildKitServer {
 
     private func solve(_ request: BuildKitSolveRequest, _ build: ClientBuild) async throws -> BuildKitSolveResponse {
         guard request.definition.isEmpty else { throw DockerfileRequest.otherDefinition }
-        let output = try BuildOutput(request.exporter, request.exporterAttributes)
+        let output = try BuildExport(request.exporter, request.exporterAttributes)
         let chosen =
             request.frontend.isEmpty
             ? try await build.choice.value().get()
@@ -134,10 +134,10 @@ extension BuildKitServer {
     // MARK: Running
 
     private func run(
-        _ result: String, of build: ClientBuild, _ output: BuildOutput, _ session: String
-    ) async throws -> BuiltImage {
+        _ result: String, of build: ClientBuild, _ output: BuildExport, _ session: String
+    ) async throws -> ExportedBuild {
         let id = try await build.image(of: result)
-        var image = BuiltImage(id: id, digest: id)
+        var image = ExportedBuild(id: id, digest: id)
         switch output.kind {
         case .image:
             guard output.isPushed else { break }
@@ -157,7 +157,7 @@ extension BuildKitServer {
         for (index, name) in names.enumerated() {
             let step = BuildStatus.firstPush - index
             try await build.step(step, "pushing \(name)") {
-                let account = try await client.account(at: try BuildOutput.registry(of: name))
+                let account = try await client.account(at: try BuildExport.registry(of: name))
                 try await push(ImageTransfer(reference: name, credentials: account)) { progress in
                     // Skip per-layer progress.
                     if progress.id.isEmpty { build.tell(.said(step: step, text: progress.status)) }
@@ -174,7 +174,7 @@ extension BuildKitServer {
         let build = ClientBuild(reference: order.id)
         let work = Task { [self] in
             do {
-                let output = try BuildOutput(order.output, order.outputOptions)
+                let output = try BuildExport(order.output, order.outputOptions)
                 var wanted = DockerfileRequest(order.order)
                 output.apply(to: &wanted.options)
                 let image = try await passing.during {

@@ -23,7 +23,7 @@ public final class BuildKitServer: BuildKitPort {
     let cancellable = Mutex<[String: Task<String?, any Error>]>([:])
 
     /// Pushes an image to the destination in its name, as `docker push` does.
-    public typealias Push = @Sendable (ImageTransfer, @escaping @Sendable (ImageProgress) -> Void) async throws -> Void
+    public typealias Push = @Sendable (ImageTransfer, @escaping @Sendable (APIImageProgress) -> Void) async throws -> Void
 
     /// - Parameter folder: a directory that only this server writes to and only root can enter.
     public init(
@@ -64,7 +64,7 @@ public final class BuildKitServer: BuildKitPort {
                     // library reads them.
                     $0.channelDebuggingCallbacks.onAcceptTCPConnection = { PingResponder.add(to: $0, isServer: true) }
                 }),
-            services: [ControlService(server: self), FrontendService(server: self)])
+            services: [BuildControlService(server: self), FrontendService(server: self)])
         try await server.serve()
     }
 

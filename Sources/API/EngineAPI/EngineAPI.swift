@@ -147,11 +147,11 @@ struct Exchange: Sendable {
     }
 
     /// The credentials in `X-Registry-Auth`; nil if the header is missing or holds an empty object.
-    func credentials() throws(Failure) -> RegistryCredentials? {
+    func credentials() throws(Failure) -> APICredentials? {
         let credentials = try object(Docker.AuthConfig.self, inHeader: "X-Registry-Auth").map {
-            RegistryCredentials($0)
+            APICredentials($0)
         }
-        return credentials == RegistryCredentials() ? nil : credentials
+        return credentials == APICredentials() ? nil : credentials
     }
 
     /// Decodes a header's base64-encoded JSON. Returns nil if the header is missing or holds `null`, which Go clients
@@ -165,7 +165,7 @@ struct Exchange: Sendable {
     }
 }
 
-extension RegistryCredentials {
+extension APICredentials {
     init(_ account: Docker.AuthConfig) {
         self.init(
             username: account.username ?? "", password: account.password ?? "",

@@ -85,7 +85,7 @@ struct EngineResponder: HTTPResponder {
             response = try await api.answer(
                 route, Exchange(request: request, target: target, eventLoop: context.eventLoop))
         } catch {
-            response = (error as? RegistryError)?.response ?? BriefAnswer(failure: error).response
+            response = (error as? RegistryErrorResponse)?.response ?? BriefAnswer(failure: error).response
             if response.status.code >= 500 {
                 context.logger.warning("\(request.method) \(request.head.path ?? ""): \(error)")
             }

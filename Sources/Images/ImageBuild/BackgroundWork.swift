@@ -19,7 +19,7 @@ final class BackgroundWork: Sendable {
 }
 
 /// Runs work once per key. The first caller starts it, and all callers get the same result.
-final class Shared<Key: Hashable & Sendable, Value: Sendable>: Sendable {
+final class OncePerKey<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private struct State {
         var tasks: [Key: Task<Value, any Error>] = [:]
         var isCancelled = false

@@ -39,13 +39,13 @@ final class Build: Sendable {
     }
 
     private let state = Mutex(State())
-    private let outlines = Shared<Int, StageOutline>()
-    private let known = Shared<Int, StageResult?>()
-    private let stages = Shared<Int, StageResult>()
-    let images = Shared<String, BaseImage>()
-    let contexts = Shared<String, SourceFiles>()
+    private let outlines = OncePerKey<Int, StageOutline>()
+    private let known = OncePerKey<Int, StageResult?>()
+    private let stages = OncePerKey<Int, StageResult>()
+    let images = OncePerKey<String, BaseImage>()
+    let contexts = OncePerKey<String, SourceFiles>()
     /// Keyed by layer directories, topmost first.
-    let opened = Shared<[String], OpenFiles>()
+    let opened = OncePerKey<[String], OpenFiles>()
     /// Removes the containers of steps whose layers have been stored.
     let leftovers = BackgroundWork()
 

@@ -21,7 +21,7 @@ actor BuildCache {
     static func open(
         path: String, images: LocalImages, pool: BlockingPool, afterwork: BackgroundWork, log: Logger
     ) async throws -> BuildCache {
-        let bytes = try await pool.run { try? File.read(path, maximumBytes: Limits.cacheFileBytes) }
+        let bytes = try await pool.run { try? File.read(path, maximumBytes: ImageBuildLimits.cacheFileBytes) }
         var index = CacheIndex()
         if let bytes {
             if let known = CacheIndex(decoding: bytes) {
@@ -101,7 +101,7 @@ actor BuildCache {
     func trim() async {
         var status = statvfs()
         guard statvfs(path, &status) == 0 else { return saveSoon() }
-        let limit = Limits.cacheBytes(ofDisk: UInt64(status.f_blocks) * UInt64(status.f_frsize))
+        let limit = ImageBuildLimits.cacheBytes(ofDisk: UInt64(status.f_blocks) * UInt64(status.f_frsize))
         let surplus = index.surplus(above: limit, shared: await images.layersOfImages)
         if !surplus.isEmpty { await remove(surplus) }
         // Persist the last-used times.

@@ -39,18 +39,18 @@ actor CacheMounts {
         let base = ContentDigest(hashing: Array(mount.id.utf8)).hex
         var name = base
         switch mount.sharing {
-        case .shared: while locked.contains(name) { try await Task.sleep(for: Limits.lockPollInterval) }
+        case .shared: while locked.contains(name) { try await Task.sleep(for: ImageBuildLimits.lockPollInterval) }
         case .locked:
-            while users[name] != nil { try await Task.sleep(for: Limits.lockPollInterval) }
+            while users[name] != nil { try await Task.sleep(for: ImageBuildLimits.lockPollInterval) }
             locked.insert(name)
         case .private:
-            let free = (0..<Limits.privateCaches).lazy.map { $0 == 0 ? base : "\(base)-\($0)" }.first {
+            let free = (0..<ImageBuildLimits.privateCaches).lazy.map { $0 == 0 ? base : "\(base)-\($0)" }.first {
                 self.users[$0] == nil
             }
             guard let free else {
                 throw Failure(
                     .resourceExhausted,
-                    "\(Limits.privateCaches) commands have a cache \(mount.id) of their own: try later")
+                    "\(ImageBuildLimits.privateCaches) commands have a cache \(mount.id) of their own: try later")
             }
             name = free
         }

@@ -3,7 +3,7 @@ public import Dockerfile
 public import LaunchProtocol
 
 /// A RUN command with the configuration of its container.
-public struct BuildCommand: Sendable {
+public struct BuildStepCommand: Sendable {
     public var arguments: [String]
     /// `NAME=value`
     public var environment: [String]
@@ -42,5 +42,5 @@ public protocol CommandRunner: Sendable {
     /// Stops the command if the task is cancelled. Nothing is left behind after cancellation or an error.
     ///
     /// - Parameter said: receives the output line by line, without newlines.
-    func run(_ command: BuildCommand, said: @escaping @Sendable (String) -> Void) async throws -> EndedCommand
+    func run(_ command: BuildStepCommand, said: @escaping @Sendable (String) -> Void) async throws -> EndedCommand
 }

@@ -16,7 +16,7 @@ public final class ImageBuilder: Sendable {
     let files: ContainerFiles
     let cache: BuildCache
     let mounts: CacheMounts
-    let turns = CommandSemaphore(Limits.commandsAtOnce)
+    let turns = CommandSemaphore(ImageBuildLimits.commandsAtOnce)
     let afterwork: BackgroundWork
     let log: Logger
     private let places: BuildDirectories
@@ -25,7 +25,7 @@ public final class ImageBuilder: Sendable {
     public static func open(
         folder: String, images: LocalImages, files: ContainerFiles, log: Logger
     ) async throws -> ImageBuilder {
-        let pool = try attempt("start threads") { () throws(Errno) in try BlockingPool(threads: Limits.blockingThreads)
+        let pool = try attempt("start threads") { () throws(Errno) in try BlockingPool(threads: ImageBuildLimits.blockingThreads)
         }
         let afterwork = BackgroundWork()
         let places = try await pool.run {
@@ -162,7 +162,7 @@ actor CommandSemaphore {
     init(_ count: Int) { free = count }
 
     func begin() async throws {
-        while free == 0 { try await Task.sleep(for: Limits.lockPollInterval) }
+        while free == 0 { try await Task.sleep(for: ImageBuildLimits.lockPollInterval) }
         free -= 1
     }
 

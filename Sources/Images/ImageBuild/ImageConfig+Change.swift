@@ -35,7 +35,7 @@ extension ImageConfig {
 }
 
 extension ImageConfig.Healthcheck {
-    fileprivate init(_ check: Dockerfile.Healthcheck) {
+    fileprivate init(_ check: HealthcheckInstruction) {
         self.init(
             test: check.test, interval: check.interval, timeout: check.timeout, startPeriod: check.startPeriod,
             startInterval: check.startInterval, retries: check.retries)

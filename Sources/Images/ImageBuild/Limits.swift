@@ -1,5 +1,5 @@
 /// The limits of this module. Each name includes its unit.
-enum Limits {
+enum ImageBuildLimits {
     /// Maximum cached steps; the least recently used are evicted.
     static let cacheRecords = 10_000
     /// Maximum alias keys per cache record.

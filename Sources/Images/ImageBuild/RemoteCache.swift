@@ -20,7 +20,7 @@ final class RemoteCache: Sendable {
     }
 
     private let state = Mutex(State())
-    private let fetches = Shared<ContentDigest, Void>()
+    private let fetches = OncePerKey<ContentDigest, Void>()
 
     /// A layer listed in a cache cannot be fetched, so its step must be run.
     struct Lost: Error {
@@ -68,7 +68,7 @@ final class RemoteCache: Sendable {
         if wanted.isEmpty { return [] }
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (position, (layer, place)) in wanted.enumerated() {
-                if position >= Limits.fetchedAtOnce { try await group.next() }
+                if position >= ImageBuildLimits.fetchedAtOnce { try await group.next() }
                 group.addTask { [fetches] in
                     try await fetches.value(layer.diffID) {
                         try await RemoteCache.fetch(layer, place, into: images, progress)
@@ -204,7 +204,7 @@ extension Build {
         do {
             let reference = try ImageReference(parsing: name)
             let index = CacheIndex((target.hasAllStages ? records : result.records).map(\.unused))
-            let kept = index.sorted.suffix(Limits.exportedSteps)
+            let kept = index.sorted.suffix(ImageBuildLimits.exportedSteps)
             var seen: Set<StoredLayer> = []
             let layers = kept.compactMap(\.layer).filter { seen.insert($0).inserted }
             try await fetch(layers.filter { !remote.has($0, at: reference) })

@@ -80,8 +80,8 @@ struct RemoteFiles: Sendable {
                 .invalidArgument, "\(address): no file name can be determined from it: copy it to one, as /index.html")
         }
         var configuration = HTTPClient.Configuration()
-        configuration.timeout.connect = .seconds(Limits.connectSeconds)
-        configuration.timeout.read = .seconds(Limits.idleSeconds)
+        configuration.timeout.connect = .seconds(ImageBuildLimits.connectSeconds)
+        configuration.timeout.read = .seconds(ImageBuildLimits.idleSeconds)
         if let proxy = try ProxySettings(environment: variable).server(for: address) {
             configuration.proxy = .server(
                 host: proxy.host, port: proxy.port,
@@ -106,7 +106,7 @@ struct RemoteFiles: Sendable {
         request.headers.add(name: "User-Agent", value: "swarm")
         let authorization = try await credentials.authorization(forDownload: address)
         if let authorization { request.headers.add(name: "Authorization", value: authorization) }
-        let response = try await client.execute(request, timeout: .minutes(Limits.downloadMinutes))
+        let response = try await client.execute(request, timeout: .minutes(ImageBuildLimits.downloadMinutes))
         guard response.status == .ok else {
             let host = RemoteAddress.hosts(of: address).last ?? "HOST"
             let advice = response.status == .unauthorized && authorization == nil
@@ -128,11 +128,11 @@ struct RemoteFiles: Sendable {
         for try await piece in response.body {
             piece.withUnsafeReadableBytes { hasher.update($0) }
             count += Int64(piece.readableBytes)
-            guard count <= Limits.downloadBytes else {
-                throw Failure(.resourceExhausted, "\(address) has more than \(Limits.downloadBytes) bytes")
+            guard count <= ImageBuildLimits.downloadBytes else {
+                throw Failure(.resourceExhausted, "\(address) has more than \(ImageBuildLimits.downloadBytes) bytes")
             }
             waiting.writeImmutableBuffer(piece)
-            guard waiting.readableBytes >= Limits.writtenBytes else { continue }
+            guard waiting.readableBytes >= ImageBuildLimits.writtenBytes else { continue }
             try await write(waiting)
             waiting.clear()
         }
@@ -242,9 +242,9 @@ private struct GitProgram {
             "PATH=/usr/local/bin:/usr/bin:/bin", "HOME=\(home)", "GIT_TERMINAL_PROMPT=0", "GIT_CONFIG_NOSYSTEM=1",
             "GIT_ALLOW_PROTOCOL=http:https:git:ssh", "LC_ALL=C.UTF-8",
             "GIT_SSH_COMMAND=ssh -o BatchMode=yes -o StrictHostKeyChecking=accept-new "
-                + "-o ConnectTimeout=\(Limits.connectSeconds) -o ServerAliveInterval=\(Limits.idleSeconds)",
+                + "-o ConnectTimeout=\(ImageBuildLimits.connectSeconds) -o ServerAliveInterval=\(ImageBuildLimits.idleSeconds)",
             // Abort if the transfer stays below this many bytes per second for this long.
-            "GIT_HTTP_LOW_SPEED_LIMIT=1", "GIT_HTTP_LOW_SPEED_TIME=\(Limits.idleSeconds)",
+            "GIT_HTTP_LOW_SPEED_LIMIT=1", "GIT_HTTP_LOW_SPEED_TIME=\(ImageBuildLimits.idleSeconds)",
         ]
         for name in ["http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"] {
             if let value = variable(name) { variables.append("\(name)=\(value)") }

@@ -41,7 +41,7 @@ final class RunningChild: Sendable {
             }
             state.withLock { $0.process = nil }
             let end = try ChildProcess.wait(process)
-            let bytes = try output.read(upTo: Limits.gitOutputBytes, at: 0)
+            let bytes = try output.read(upTo: ImageBuildLimits.gitOutputBytes, at: 0)
             return (end.exitCode, String(decoding: bytes, as: UTF8.self))
         }
     }

@@ -10,7 +10,7 @@ extension StageRun {
     func perform(
         _ run: RunStep, _ part: StageOutline.Part, _ keys: [ContentDigest], _ number: Int
     ) async throws -> Outcome {
-        var command = BuildCommand(
+        var command = BuildStepCommand(
             arguments: run.arguments, environment: run.environment + run.proxies, user: run.user,
             workingDirectory: run.workingDirectory,
             layers: build.workspace.lowerFolders(try await build.folders(of: layers)), network: run.network,
@@ -51,7 +51,7 @@ extension StageRun {
     }
 
     private func perform(
-        _ command: BuildCommand, _ run: RunStep, _ step: Step, _ keys: [ContentDigest], _ number: Int
+        _ command: BuildStepCommand, _ run: RunStep, _ step: Step, _ keys: [ContentDigest], _ number: Int
     ) async throws -> Outcome {
         try await builder.turns.begin()
         let ended: EndedCommand
@@ -88,7 +88,7 @@ extension StageRun {
     // MARK: Mounts
 
     /// Skips cache mounts, which are acquired just before the command runs.
-    private func add(_ mount: RunMount, to command: inout BuildCommand) async throws {
+    private func add(_ mount: RunMount, to command: inout BuildStepCommand) async throws {
         switch mount.kind {
         case .files(let from, let path, let isReadOnly):
             let origin = try await build.files(of: build.source(from))
@@ -120,7 +120,7 @@ extension StageRun {
         }
     }
 
-    private func add(_ secret: SecretMount, at target: String, to command: inout BuildCommand) async throws {
+    private func add(_ secret: SecretMount, at target: String, to command: inout BuildStepCommand) async throws {
         guard let content = try await build.request.credentials.secret(secret.id) else {
             guard secret.isRequired else { return }
             throw Failure(

@@ -28,10 +28,10 @@ final class StepProgress: Sendable {
     }
 
     func say(_ text: String, _ step: Int) {
-        let line = text.utf8.count <= Limits.outputLineBytes ? text : String(text.prefix(Limits.outputLineBytes)) + "…"
+        let line = text.utf8.count <= ImageBuildLimits.outputLineBytes ? text : String(text.prefix(ImageBuildLimits.outputLineBytes)) + "…"
         state.withLock { state in
             state.lastLines[step, default: []].append(line)
-            if state.lastLines[step, default: []].count > Limits.lastOutputLines {
+            if state.lastLines[step, default: []].count > ImageBuildLimits.lastOutputLines {
                 state.lastLines[step]?.removeFirst()
             }
         }

@@ -1,14 +1,14 @@
 import Primitives
 
 /// The effect of a layer, or of all layers up to it, on a path.
-public enum FileChange: Hashable, Sendable, CaseIterable {
+public enum LayerChange: Hashable, Sendable, CaseIterable {
     case added, changed, removed, same
 }
 
 /// The differences between two states of an image's files.
 struct Comparison: Sendable {
     /// Indexed by node; nil for a path that is in neither state.
-    private(set) var changes: [FileChange?]
+    private(set) var changes: [LayerChange?]
     /// The size of each file, and the total size of each directory's content.
     private(set) var sizes: [Int64]
 
@@ -35,7 +35,7 @@ struct Comparison: Sendable {
         }
     }
 
-    private static func change(of node: FileTree.Node, from before: Int, to after: Int) -> FileChange? {
+    private static func change(of node: FileTree.Node, from before: Int, to after: Int) -> LayerChange? {
         let (old, new) = (node.file(at: before), node.file(at: after))
         switch (old, new) {
         case (nil, nil): return nil

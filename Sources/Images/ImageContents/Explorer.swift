@@ -28,7 +28,7 @@ public struct Explorer: Sendable {
     private(set) var layer = 0
     private(set) var range = Range.layer
     private(set) var order = Order.name
-    private(set) var hidden: Set<FileChange> = []
+    private(set) var hidden: Set<LayerChange> = []
     private(set) var showsAttributes = true
     private(set) var showsHelp = false
     /// Expanded directories.
@@ -93,7 +93,7 @@ public struct Explorer: Sendable {
             setFilter("")
         case .enter, .tab, .up, .down: isTyping = false
         case .backspace: setFilter(String(filter.dropLast()))
-        case .character(let letter): if filter.count < Limits.filterCharacters { setFilter(filter + String(letter)) }
+        case .character(let letter): if filter.count < ImageContentsLimits.filterCharacters { setFilter(filter + String(letter)) }
         default: break
         }
         return true
@@ -142,7 +142,7 @@ public struct Explorer: Sendable {
         arrange()
     }
 
-    private mutating func toggle(_ change: FileChange) {
+    private mutating func toggle(_ change: LayerChange) {
         if hidden.remove(change) == nil { hidden.insert(change) }
         arrange()
     }
@@ -163,7 +163,7 @@ public struct Explorer: Sendable {
     /// Rebuilds the rows of the tree. The cursor stays on its entry if that is still visible.
     private mutating func arrange() {
         let former = rows.indices.contains(cursor) ? rows[cursor].node : nil
-        let visible = FileSearch(filter).visible(in: image.tree)
+        let visible = PathSearch(filter).visible(in: image.tree)
         rows = []
         add(childrenOf: 0, depth: 0, guides: 0, visible)
         cursor = former.flatMap { node in rows.firstIndex { $0.node == node } } ?? min(cursor, max(0, rows.count - 1))
@@ -193,7 +193,7 @@ public struct Explorer: Sendable {
 }
 
 /// Case-insensitive substring search over paths.
-struct FileSearch {
+struct PathSearch {
     private let text: String
 
     init(_ text: String) { self.text = text.lowercased() }

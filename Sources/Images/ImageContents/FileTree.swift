@@ -98,7 +98,7 @@ public struct FileTree: Sendable {
             node = child(name, of: parent)
             switch nodes[node].versions.last?.file?.kind {
             case .folder: continue
-            case .link(let target) where hops < Limits.linkHops:
+            case .link(let target) where hops < ImageContentsLimits.linkHops:
                 let start = target.text.hasPrefix("/") ? 0 : parent
                 guard let end = folder(self.names(in: target), from: start, layer, hops: hops + 1) else { return nil }
                 node = end

@@ -35,8 +35,8 @@ public struct ImageContents: Sendable {
         case .file(let file):
             guard !layers.isEmpty else { throw Failure(.dataLoss, "a file of the image is in no layer") }
             fileCount += 1
-            guard fileCount <= Limits.files else {
-                throw Failure(.resourceExhausted, "the image has more than \(Limits.files) files")
+            guard fileCount <= ImageContentsLimits.files else {
+                throw Failure(.resourceExhausted, "the image has more than \(ImageContentsLimits.files) files")
             }
             files.append(file)
         case .end:

@@ -27,7 +27,7 @@ public struct ImageEfficiency: Hashable, Sendable {
             found.append((index, bytes))
         }
         found.sort { ($1.bytes, $0.node) < ($0.bytes, $1.node) }
-        waste = found.prefix(Limits.listedWaste).map { entry in
+        waste = found.prefix(ImageContentsLimits.listedWaste).map { entry in
             WastedPath(
                 path: image.tree.path(of: entry.node), layers: image.tree.nodes[entry.node].versions.count,
                 wastedBytes: entry.bytes)

@@ -1,5 +1,5 @@
 /// The limits of this module.
-enum Limits {
+enum ImageContentsLimits {
     /// Each file takes a few hundred bytes of memory while an image is explored.
     static let files = 4_000_000
     /// Maximum symlinks followed in one path, as in Linux.

@@ -17,7 +17,7 @@ package struct ArchiveProblem: Error, CustomStringConvertible {
 }
 
 /// One entry of a tar archive. Names are the archive's raw bytes, and are untrusted.
-package struct TarEntry {
+package struct LayerEntry {
     package enum Kind {
         case file, directory, fifo
         case symbolicLink(target: [UInt8])
@@ -56,7 +56,7 @@ package struct TarEntry {
 ///
 /// Must stay on one thread. libarchive converts names using the thread's locale, so the reader sets it to UTF-8 for its
 /// lifetime.
-package final class TarReader {
+package final class LayerReader {
     private let source: DecompressedBytes
     private let archive: OpaquePointer
     private let locale: locale_t?
@@ -75,7 +75,7 @@ package final class TarReader {
             archive, Unmanaged.passUnretained(self).toOpaque(), nil,
             { archive, context, block in
                 guard let context, let block else { return -1 }
-                return Unmanaged<TarReader>.fromOpaque(context).takeUnretainedValue().supply(block)
+                return Unmanaged<LayerReader>.fromOpaque(context).takeUnretainedValue().supply(block)
             }, nil)
         guard status == ARCHIVE_OK else { throw sourceError ?? ArchiveProblem(archive) }
     }
@@ -100,7 +100,7 @@ package final class TarReader {
     }
 
     /// The next entry; nil after the last.
-    package func next() throws -> TarEntry? {
+    package func next() throws -> LayerEntry? {
         var entry: OpaquePointer?
         let status = archive_read_next_header(archive, &entry)
         if status == ARCHIVE_EOF { return nil }
@@ -115,7 +115,7 @@ package final class TarReader {
         else {
             throw Failure(.invalidArgument, "\(String(cString: path)): user or group id above 32 bits")
         }
-        return TarEntry(
+        return LayerEntry(
             path: bytes(path), kind: try kind(of: entry), mode: mode_t(archive_entry_mode(entry)) & 0o7777,
             owner: owner,
             group: group, size: archive_entry_size(entry),
@@ -136,7 +136,7 @@ package final class TarReader {
         }
     }
 
-    private func kind(of entry: OpaquePointer) throws -> TarEntry.Kind {
+    private func kind(of entry: OpaquePointer) throws -> LayerEntry.Kind {
         if let target = archive_entry_hardlink(entry) { return .hardLink(target: bytes(target)) }
         switch mode_t(archive_entry_filetype(entry)) {
         case S_IFREG: return .file
@@ -160,9 +160,9 @@ package final class TarReader {
         var size = 0
         while archive_entry_xattr_next(entry, &name, &value, &size) == ARCHIVE_OK {
             guard let name else { continue }
-            guard size <= Limits.maximumXattrBytes else {
+            guard size <= ImageStoreLimits.maximumXattrBytes else {
                 throw Failure(
-                    .resourceExhausted, "an extended attribute is longer than \(Limits.maximumXattrBytes) bytes")
+                    .resourceExhausted, "an extended attribute is longer than \(ImageStoreLimits.maximumXattrBytes) bytes")
             }
             result.append((nullTerminated(bytes(name)), [UInt8](UnsafeRawBufferPointer(start: value, count: size))))
         }

@@ -69,7 +69,7 @@ struct ArrivalFolder: Sendable {
                 try Files.removeTree(path)
                 continue
             }
-            let bytes = try OpenFile(path, O_RDONLY).readAll(limit: Limits.maximumIndexFileBytes, path: path)
+            let bytes = try OpenFile(path, O_RDONLY).readAll(limit: ImageStoreLimits.maximumIndexFileBytes, path: path)
             found[name] = try Self.decode(bytes, path)
         }
         return found

@@ -74,7 +74,7 @@ package final class DecompressedBytes {
     /// - Parameter next: blocks until more data is available; returns nil at the end.
     package init(pieces next: @escaping () throws -> ByteBuffer?) throws {
         let decompressor = try Decompressor(ArchiveInput(pieces: next))
-        way = .asked(decompressor, .allocate(byteCount: Limits.archiveBlockBytes, alignment: 64))
+        way = .asked(decompressor, .allocate(byteCount: ImageStoreLimits.archiveBlockBytes, alignment: 64))
     }
 
     /// Decompresses a layer file from its current position.
@@ -87,7 +87,7 @@ package final class DecompressedBytes {
     /// - Parameter source: see ``ArchiveInput``. It is read to its end before ``finish()`` returns.
     init(_ source: @escaping @Sendable (UnsafeMutableRawBufferPointer) throws -> Int) throws {
         do throws(Errno) {
-            let pipe = try BlockPipe(blocks: Limits.archiveBlocksAhead, ofBytes: Limits.archiveBlockBytes)
+            let pipe = try BlockPipe(blocks: ImageStoreLimits.archiveBlocksAhead, ofBytes: ImageStoreLimits.archiveBlockBytes)
             let digest = Digest()
             try SystemThread.start(name: "layer") { DecompressedBytes.decompress(source, into: pipe, digest) }
             way = .ahead(pipe, digest)
@@ -120,9 +120,9 @@ package final class DecompressedBytes {
                 return 0
             }
             count += Int64(size)
-            guard count <= Limits.maximumLayerBytes else {
+            guard count <= ImageStoreLimits.maximumLayerBytes else {
                 throw Failure(
-                    .resourceExhausted, "the archive unpacks to more than \(Limits.maximumLayerBytes) bytes")
+                    .resourceExhausted, "the archive unpacks to more than \(ImageStoreLimits.maximumLayerBytes) bytes")
             }
             hash.update(bufferPointer: UnsafeRawBufferPointer(rebasing: block[..<size]))
             return size

@@ -57,7 +57,7 @@ final class OpenFile: Sendable {
     func readAll(limit: Int, path: String) throws(FileError) -> [UInt8] {
         var bytes: [UInt8] = []
         while true {
-            let chunk = try readChunk(Limits.fileChunkBytes, path: path)
+            let chunk = try readChunk(ImageStoreLimits.fileChunkBytes, path: path)
             if chunk.isEmpty { return bytes }
             bytes += chunk
             guard bytes.count <= limit else { throw FileError("read", path, EFBIG) }
@@ -113,7 +113,7 @@ final class OpenFile: Sendable {
         var status = statvfs()
         guard fstatvfs(descriptor, &status) == 0 else { throw FileError("statvfs", path()) }
         let unit = UInt64(status.f_frsize)
-        let reserve = Limits.reservedBytes(ofDisk: UInt64(status.f_blocks) * unit)
+        let reserve = ImageStoreLimits.reservedBytes(ofDisk: UInt64(status.f_blocks) * unit)
         let free = UInt64(status.f_bavail) * unit
         guard free >= reserve + UInt64(bytes) else {
             throw FileError(
@@ -144,8 +144,8 @@ struct DiskSpace {
     mutating func take(_ bytes: Int, for file: OpenFile, path: @autoclosure () -> String) throws(FileError) {
         if bytes > known {
             // Take only a share, because other writers run concurrently.
-            let more = try file.space(for: bytes, path: path) / Limits.diskWriters
-            known = bytes + min(more, Limits.uncheckedWriteBytes)
+            let more = try file.space(for: bytes, path: path) / ImageStoreLimits.diskWriters
+            known = bytes + min(more, ImageStoreLimits.uncheckedWriteBytes)
         }
         known -= bytes
     }

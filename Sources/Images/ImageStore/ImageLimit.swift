@@ -102,7 +102,7 @@ extension LocalImages {
 
     private func shares(used: Set<ContentDigest>, now: Timestamp) async throws -> [ImageLimit.Share] {
         try await measureTrees()
-        let newest = (now - Limits.evictionGracePeriod).nanoseconds
+        let newest = (now - ImageStoreLimits.evictionGracePeriod).nanoseconds
         return index.sorted.map { image in
             var parts = [image.config.digest: image.config.size]
             for layer in image.layers { parts[layer.digest] = layer.size }

@@ -36,7 +36,7 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
         if let tag, !ImageReference.isTag(tag) {
             throw ImageReference.invalid(
                 text,
-                "a tag is 1 to \(Limits.maximumTagCharacters) letters, digits, '_', '.' and '-', not starting with . or -"
+                "a tag is 1 to \(ImageStoreLimits.maximumTagCharacters) letters, digits, '_', '.' and '-', not starting with . or -"
             )
         }
         var repository = String(name)
@@ -47,8 +47,8 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
             throw ImageReference.invalid(
                 text, "a repository name is lower-case letters and digits, separated by '/', '.', '_', '__' or '-'")
         }
-        guard registry.utf8.count + 1 + repository.utf8.count <= Limits.maximumNameCharacters else {
-            throw ImageReference.invalid(text, "the name is longer than \(Limits.maximumNameCharacters) characters")
+        guard registry.utf8.count + 1 + repository.utf8.count <= ImageStoreLimits.maximumNameCharacters else {
+            throw ImageReference.invalid(text, "the name is longer than \(ImageStoreLimits.maximumNameCharacters) characters")
         }
         if registry == "docker.io", name.utf8.count == 64, ContentDigest(hex: String(name)) != nil {
             throw ImageReference.invalid(text, "64 hexadecimal digits are an image id, not a name")
@@ -143,7 +143,7 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
 
     private static func isTag(_ text: String) -> Bool {
         let bytes = Array(text.utf8)
-        guard let first = bytes.first, bytes.count <= Limits.maximumTagCharacters else { return false }
+        guard let first = bytes.first, bytes.count <= ImageStoreLimits.maximumTagCharacters else { return false }
         guard first.isLetterOrDigit || first == UInt8(ascii: "_") else { return false }
         return bytes.allSatisfy { $0.isLetterOrDigit || "_.-".utf8.contains($0) }
     }

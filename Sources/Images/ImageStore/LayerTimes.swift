@@ -9,7 +9,7 @@ enum LayerTimes {
     /// - Parameter file: the layer's blob.
     static func rewrite(_ file: OpenFile, into writer: BlobWriter, until time: Timestamp) throws {
         let latest = timespec(tv_sec: Int(time.nanoseconds / 1_000_000_000), tv_nsec: 0)
-        let tar = try TarReader(try DecompressedBytes(file))
+        let tar = try LayerReader(try DecompressedBytes(file))
         while var entry = try tar.next() {
             if entry.modified.tv_sec >= latest.tv_sec { entry.modified = latest }
             try write(TarFormat.header(of: entry), to: writer)
@@ -33,7 +33,7 @@ enum LayerTimes {
     /// Writes zeros for the holes of a sparse file.
     private static func fill(upTo end: Int64, _ written: inout Int64, _ writer: BlobWriter) throws {
         while written < end {
-            let count = Int(min(end - written, Int64(Limits.archiveBlockBytes)))
+            let count = Int(min(end - written, Int64(ImageStoreLimits.archiveBlockBytes)))
             try write([UInt8](repeating: 0, count: count), to: writer)
             written += Int64(count)
         }

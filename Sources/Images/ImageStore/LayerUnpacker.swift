@@ -22,7 +22,7 @@ struct LayerUnpacker {
     private var tree: TreeWriter
     private(set) var totals = Totals()
     /// Applied at the end, because creating files changes the times of their directories.
-    private var folderTimes = FolderTimes(bytesMax: Limits.maximumFolderTimesBytes)
+    private var folderTimes = FolderTimes(bytesMax: ImageStoreLimits.maximumFolderTimesBytes)
     private var space = DiskSpace()
 
     private init(mode: Mode, root: OpenFile) {
@@ -44,7 +44,7 @@ struct LayerUnpacker {
     ) throws -> (diffID: ContentDigest, compression: Compression, totals: Totals, implied: ImpliedFolders) {
         var unpacker = LayerUnpacker(mode: mode, root: folder)
         do {
-            let tar = try TarReader(source)
+            let tar = try LayerReader(source)
             while let entry = try tar.next() { try unpacker.add(entry, from: tar) }
         }
         try unpacker.setFolderTimes()
@@ -52,13 +52,13 @@ struct LayerUnpacker {
         return (diffID, compression, unpacker.totals, unpacker.tree.implied)
     }
 
-    private mutating func add(_ entry: TarEntry, from tar: TarReader) throws {
+    private mutating func add(_ entry: LayerEntry, from tar: LayerReader) throws {
         totals.entries += 1
-        guard totals.entries <= Limits.maximumLayerEntries else {
-            throw Failure(.resourceExhausted, "the archive has more than \(Limits.maximumLayerEntries) members")
+        guard totals.entries <= ImageStoreLimits.maximumLayerEntries else {
+            throw Failure(.resourceExhausted, "the archive has more than \(ImageStoreLimits.maximumLayerEntries) members")
         }
         // Every entry takes at least one block.
-        try space.take(Limits.smallestFileBytes, for: tree.root, path: TreeWriter.name(entry.path))
+        try space.take(ImageStoreLimits.smallestFileBytes, for: tree.root, path: TreeWriter.name(entry.path))
         let path = try TreeWriter.components(of: entry.path)
         guard let last = path.last else {
             if mode == .layer, case .directory = entry.kind { try addFolder(entry, path) }
@@ -74,7 +74,7 @@ struct LayerUnpacker {
         }
     }
 
-    private mutating func addMember(_ entry: TarEntry, _ path: [[UInt8]], _ last: [UInt8], from tar: TarReader) throws {
+    private mutating func addMember(_ entry: LayerEntry, _ path: [[UInt8]], _ last: [UInt8], from tar: LayerReader) throws {
         let name = nullTerminated(last)
         switch entry.kind {
         case .directory:
@@ -109,7 +109,7 @@ struct LayerUnpacker {
         return parent
     }
 
-    private mutating func addFolder(_ entry: TarEntry, _ path: [[UInt8]]) throws {
+    private mutating func addFolder(_ entry: LayerEntry, _ path: [[UInt8]]) throws {
         let folder = try tree.folder(path[...])
         guard mode == .layer else { return }
         try tree.name(folder: path[...])
@@ -118,9 +118,9 @@ struct LayerUnpacker {
     }
 
     private mutating func addFile(
-        _ entry: TarEntry, in parent: OpenFile, _ name: [CChar], from tar: TarReader
+        _ entry: LayerEntry, in parent: OpenFile, _ name: [CChar], from tar: LayerReader
     ) throws {
-        guard (0...Limits.maximumLayerBytes).contains(entry.size) else {
+        guard (0...ImageStoreLimits.maximumLayerBytes).contains(entry.size) else {
             throw Failure(.resourceExhausted, "\(TreeWriter.name(entry.path)): a file of \(entry.size) bytes")
         }
         totals.bytes = totals.bytes.saturatingAdd(entry.size)
@@ -155,7 +155,7 @@ struct LayerUnpacker {
         }
     }
 
-    private mutating func addHardLink(_ entry: TarEntry, _ target: [UInt8], _ path: [[UInt8]], _ name: [CChar]) throws {
+    private mutating func addHardLink(_ entry: LayerEntry, _ target: [UInt8], _ path: [[UInt8]], _ name: [CChar]) throws {
         let targetPath = try TreeWriter.components(of: target)
         guard let targetLast = targetPath.last, targetPath != path else { return }
         let source = try tree.folder(targetPath.dropLast(), creating: false)
@@ -166,7 +166,7 @@ struct LayerUnpacker {
         }
     }
 
-    private func addNode(_ entry: TarEntry, type: mode_t, device: dev_t, in parent: OpenFile, _ name: [CChar]) throws {
+    private func addNode(_ entry: LayerEntry, type: mode_t, device: dev_t, in parent: OpenFile, _ name: [CChar]) throws {
         guard mknodat(parent.descriptor, name, type | 0o600, device) == 0 else { throw FileError("mknod", text(name)) }
         try setOwnerAndTime(entry, in: parent, name)
         // This process has just created the node in a private directory, so it cannot have been replaced by a symlink.
@@ -192,7 +192,7 @@ struct LayerUnpacker {
     }
 
     /// Checks before changing, which is cheaper because most files are created with the right owner and mode.
-    private func setAttributes(_ entry: TarEntry, of file: OpenFile) throws {
+    private func setAttributes(_ entry: LayerEntry, of file: OpenFile) throws {
         var path: String { TreeWriter.name(entry.path) }
         var status = stat()
         guard fstat(file.descriptor, &status) == 0 else { throw FileError("stat", path) }
@@ -218,7 +218,7 @@ struct LayerUnpacker {
             || (xattr.hasPrefix("user.") && !xattr.hasPrefix("user.overlay."))
     }
 
-    private func setOwnerAndTime(_ entry: TarEntry, in parent: OpenFile, _ name: [CChar]) throws {
+    private func setOwnerAndTime(_ entry: LayerEntry, in parent: OpenFile, _ name: [CChar]) throws {
         guard mode == .layer else { return }
         guard fchownat(parent.descriptor, name, entry.owner, entry.group, AT_SYMLINK_NOFOLLOW) == 0 else {
             throw FileError("chown", text(name))

@@ -1,5 +1,5 @@
 /// The limits of this module. Each name includes its unit.
-enum Limits {
+enum ImageStoreLimits {
     /// A repository name, registry included (distribution spec, as Docker's reference grammar).
     static let maximumNameCharacters = 255
     static let maximumTagCharacters = 128

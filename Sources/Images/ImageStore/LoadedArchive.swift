@@ -72,7 +72,7 @@ struct LoadedArchive: Sendable {
     }
 
     private func digest(of path: String) throws -> ContentDigest {
-        ContentDigest(hashing: try open(path).readAll(limit: Limits.maximumConfigBytes, path: path))
+        ContentDigest(hashing: try open(path).readAll(limit: ImageStoreLimits.maximumConfigBytes, path: path))
     }
 
     /// The configuration digests of the images under a descriptor, as far as the archive contains them.
@@ -99,7 +99,7 @@ struct LoadedArchive: Sendable {
     private func manifest(_ descriptor: ContentDescriptor) throws -> ManifestDocument? {
         let path = path(descriptor.digest)
         guard let file = try? open(path) else { return nil }
-        let bytes = try file.readAll(limit: Limits.maximumManifestBytes, path: path)
+        let bytes = try file.readAll(limit: ImageStoreLimits.maximumManifestBytes, path: path)
         return try ManifestDocument.decode(bytes, contentType: descriptor.mediaType)
     }
 
@@ -116,7 +116,7 @@ struct LoadedArchive: Sendable {
 
     private func json<Value: Decodable>(_ type: Value.Type, _ path: String) throws -> Value? {
         guard let file = try? open(path) else { return nil }
-        let bytes = try file.readAll(limit: Limits.maximumManifestBytes, path: path)
+        let bytes = try file.readAll(limit: ImageStoreLimits.maximumManifestBytes, path: path)
         do {
             return try JSONDecoder().decode(type, from: Data(bytes))
         } catch {
@@ -128,7 +128,7 @@ struct LoadedArchive: Sendable {
     /// within the archive.
     func open(_ path: String) throws -> OpenFile {
         var path = path
-        for _ in 0..<Limits.maximumArchiveLinkHops {
+        for _ in 0..<ImageStoreLimits.maximumArchiveLinkHops {
             let components = try TreeWriter.components(of: Array(path.utf8))
             guard let last = components.last else {
                 throw Failure(.invalidArgument, "a file name in the archive is empty")

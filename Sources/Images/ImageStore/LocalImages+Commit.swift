@@ -25,7 +25,7 @@ extension LocalImages {
                 guard let below = index.image(id: parent) else {
                     throw Failure(.notFound, "its image \(parent.short) is gone: pull it again")
                 }
-                guard below.layers.count < Limits.maximumLayersPerImage else {
+                guard below.layers.count < ImageStoreLimits.maximumLayersPerImage else {
                     throw Failure(
                         .resourceExhausted, "its image has \(below.layers.count) layers, the most there can be")
                 }

@@ -70,7 +70,7 @@ extension LocalImages {
     ) async throws -> [UInt8] {
         let known = try await blocking { [blobs] in
             blobs.contains(descriptor.digest)
-                ? try blobs.read(descriptor.digest, limit: Limits.maximumConfigBytes) : nil
+                ? try blobs.read(descriptor.digest, limit: ImageStoreLimits.maximumConfigBytes) : nil
         }
         if let known { return known }
         return try await registry.configuration(descriptor, of: target)
@@ -84,7 +84,7 @@ extension LocalImages {
     ) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (position, (descriptor, diffID)) in layers.enumerated() {
-                if position >= Limits.concurrentLayersPerPull { try await group.next() }
+                if position >= ImageStoreLimits.concurrentLayersPerPull { try await group.next() }
                 group.addTask { try await self.ensureLayer(descriptor, diffID, target, hub) }
             }
             try await group.waitForAll()
@@ -164,7 +164,7 @@ extension LocalImages {
     private func unpackOnArrival(
         _ writer: BlobWriter, expecting diffID: ContentDigest
     ) throws -> Task<Void, any Error>? {
-        guard arrivingLayers < Limits.layersUnpackedOnArrival else { return nil }
+        guard arrivingLayers < ImageStoreLimits.layersUnpackedOnArrival else { return nil }
         let blob = try writer.arriving()
         arrivingLayers += 1
         return Task { [layers] in

@@ -63,7 +63,7 @@ private final class FileLines: Sendable {
     /// Blocks; nil after the last piece.
     func next() throws -> ByteBuffer? {
         try rest.withLock { rest in
-            while rest.text.utf8.count < Limits.fileChunkBytes / 4, !rest.isAtEnd { try step(&rest) }
+            while rest.text.utf8.count < ImageStoreLimits.fileChunkBytes / 4, !rest.isAtEnd { try step(&rest) }
             defer { rest.text = "" }
             return rest.text.isEmpty ? nil : ByteBuffer(string: rest.text)
         }

@@ -74,8 +74,8 @@ extension LocalImages {
     ) async throws {
         for try await buffer in sequence {
             try await pool.runIfActive { try writer.write([buffer]) }
-            guard writer.count <= Limits.maximumBlobBytes else {
-                throw Failure(.resourceExhausted, "the archive has more than \(Limits.maximumBlobBytes) bytes")
+            guard writer.count <= ImageStoreLimits.maximumBlobBytes else {
+                throw Failure(.resourceExhausted, "the archive has more than \(ImageStoreLimits.maximumBlobBytes) bytes")
             }
         }
     }
@@ -145,7 +145,7 @@ extension LocalImages {
 
     /// Returns the image with the fields derived from its content: platform, trees and file sizes. Blocks.
     static func describe(_ image: StoredImage, _ blobs: BlobStore, _ layers: LayerStore) throws -> StoredImage {
-        let bytes = try blobs.read(image.config.digest, limit: Limits.maximumConfigBytes)
+        let bytes = try blobs.read(image.config.digest, limit: ImageStoreLimits.maximumConfigBytes)
         var described = image
         described.manifest.platform = try ImageConfig(decoding: bytes).platform
         let trees = try layers.place(image.diffIDs)

@@ -73,10 +73,10 @@ extension LocalImages {
     public func addImage(
         _ config: ImageConfig, of layers: [StoredLayer], names: [ImageReference]
     ) async throws -> ImageSummary {
-        guard layers.count <= Limits.maximumLayersPerImage else {
+        guard layers.count <= ImageStoreLimits.maximumLayersPerImage else {
             throw Failure(
                 .resourceExhausted,
-                "the image would have \(layers.count) layers, more than \(Limits.maximumLayersPerImage)")
+                "the image would have \(layers.count) layers, more than \(ImageStoreLimits.maximumLayersPerImage)")
         }
         return try await Self.naming("make the image") {
             try await storing {

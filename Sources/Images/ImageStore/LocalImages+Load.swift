@@ -53,13 +53,13 @@ extension LocalImages {
     ) async throws -> ImageSummary {
         let references = try names.map { name throws(Failure) in try ImageReference(parsing: name) }
         let bytes = try await blocking {
-            try archive.open(path).readAll(limit: Limits.maximumConfigBytes, path: path)
+            try archive.open(path).readAll(limit: ImageStoreLimits.maximumConfigBytes, path: path)
         }
         let config = try ImageConfig(decoding: bytes)
         if let platform, !platform.runs(config.platform) {
             throw Failure(.notFound, "an image in it is for \(config.platform), not for \(platform)")
         }
-        guard config.diffIDs.count == paths.count, paths.count <= Limits.maximumLayersPerImage else {
+        guard config.diffIDs.count == paths.count, paths.count <= ImageStoreLimits.maximumLayersPerImage else {
             throw Failure(
                 .invalidArgument, "manifest.json has \(paths.count) layers, \(path) \(config.diffIDs.count)")
         }
@@ -100,7 +100,7 @@ extension LocalImages {
         }
         let bytes = try await blocking { [blobs] in
             let path = archive.path(manifest.config.digest)
-            let bytes = try archive.open(path).readAll(limit: Limits.maximumConfigBytes, path: path)
+            let bytes = try archive.open(path).readAll(limit: ImageStoreLimits.maximumConfigBytes, path: path)
             try Self.check(bytes, manifest.config.digest)
             try blobs.add(bytes, mediaType: manifest.config.mediaType)
             return bytes
@@ -135,7 +135,7 @@ extension LocalImages {
     {
         let bytes = try await blocking { [blobs] in
             let path = archive.path(descriptor.digest)
-            let bytes = try archive.open(path).readAll(limit: Limits.maximumManifestBytes, path: path)
+            let bytes = try archive.open(path).readAll(limit: ImageStoreLimits.maximumManifestBytes, path: path)
             try Self.check(bytes, descriptor.digest)
             try blobs.add(bytes, mediaType: descriptor.mediaType)
             return bytes
@@ -154,7 +154,7 @@ extension LocalImages {
             let file = try archive.open(path)
             let writer = try blobs.writer()
             while true {
-                let chunk = try file.readChunk(Limits.fileChunkBytes, path: path)
+                let chunk = try file.readChunk(ImageStoreLimits.fileChunkBytes, path: path)
                 if chunk.isEmpty { return writer }
                 try chunk.withUnsafeBytes { try writer.write($0) }
             }

@@ -43,11 +43,11 @@ extension LocalImages {
     private static func manifests(
         in target: ContentDigest, _ blobs: BlobStore, depth: Int
     ) throws -> [ContentDigest] {
-        let bytes = try blobs.read(target, limit: Limits.maximumManifestBytes)
+        let bytes = try blobs.read(target, limit: ImageStoreLimits.maximumManifestBytes)
         guard case .list(let list, _) = try ManifestDocument.decode(bytes, contentType: nil) else { return [] }
         return try list.manifests.flatMap { descriptor in
             guard MediaType.isIndex(descriptor.mediaType) else { return [descriptor.digest] }
-            guard depth < Limits.maximumIndexDepth, blobs.contains(descriptor.digest) else { return [] }
+            guard depth < ImageStoreLimits.maximumIndexDepth, blobs.contains(descriptor.digest) else { return [] }
             return try manifests(in: descriptor.digest, blobs, depth: depth + 1)
         }
     }

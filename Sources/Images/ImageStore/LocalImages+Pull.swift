@@ -90,7 +90,7 @@ extension LocalImages {
     ) async throws -> ContentDigest {
         do {
             return try await registry.resolve(
-                reference, credentials, within: patience ?? .seconds(Limits.digestTimeoutSeconds))
+                reference, credentials, within: patience ?? .seconds(ImageStoreLimits.digestTimeoutSeconds))
         } catch {
             throw Self.failure("resolve", reference, error)
         }
@@ -133,7 +133,7 @@ extension LocalImages {
         await withTaskGroup(of: [ImagePlatform].self) { group in
             group.addTask { [registry] in (try? await registry.platforms(of: reference, credentials)) ?? [] }
             group.addTask {
-                try? await Task.sleep(for: .seconds(Limits.platformsTimeoutSeconds))
+                try? await Task.sleep(for: .seconds(ImageStoreLimits.platformsTimeoutSeconds))
                 return []
             }
             defer { group.cancelAll() }

@@ -32,7 +32,7 @@ extension LocalImages {
         let sources = index.repositories(at: reference.registry, besides: reference.repository)
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (position, descriptor) in wanted.enumerated() {
-                if position >= Limits.concurrentLayersPerPull { try await group.next() }
+                if position >= ImageStoreLimits.concurrentLayersPerPull { try await group.next() }
                 group.addTask {
                     let counter = TransferCounter()
                     let digest = descriptor.digest
@@ -50,7 +50,7 @@ extension LocalImages {
             }
             try await group.waitForAll()
         }
-        let bytes = try await blocking { try blobs.read(image.manifest.digest, limit: Limits.maximumManifestBytes) }
+        let bytes = try await blocking { try blobs.read(image.manifest.digest, limit: ImageStoreLimits.maximumManifestBytes) }
         let name = reference.tag ?? image.manifest.digest.description
         try await registry.putManifest(bytes, mediaType: image.manifest.mediaType, name: name, to: target)
         index.set(

@@ -90,7 +90,7 @@ extension LocalImages {
             let wanted = layers.map(\.blob.asOCILayer).filter { seen.insert($0.digest).inserted }
             try await withThrowingTaskGroup(of: Void.self) { [blobs, registry] group in
                 for (position, blob) in wanted.enumerated() {
-                    if position >= Limits.concurrentLayersPerPull { try await group.next() }
+                    if position >= ImageStoreLimits.concurrentLayersPerPull { try await group.next() }
                     group.addTask {
                         guard try await self.blocking({ blobs.contains(blob.digest) }) else { return }
                         _ = try await registry.upload(blob, path: blobs.path(blob.digest), to: target) { _ in }

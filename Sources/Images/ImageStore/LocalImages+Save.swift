@@ -19,7 +19,7 @@ public struct SavedImages: AsyncSequence, Sendable {
 
         mutating func next() throws -> ByteBuffer? {
             if let (file, left, padding) = open {
-                let bytes = try file.readChunk(Int(Swift.min(left, Int64(Limits.fileChunkBytes))), path: "a blob")
+                let bytes = try file.readChunk(Int(Swift.min(left, Int64(ImageStoreLimits.fileChunkBytes))), path: "a blob")
                 guard !bytes.isEmpty else { throw Primitives.Failure(.dataLoss, "a blob is shorter than it was") }
                 open = left > bytes.count ? (file, left - Int64(bytes.count), padding) : nil
                 return ByteBuffer(bytes: open == nil ? bytes + [UInt8](repeating: 0, count: padding) : bytes)
@@ -161,6 +161,6 @@ extension LocalImages {
     /// Uses fixed metadata, so that the same images give the same archive.
     private static func header(_ path: String, _ size: Int64) -> [UInt8] {
         TarFormat.header(
-            of: TarEntry(path: Array(path.utf8), kind: .file, mode: 0o644, size: size, modified: timespec()))
+            of: LayerEntry(path: Array(path.utf8), kind: .file, mode: 0o644, size: size, modified: timespec()))
     }
 }

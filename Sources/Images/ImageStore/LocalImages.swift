@@ -103,7 +103,7 @@ public actor LocalImages {
         folder: String, insecure: InsecureRegistries, proxies: ProxySettings = .none, retry: RetryPolicy,
         makesLayerImages: Bool = false
     ) async throws -> LocalImages {
-        let pool = NIOThreadPool(numberOfThreads: Limits.blockingThreads)
+        let pool = NIOThreadPool(numberOfThreads: ImageStoreLimits.blockingThreads)
         pool.start()
         do {
             let opened = try await pool.runIfActive { try prepare(folder, makesLayerImages: makesLayerImages) }
@@ -140,7 +140,7 @@ public actor LocalImages {
         let path = folder + "/" + indexName
         var index = ReferenceIndex()
         if Files.exists(path) {
-            let bytes = try OpenFile(path, O_RDONLY).readAll(limit: Limits.maximumIndexFileBytes, path: path)
+            let bytes = try OpenFile(path, O_RDONLY).readAll(limit: ImageStoreLimits.maximumIndexFileBytes, path: path)
             index = try ReferenceIndex(decoding: bytes, path: path)
         }
         let blobs = try BlobStore(folder: folder)
@@ -247,7 +247,7 @@ public actor LocalImages {
 
     func summary(of image: StoredImage) async throws -> ImageSummary {
         let bytes = try await blocking { [blobs] in
-            try blobs.read(image.config.digest, limit: Limits.maximumConfigBytes)
+            try blobs.read(image.config.digest, limit: ImageStoreLimits.maximumConfigBytes)
         }
         let config = try ImageConfig(decoding: bytes)
         let names = index.references(to: image.manifest.digest)

@@ -23,7 +23,7 @@ struct FolderAttributes: Hashable {
         // Skip attributes of the host and of overlayfs, which are not part of the layer.
         for name in try FolderAttributes.names(of: folder) where !text(name).hasPrefix("trusted.") {
             if text(name) == "security.selinux" { continue }
-            var value = [UInt8](repeating: 0, count: Limits.maximumXattrBytes)
+            var value = [UInt8](repeating: 0, count: ImageStoreLimits.maximumXattrBytes)
             let count = fgetxattr(folder.descriptor, name, &value, value.count)
             if count >= 0 { xattrs[name] = Array(value.prefix(count)) }
         }
@@ -123,7 +123,7 @@ struct LowerLayers {
                 continue
             }
             hops += 1
-            guard hops <= Limits.maximumPathLinkHops else {
+            guard hops <= ImageStoreLimits.maximumPathLinkHops else {
                 throw Failure(.invalidArgument, "\(TreeWriter.name(target)): too many symbolic links in the image")
             }
             if next.first == UInt8(ascii: "/") { place = [] }

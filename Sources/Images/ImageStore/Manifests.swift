@@ -124,9 +124,9 @@ struct ManifestList: Codable, Hashable, Sendable {
         for platform: ImagePlatform, depth: Int = 1,
         _ read: (ContentDescriptor) async throws -> (document: ManifestDocument, result: Result)
     ) async throws -> Result? {
-        guard depth <= Limits.maximumIndexDepth else {
+        guard depth <= ImageStoreLimits.maximumIndexDepth else {
             throw Failure(
-                .resourceExhausted, "its index has more than \(Limits.maximumIndexDepth) others in each other")
+                .resourceExhausted, "its index has more than \(ImageStoreLimits.maximumIndexDepth) others in each other")
         }
         for candidate in candidates(for: platform) {
             let (document, result) = try await read(candidate)
@@ -174,9 +174,9 @@ enum ManifestDocument: Hashable, Sendable {
             let declared = probe.mediaType ?? contentType.flatMap { MediaType.manifests.contains($0) ? $0 : nil }
             if probe.manifests != nil, probe.config == nil, declared.map(MediaType.isIndex) ?? true {
                 let list = try decoder.decode(ManifestList.self, from: data)
-                guard list.manifests.count <= Limits.maximumManifestsPerIndex else {
+                guard list.manifests.count <= ImageStoreLimits.maximumManifestsPerIndex else {
                     throw Failure(
-                        .resourceExhausted, "the index lists more than \(Limits.maximumManifestsPerIndex) manifests")
+                        .resourceExhausted, "the index lists more than \(ImageStoreLimits.maximumManifestsPerIndex) manifests")
                 }
                 return .list(list, mediaType: declared ?? MediaType.ociIndex)
             }
@@ -196,12 +196,12 @@ enum ManifestDocument: Hashable, Sendable {
     }
 
     private static func check(_ manifest: ImageManifest) throws(Failure) {
-        guard manifest.layers.count <= Limits.maximumLayersPerImage else {
+        guard manifest.layers.count <= ImageStoreLimits.maximumLayersPerImage else {
             throw Failure(
                 .resourceExhausted,
-                "the image has \(manifest.layers.count) layers, the limit is \(Limits.maximumLayersPerImage)")
+                "the image has \(manifest.layers.count) layers, the limit is \(ImageStoreLimits.maximumLayersPerImage)")
         }
-        guard (0...Int64(Limits.maximumConfigBytes)).contains(manifest.config.size) else {
+        guard (0...Int64(ImageStoreLimits.maximumConfigBytes)).contains(manifest.config.size) else {
             throw Failure(.resourceExhausted, "the image's configuration is said to have \(manifest.config.size) bytes")
         }
         for layer in manifest.layers {
@@ -209,7 +209,7 @@ enum ManifestDocument: Hashable, Sendable {
                 throw Failure(
                     .unimplemented, "a layer has the media type \(layer.mediaType): this is not a container image")
             }
-            guard (0...Limits.maximumBlobBytes).contains(layer.size) else {
+            guard (0...ImageStoreLimits.maximumBlobBytes).contains(layer.size) else {
                 throw Failure(.resourceExhausted, "layer \(layer.digest) is said to have \(layer.size) bytes")
             }
         }

@@ -145,7 +145,7 @@ struct ReferenceIndex: Hashable, Sendable {
         if let reference = try? ImageReference(parsing: text), let image = image(reference) { return image }
         if let id = ContentDigest(text) ?? ContentDigest(hex: text), let image = image(id: id) { return image }
         let prefix = text.hasPrefix("sha256:") ? String(text.dropFirst(7)) : text
-        if prefix.utf8.count >= Limits.minimumIDPrefixDigits {
+        if prefix.utf8.count >= ImageStoreLimits.minimumIDPrefixDigits {
             let found = sorted.filter { $0.config.digest.hex.hasPrefix(prefix) }
             if Set(found.map(\.config.digest)).count > 1 {
                 throw Failure(.invalidArgument, "image id \(text) is ambiguous: give more digits")

@@ -32,7 +32,7 @@ extension RegistryClient {
             request.location = try Self.location(started)
             request.headers = [("Content-Type", "application/octet-stream")]
             request.content = .file(FileChunks(path: path, pool: pool, onRead: onRead), size: descriptor.size)
-            request.timeout = .hours(Limits.uploadTimeoutHours)
+            request.timeout = .hours(ImageStoreLimits.uploadTimeoutHours)
             let sent = try await send(request, to: target, accepting: [202, 204])
             _ = await errorBody(sent)
             let location = try Self.location(sent)

@@ -9,20 +9,20 @@ import Synchronization
 
 /// The number of attempts and the backoff for registry requests.
 struct RetryPolicy: Sendable {
-    var attempts = Limits.registryAttempts
-    var firstDelay = Duration.milliseconds(Limits.firstRetryDelayMilliseconds)
+    var attempts = ImageStoreLimits.registryAttempts
+    var firstDelay = Duration.milliseconds(ImageStoreLimits.firstRetryDelayMilliseconds)
 
     /// Exponential backoff, with jitter so that the nodes of a cluster do not retry simultaneously.
     func delay(after attempt: Int) -> Duration {
         let factor = 1 << min(attempt, 20)
-        let delay = min(firstDelay * factor, .milliseconds(Limits.maximumRetryDelayMilliseconds))
+        let delay = min(firstDelay * factor, .milliseconds(ImageStoreLimits.maximumRetryDelayMilliseconds))
         return delay * Double.random(in: 0.75...1.25)
     }
 
     /// The backoff, but at least the delay that the registry asks for; nil if that is too long.
     func delay(after attempt: Int, asked: Duration?) -> Duration? {
         guard let asked else { return delay(after: attempt) }
-        return asked > Limits.maximumRetryAfter ? nil : max(asked, delay(after: attempt))
+        return asked > ImageStoreLimits.maximumRetryAfter ? nil : max(asked, delay(after: attempt))
     }
 }
 
@@ -43,7 +43,7 @@ struct RegistryRequest: Sendable {
     var actions = "pull"
     /// Another repository that the token must allow to pull from.
     var source: String?
-    var timeout = TimeAmount.seconds(Limits.responseHeadTimeoutSeconds)
+    var timeout = TimeAmount.seconds(ImageStoreLimits.responseHeadTimeoutSeconds)
 }
 
 /// The client side of the OCI distribution protocol, for all registries.
@@ -165,7 +165,7 @@ final class RegistryClient: Sendable {
     }
 
     func errorBody(_ response: HTTPClientResponse) async -> [UInt8] {
-        guard let buffer = try? await response.body.collect(upTo: Limits.maximumErrorBodyBytes) else { return [] }
+        guard let buffer = try? await response.body.collect(upTo: ImageStoreLimits.maximumErrorBodyBytes) else { return [] }
         return [UInt8](buffer.readableBytesView)
     }
 
@@ -205,7 +205,7 @@ final class RegistryClient: Sendable {
     private func answers(_ base: String) async throws -> Bool {
         let request = HTTPClientRequest(url: base + "/v2/")
         do {
-            let response = try await transport.execute(request, timeout: .seconds(Limits.responseHeadTimeoutSeconds))
+            let response = try await transport.execute(request, timeout: .seconds(ImageStoreLimits.responseHeadTimeoutSeconds))
             _ = await errorBody(response)
             return true
         } catch {
@@ -243,7 +243,7 @@ final class RegistryClient: Sendable {
             }
             let scope = scope ?? key.scope
             let (token, lifetime) = try await token(realm, service: service, scope: scope, key.target.credentials)
-            let seconds = max(0, lifetime - Limits.tokenRenewalMarginSeconds)
+            let seconds = max(0, lifetime - ImageStoreLimits.tokenRenewalMarginSeconds)
             let header = "Bearer " + token
             state.withLock { $0.authorizations[key] = (header, .now + .seconds(seconds)) }
             return header
@@ -265,7 +265,7 @@ final class RegistryClient: Sendable {
             }
         }
         let request = Self.tokenRequest(realm, service: service, scope: scope, credentials)
-        let response = try await transport.execute(request, timeout: .seconds(Limits.responseHeadTimeoutSeconds))
+        let response = try await transport.execute(request, timeout: .seconds(ImageStoreLimits.responseHeadTimeoutSeconds))
         let body = await errorBody(response)
         guard response.status.code == 200 else {
             var error = RegistryError(
@@ -278,7 +278,7 @@ final class RegistryClient: Sendable {
             throw RegistryError(
                 code: .unavailable, description: "its token server \(realm) sent no token", isTransient: false)
         }
-        return (token, answer?.expiresIn ?? Limits.defaultTokenLifetimeSeconds)
+        return (token, answer?.expiresIn ?? ImageStoreLimits.defaultTokenLifetimeSeconds)
     }
 
     /// Uses OAuth 2 for an identity token (distribution's "OAuth2 token authentication"), otherwise the older GET
@@ -325,7 +325,7 @@ struct FileChunks: AsyncSequence, Sendable {
             let current = file
             let (open, bytes) = try await chunks.pool.runIfActive {
                 let file = try current ?? OpenFile(path, 0)
-                return (file, try file.readChunk(Limits.fileChunkBytes, path: path))
+                return (file, try file.readChunk(ImageStoreLimits.fileChunkBytes, path: path))
             }
             file = open
             chunks.onRead(bytes.count)

@@ -87,7 +87,7 @@ extension RegistryError {
             guard let time = Timestamp(rfc3339: "\(parts[3])-\(number)-\(parts[1])T\(parts[4])Z") else { return }
             retryAfter = max(.zero, time - now)
         }
-        if let wait = retryAfter, wait > Limits.maximumRetryAfter {
+        if let wait = retryAfter, wait > ImageStoreLimits.maximumRetryAfter {
             advice = "it wants to be asked again in \(wait.inWords.lowercased())"
         }
     }
@@ -107,9 +107,9 @@ extension RegistryError {
             isTransient = false
             if error is NIOSSLError { advice = "a registry without a valid certificate must be listed as insecure" }
         case let error as HTTPClientError where error == .connectTimeout:
-            description = "no connection within \(Limits.connectTimeoutSeconds) s"
+            description = "no connection within \(ImageStoreLimits.connectTimeoutSeconds) s"
         case let error as HTTPClientError where error == .readTimeout || error == .deadlineExceeded:
-            description = "no answer within \(Limits.idleTimeoutSeconds) s"
+            description = "no answer within \(ImageStoreLimits.idleTimeoutSeconds) s"
         case let error as HTTPClientError where error == .remoteConnectionClosed:
             description = "the registry closed the connection"
         case let error as HTTPClientError:

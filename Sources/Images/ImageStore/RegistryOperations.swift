@@ -67,7 +67,7 @@ extension RegistryClient {
     private func platforms(of list: ManifestList, _ target: Target, depth: Int) async throws -> [ImagePlatform] {
         var found = list.manifests.compactMap(\.platform)
         for descriptor in list.manifests where descriptor.platform == nil && MediaType.isIndex(descriptor.mediaType) {
-            guard depth < Limits.maximumIndexDepth,
+            guard depth < ImageStoreLimits.maximumIndexDepth,
                 case .list(let inner, _) = try await manifest("\(descriptor.digest)", of: target).document
             else { continue }
             found += try await platforms(of: inner, target, depth: depth + 1)
@@ -89,9 +89,9 @@ extension RegistryClient {
             let response = try await send(request, to: target, accepting: [200])
             let buffer: ByteBuffer
             do {
-                buffer = try await response.body.collect(upTo: Limits.maximumConfigBytes)
+                buffer = try await response.body.collect(upTo: ImageStoreLimits.maximumConfigBytes)
             } catch is NIOTooManyBytesError {
-                throw Failure(.resourceExhausted, "the configuration has more than \(Limits.maximumConfigBytes) bytes")
+                throw Failure(.resourceExhausted, "the configuration has more than \(ImageStoreLimits.maximumConfigBytes) bytes")
             }
             let bytes = [UInt8](buffer.readableBytesView)
             guard ContentDigest(hashing: bytes) == descriptor.digest else {
@@ -109,7 +109,7 @@ extension RegistryClient {
         do {
             let request = HTTPClientRequest(url: url)
             let response = try await transport.execute(
-                request, timeout: .hours(Limits.uploadTimeoutHours))
+                request, timeout: .hours(ImageStoreLimits.uploadTimeoutHours))
             guard response.status.code == 200 else {
                 throw Failure(.notFound, "\(url): the answer was HTTP status \(response.status.code)")
             }
@@ -123,22 +123,22 @@ extension RegistryClient {
     func tags(of target: Target) async throws -> [String] {
         struct Answer: Decodable { var tags: [String]? }
         var tags: [String] = []
-        var next: String? = "/v2/\(target.repository)/tags/list?n=\(Limits.tagsPerAnswer)"
+        var next: String? = "/v2/\(target.repository)/tags/list?n=\(ImageStoreLimits.tagsPerAnswer)"
         while let location = next {
             let (names, rest) = try await retrying {
                 let response = try await send(
                     RegistryRequest(method: .GET, location: location), to: target, accepting: [200])
-                let body = try await response.body.collect(upTo: Limits.maximumTagListBytes)
+                let body = try await response.body.collect(upTo: ImageStoreLimits.maximumTagListBytes)
                 guard let answer = try? JSONDecoder().decode(Answer.self, from: Data(body.readableBytesView)) else {
                     throw Failure(.unavailable, "the registry's list of tags cannot be read")
                 }
                 return (answer.tags ?? [], Self.next(response.headers.first(name: "link"), of: target))
             }
             tags += names
-            guard tags.count <= Limits.maximumTagsPerRepository else {
+            guard tags.count <= ImageStoreLimits.maximumTagsPerRepository else {
                 throw Failure(
                     .resourceExhausted,
-                    "the repository has more than \(Limits.maximumTagsPerRepository) tags: name those that you want")
+                    "the repository has more than \(ImageStoreLimits.maximumTagsPerRepository) tags: name those that you want")
             }
             next = names.isEmpty ? nil : rest
         }
@@ -177,9 +177,9 @@ extension RegistryClient {
             let response = try await send(request, to: target, accepting: [200])
             let buffer: ByteBuffer
             do {
-                buffer = try await response.body.collect(upTo: Limits.maximumManifestBytes)
+                buffer = try await response.body.collect(upTo: ImageStoreLimits.maximumManifestBytes)
             } catch is NIOTooManyBytesError {
-                throw Failure(.resourceExhausted, "the manifest has more than \(Limits.maximumManifestBytes) bytes")
+                throw Failure(.resourceExhausted, "the manifest has more than \(ImageStoreLimits.maximumManifestBytes) bytes")
             }
             let bytes = [UInt8](buffer.readableBytesView)
             let digest = ContentDigest(hashing: bytes)
@@ -244,7 +244,7 @@ extension RegistryClient {
                 }
                 pending.append(buffer)
                 pendingBytes += buffer.readableBytes
-                if pendingBytes >= Limits.fileChunkBytes { try await flush() }
+                if pendingBytes >= ImageStoreLimits.fileChunkBytes { try await flush() }
             }
         } catch {
             // Keep the bytes received so far; the next attempt requests the rest.

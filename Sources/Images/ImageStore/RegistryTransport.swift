@@ -47,9 +47,9 @@ final class RegistryTransport: Sendable {
         tls.certificateVerification = isTrusting ? .none : .fullVerification
         var configuration = HTTPClient.Configuration(
             tlsConfiguration: tls,
-            redirectConfiguration: follows ? .follow(max: Limits.redirects, allowCycles: false) : .disallow,
+            redirectConfiguration: follows ? .follow(max: ImageStoreLimits.redirects, allowCycles: false) : .disallow,
             timeout: .init(
-                connect: .seconds(Limits.connectTimeoutSeconds), read: .seconds(Limits.idleTimeoutSeconds)))
+                connect: .seconds(ImageStoreLimits.connectTimeoutSeconds), read: .seconds(ImageStoreLimits.idleTimeoutSeconds)))
         configuration.proxy = proxy.map { proxy in
             .server(
                 host: proxy.host, port: proxy.port,
@@ -69,7 +69,7 @@ final class RegistryTransport: Sendable {
     func execute(_ message: HTTPClientRequest, timeout: TimeAmount) async throws -> HTTPClientResponse {
         var message = message
         message.headers.replaceOrAdd(name: "User-Agent", value: "swarm")
-        var rest = Limits.redirects
+        var rest = ImageStoreLimits.redirects
         while true {
             let (client, tls) = try await way(to: message.url)
             message.tlsConfiguration = tls
@@ -114,7 +114,7 @@ final class RegistryTransport: Sendable {
         }
         let isInsecure = addresses?.contains { insecure.contains(address: $0) } ?? false
         // Cache failed lookups too, because they may take seconds.
-        let until = ContinuousClock.Instant.now + .seconds(Limits.addressLifetimeSeconds)
+        let until = ContinuousClock.Instant.now + .seconds(ImageStoreLimits.addressLifetimeSeconds)
         insecureNames.withLock { $0[authority] = (isInsecure, until) }
         return isInsecure
     }
@@ -138,7 +138,7 @@ final class RegistryTransport: Sendable {
         if let known = certificates.withLock({ $0[authority] }), known.until > .now { return known.tls }
         let folder = certificateFolder
         let tls = try await pool.runIfActive { try RegistryCertificates.read(for: authority, in: folder) }
-        let until = ContinuousClock.Instant.now + .seconds(Limits.certificateLifetimeSeconds)
+        let until = ContinuousClock.Instant.now + .seconds(ImageStoreLimits.certificateLifetimeSeconds)
         certificates.withLock { $0[authority] = (tls, until) }
         return tls
     }

@@ -10,7 +10,7 @@ package enum TarFormat {
     package static let end = [UInt8](repeating: 0, count: 2 * blockBytes)
 
     /// The header blocks that precede an entry's content.
-    package static func header(of entry: TarEntry) -> [UInt8] {
+    package static func header(of entry: LayerEntry) -> [UInt8] {
         var header = Header()
         var records: [UInt8] = []
         var linkTarget: [UInt8] = []
@@ -52,7 +52,7 @@ package enum TarFormat {
     }
 
     /// Only files have content; a hard link's is its target's.
-    private static func size(of entry: TarEntry) -> Int64 {
+    private static func size(of entry: LayerEntry) -> Int64 {
         if case .file = entry.kind { entry.size } else { 0 }
     }
 
@@ -111,7 +111,7 @@ private struct Header {
         return fits
     }
 
-    mutating func setKind(_ kind: TarEntry.Kind) {
+    mutating func setKind(_ kind: LayerEntry.Kind) {
         switch kind {
         case .file, .unknown: setKind(UInt8(ascii: "0"))
         case .hardLink: setKind(UInt8(ascii: "1"))

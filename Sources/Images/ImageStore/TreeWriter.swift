@@ -17,7 +17,7 @@ struct TreeWriter {
     private let top: Place
     private var open: [(name: [UInt8], place: Place)] = []
     /// Directories that were created only as parents of other entries.
-    private(set) var implied = ImpliedFolders(bytesMax: Limits.maximumFolderTimesBytes)
+    private(set) var implied = ImpliedFolders(bytesMax: ImageStoreLimits.maximumFolderTimesBytes)
 
     var root: OpenFile { top.folder }
 
@@ -27,17 +27,17 @@ struct TreeWriter {
 
     /// Splits a path from an archive. Drops leading slashes and `.`, and rejects `..`.
     static func components(of path: [UInt8]) throws -> [[UInt8]] {
-        guard path.count <= Limits.maximumPathBytes else {
-            throw Failure(.invalidArgument, "a path in the archive is longer than \(Limits.maximumPathBytes) bytes")
+        guard path.count <= ImageStoreLimits.maximumPathBytes else {
+            throw Failure(.invalidArgument, "a path in the archive is longer than \(ImageStoreLimits.maximumPathBytes) bytes")
         }
         let parts = path.split(separator: UInt8(ascii: "/")).map(Array.init).filter { $0 != Array(".".utf8) }
         guard !parts.contains(Array("..".utf8)) else {
             throw Failure(
                 .invalidArgument, "\(name(path)): a path in the archive has a \"..\", which could leave its folder")
         }
-        guard parts.count <= Limits.maximumPathDepthComponents else {
+        guard parts.count <= ImageStoreLimits.maximumPathDepthComponents else {
             throw Failure(
-                .invalidArgument, "a path in the archive has over \(Limits.maximumPathDepthComponents) components")
+                .invalidArgument, "a path in the archive has over \(ImageStoreLimits.maximumPathDepthComponents) components")
         }
         return parts
     }
@@ -74,14 +74,14 @@ struct TreeWriter {
         let (parent, name, path) = (place.folder, nullTerminated(component), place.path + [component])
         // Through symlinks a path can reach a depth greater than its number of components, and removal must recurse
         // that deep.
-        guard path.count <= Limits.maximumPathDepthComponents else {
+        guard path.count <= ImageStoreLimits.maximumPathDepthComponents else {
             throw Failure(
                 .invalidArgument, "\(Self.name(component)): a folder with more than \(path.count - 1) above it")
         }
         if let folder = try Self.openFolder(in: parent, name) { return Place(path: path, folder: folder) }
         if let target = Self.linkTarget(parent, name) {
             hops += 1
-            guard hops <= Limits.maximumPathLinkHops else {
+            guard hops <= ImageStoreLimits.maximumPathLinkHops else {
                 throw Failure(.invalidArgument, "\(Self.name(path)): too many symbolic links on the way")
             }
             return try follow(target, from: place, creating: creating, &hops)
@@ -153,7 +153,7 @@ struct TreeWriter {
 
     /// The target of a symlink; nil for any other entry.
     static func linkTarget(_ parent: OpenFile, _ name: [CChar]) -> [UInt8]? {
-        var buffer = [CChar](repeating: 0, count: Limits.maximumPathBytes)
+        var buffer = [CChar](repeating: 0, count: ImageStoreLimits.maximumPathBytes)
         let count = readlinkat(parent.descriptor, name, &buffer, buffer.count)
         return count < 0 ? nil : buffer.prefix(count).map { UInt8(bitPattern: $0) }
     }

@@ -1,5 +1,5 @@
 /// The bounds of this module, with what happens at each.
-public enum Limits {
+public enum RaftLimits {
     /// A proposal whose data is larger is refused (`ProposalRefused.entryTooLarge`).
     public static let maximumEntryBytes = 2 << 20
     /// Maximum total size of the entries in one append; a larger entry is sent alone.

@@ -31,7 +31,7 @@ public struct LogEntry: Hashable, Sendable {
         self.data = data
     }
 
-    var cost: Int { data.count + Limits.entryOverheadBytes }
+    var cost: Int { data.count + RaftLimits.entryOverheadBytes }
 
     var membership: Membership? {
         if case .membership(let membership) = kind { membership } else { nil }

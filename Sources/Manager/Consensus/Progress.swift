@@ -92,7 +92,7 @@ struct Progress: Hashable {
 
     /// Handles a failed transfer: probes again from `match`, and backs off exponentially because snapshots are large.
     mutating func abandonSnapshot() {
-        snapshotBackoffTicks = Limits.snapshotBackoffTicks << min(failedSnapshots, Limits.snapshotBackoffDoublings)
+        snapshotBackoffTicks = RaftLimits.snapshotBackoffTicks << min(failedSnapshots, RaftLimits.snapshotBackoffDoublings)
         failedSnapshots += 1
         next = match + 1
         enter(.probe)
@@ -158,7 +158,7 @@ struct Inflights: Hashable {
 
     var count: Int { flights.count }
 
-    var isFull: Bool { flights.count >= Limits.maximumInflightAppends || bytes >= Limits.maximumInflightBytes }
+    var isFull: Bool { flights.count >= RaftLimits.maximumInflightAppends || bytes >= RaftLimits.maximumInflightBytes }
 
     /// Whether every append in flight ends above `match` and below `next`.
     func isWithin(match: LogIndex, next: LogIndex) -> Bool {

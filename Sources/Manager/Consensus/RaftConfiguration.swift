@@ -17,7 +17,7 @@ public struct RaftConfiguration: Hashable, Sendable {
     /// two intervals.
     public init(
         electionTicks: Int, heartbeatTicks: Int, usesLeases: Bool = false,
-        maximumAppendBytes: Int = Limits.maximumAppendBytes
+        maximumAppendBytes: Int = RaftLimits.maximumAppendBytes
     ) {
         self.usesLeases = usesLeases
         self.maximumAppendBytes = maximumAppendBytes

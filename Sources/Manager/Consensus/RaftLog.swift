@@ -215,7 +215,7 @@ extension RaftLog {
         guard handedOut == applied, durable >= compactedIndex else { return [] }
         let limit = min(index, committed, durable)
         guard limit > handedOut else { return [] }
-        let result = slice(from: handedOut + 1, through: limit, maximumBytes: Limits.maximumApplyBytes)
+        let result = slice(from: handedOut + 1, through: limit, maximumBytes: RaftLimits.maximumApplyBytes)
         handedOut = result.last?.index ?? handedOut
         return result
     }
@@ -246,7 +246,7 @@ extension RaftLog {
         assert(!isInspected || contradiction == nil, "the log contradicts itself: \(contradiction ?? "")")
     }
 
-    private var isInspected: Bool { lastIndex.isMultiple(of: LogIndex(entries.count / Limits.inspectedEntries + 1)) }
+    private var isInspected: Bool { lastIndex.isMultiple(of: LogIndex(entries.count / RaftLimits.inspectedEntries + 1)) }
 
     /// Describes an inconsistency in the log; nil if there is none.
     var contradiction: String? {

@@ -10,13 +10,13 @@ extension RaftNode {
     /// Appends a batch of proposals, as consecutive entries, all or none.
     public mutating func propose(_ batch: [[UInt8]]) throws(ProposalRefused) -> Proposed {
         try requireLeadership()
-        for data in batch where data.count > Limits.maximumEntryBytes {
-            throw .entryTooLarge(bytes: data.count, maximum: Limits.maximumEntryBytes)
+        for data in batch where data.count > RaftLimits.maximumEntryBytes {
+            throw .entryTooLarge(bytes: data.count, maximum: RaftLimits.maximumEntryBytes)
         }
         // A batch of any size is accepted if nothing is in flight, as in etcd.
         let inFlight = leadership?.uncommittedBytes ?? 0
-        let added = batch.reduce(0) { $0 + $1.count + Limits.entryOverheadBytes }
-        guard inFlight == 0 || inFlight + added <= Limits.maximumUncommittedBytes else { throw .overloaded }
+        let added = batch.reduce(0) { $0 + $1.count + RaftLimits.entryOverheadBytes }
+        guard inFlight == 0 || inFlight + added <= RaftLimits.maximumUncommittedBytes else { throw .overloaded }
         let first = log.lastIndex + 1
         for data in batch { appendToLog(.normal, data: data) }
         return Proposed(term: term, indices: first..<log.lastIndex + 1)
@@ -45,8 +45,8 @@ extension RaftNode {
         guard pending <= log.applied else { throw .membershipChangePending(index: pending) }
         guard hasCommittedInTerm else { throw .termNotCommitted }
         guard !membership.isJoint else { throw .membershipChangePending(index: log.applied) }
-        guard data.count <= Limits.maximumEntryBytes else {
-            throw .entryTooLarge(bytes: data.count, maximum: Limits.maximumEntryBytes)
+        guard data.count <= RaftLimits.maximumEntryBytes else {
+            throw .entryTooLarge(bytes: data.count, maximum: RaftLimits.maximumEntryBytes)
         }
         if changes.contains(where: { $0.id == id }) { throw .membership(.leaderItself) }
         switch membership.changed(by: changes) {
@@ -90,7 +90,7 @@ extension RaftNode {
     /// Asks for the index that a linearizable read needs; the answer is a `serveReads` directive with this context.
     public mutating func readIndex(context: UInt64) throws(ProposalRefused) {
         if let pending = leadership?.reads.count {
-            guard pending < Limits.maximumPendingReads else { throw .overloaded }
+            guard pending < RaftLimits.maximumPendingReads else { throw .overloaded }
             enqueueRead(ReadQueue.Request(from: id, context: context))
         } else if let leader {
             send(.readIndex(context: context), to: leader)
@@ -100,7 +100,7 @@ extension RaftNode {
     }
 
     mutating func enqueueRead(_ request: ReadQueue.Request) {
-        guard let pending = leadership?.reads.count, pending < Limits.maximumPendingReads else { return }
+        guard let pending = leadership?.reads.count, pending < RaftLimits.maximumPendingReads else { return }
         leadership?.reads.add(request)
     }
 

@@ -23,7 +23,7 @@ struct Lease {
 
     mutating func begin(round: UInt64, at clock: ClockReading) {
         rounds.append((round, clock))
-        if rounds.count > Limits.maximumLeaseRounds { rounds.removeFirst() }
+        if rounds.count > RaftLimits.maximumLeaseRounds { rounds.removeFirst() }
     }
 
     mutating func confirm(round confirmed: UInt64) {
@@ -45,7 +45,7 @@ struct Lease {
         #endif
         let boottime = now.boottime - start.boottime
         let apart = monotonic < boottime ? boottime - monotonic : monotonic - boottime
-        if monotonic < .zero || boottime < .zero || apart > Limits.maximumClockDifference {
+        if monotonic < .zero || boottime < .zero || apart > RaftLimits.maximumClockDifference {
             drop()
             return false
         }
@@ -72,7 +72,7 @@ extension RaftNode {
     /// The election timeout minus one tick, which may have almost elapsed when the heartbeat arrived, and minus a
     /// quarter for clock drift between members.
     private var leaseDuration: Duration {
-        Limits.tick * (configuration.electionTicks - 1) * 3 / 4
+        RaftLimits.tick * (configuration.electionTicks - 1) * 3 / 4
     }
 
     /// Like ``readIndex(context:)``, but a leader with a valid lease answers immediately, without a heartbeat round.

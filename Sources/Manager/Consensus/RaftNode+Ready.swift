@@ -132,7 +132,7 @@ extension RaftNode {
     /// the applied index; `sendSnapshot` asks for it from now on.
     ///
     /// Entries after a snapshot that is being sent are kept, or the receiver would need the next snapshot right away.
-    /// They are dropped if they exceed ``Limits/maximumHeldBytes``: a slow receiver must not fill memory and disk.
+    /// They are dropped if they exceed ``RaftLimits/maximumHeldBytes``: a slow receiver must not fill memory and disk.
     ///
     /// - Returns: the last dropped index; storage may compact through it.
     public mutating func compact(through index: LogIndex, snapshot: SnapshotMetadata) -> LogIndex {
@@ -143,7 +143,7 @@ extension RaftNode {
         var limit = min(index, snapshot.index)
         for peer in peers where leadership != nil && isRecentlyActive(peer.id) == true {
             if case .snapshot(let pending) = peer.state, pending < limit,
-                !log.exceeds(Limits.maximumHeldBytes, from: pending + 1, through: limit)
+                !log.exceeds(RaftLimits.maximumHeldBytes, from: pending + 1, through: limit)
             {
                 limit = pending
             }

@@ -5,12 +5,12 @@ import Sealing
 /// ``SegmentedLog/adoptSnapshot(index:term:)`` renames it into place.
 public struct AsideSnapshot<Files: LogFiles> {
     private var files: Files
-    private let header: SnapshotHeader
+    private let header: SnapshotFileHeader
     private let key: SecretBytes
     private let metadata: [UInt8]
 
     /// - Parameter files: a separate handle on the log's directory.
-    init(_ files: consuming Files, header: SnapshotHeader, key: SecretBytes, metadata: [UInt8]) {
+    init(_ files: consuming Files, header: SnapshotFileHeader, key: SecretBytes, metadata: [UInt8]) {
         self.files = files
         self.header = header
         self.key = key
@@ -18,7 +18,7 @@ public struct AsideSnapshot<Files: LogFiles> {
     }
 
     static func name(index: UInt64, term: UInt64) -> String {
-        SnapshotHeader.name(index: index, term: term) + ".aside.tmp"
+        SnapshotFileHeader.name(index: index, term: term) + ".aside.tmp"
     }
 
     /// Writes the pieces in order and returns once they are durable. Call only once: a second call would reuse nonces.

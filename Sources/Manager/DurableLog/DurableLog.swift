@@ -220,7 +220,7 @@ public struct SegmentedLog<Files: LogFiles> {
 
     /// Begins a snapshot that another thread may write.
     public mutating func asideSnapshot(index: UInt64, term: UInt64, metadata: [UInt8]) -> AsideSnapshot<Files> {
-        let header = SnapshotHeader(
+        let header = SnapshotFileHeader(
             index: index, term: term, salt: sealer.salt, number: sealer.nextSnapshotNumber(),
             metadataBytes: metadata.count, chunkBytes: sizes.snapshotChunkBytes, fingerprint: sealer.fingerprint)
         return AsideSnapshot(files.another(), header: header, key: header.key(of: sealer.key), metadata: metadata)
@@ -228,7 +228,7 @@ public struct SegmentedLog<Files: LogFiles> {
 
     /// Durably renames an ``AsideSnapshot`` into place, then removes the previous snapshot.
     public mutating func adoptSnapshot(index: UInt64, term: UInt64) throws(Failure) {
-        let name = SnapshotHeader.name(index: index, term: term)
+        let name = SnapshotFileHeader.name(index: index, term: term)
         try files.rename(AsideSnapshot<Files>.name(index: index, term: term), to: name)
         try files.syncFolder()
         if let old = snapshotName, old != name { try files.remove(old) }

@@ -3,7 +3,7 @@ import Sealing
 
 /// The unencrypted header of a snapshot file. The file's key is derived from the whole header, so any change to it
 /// makes the file unreadable.
-struct SnapshotHeader: Hashable {
+struct SnapshotFileHeader: Hashable {
     private static let magic: [UInt8] = Array("SWRMSNP\n".utf8)
     static let bytes = 10 + 8 + 8 + 16 + 8 + 4 + 4 + LogLimits.fingerprintBytes + 4
 
@@ -21,8 +21,8 @@ struct SnapshotHeader: Hashable {
     var fingerprint: [UInt8]
 
     var encoded: [UInt8] {
-        var writer = ByteWriter(reserving: SnapshotHeader.bytes)
-        writer.write(bytes: SnapshotHeader.magic)
+        var writer = ByteWriter(reserving: SnapshotFileHeader.bytes)
+        writer.write(bytes: SnapshotFileHeader.magic)
         writer.write(LogLimits.formatVersion)
         writer.write(index)
         writer.write(term)
@@ -50,10 +50,10 @@ struct SnapshotHeader: Hashable {
 
     /// - Throws: ``Failure`` naming the file, if it is corrupt, of another version or sealed with another key.
     init(_ bytes: [UInt8], fingerprint: [UInt8], path: String) throws(Failure) {
-        if bytes.count >= 10, bytes.starts(with: SnapshotHeader.magic) {
+        if bytes.count >= 10, bytes.starts(with: SnapshotFileHeader.magic) {
             try requireVersion(UInt16(bytes[8]) << 8 | UInt16(bytes[9]), path: path)
         }
-        guard bytes.count == SnapshotHeader.bytes, bytes.starts(with: SnapshotHeader.magic), hasOwnChecksum(bytes)
+        guard bytes.count == SnapshotFileHeader.bytes, bytes.starts(with: SnapshotFileHeader.magic), hasOwnChecksum(bytes)
         else {
             throw damage(path, 0)
         }

@@ -22,17 +22,17 @@ public struct SnapshotReader<Files: LogFiles> {
         self.files = files
         self.name = name
         let path = self.files.path(of: name)
-        let header = try SnapshotHeader(
-            self.files.read(name, at: 0, count: SnapshotHeader.bytes), fingerprint: fingerprint, path: path)
-        guard SnapshotHeader.name(index: header.index, term: header.term) == name else { throw damage(path, 0) }
+        let header = try SnapshotFileHeader(
+            self.files.read(name, at: 0, count: SnapshotFileHeader.bytes), fingerprint: fingerprint, path: path)
+        guard SnapshotFileHeader.name(index: header.index, term: header.term) == name else { throw damage(path, 0) }
         index = header.index
         term = header.term
         chunkBytes = header.chunkBytes
         stream = SnapshotStream(key: header.key(of: key))
         let sealed = try self.files.read(
-            name, at: SnapshotHeader.bytes, count: header.metadataBytes + SnapshotStream.overhead)
-        metadata = try opened(stream.open(sealed, isLast: false), path, SnapshotHeader.bytes)
-        offset = SnapshotHeader.bytes + sealed.count
+            name, at: SnapshotFileHeader.bytes, count: header.metadataBytes + SnapshotStream.overhead)
+        metadata = try opened(stream.open(sealed, isLast: false), path, SnapshotFileHeader.bytes)
+        offset = SnapshotFileHeader.bytes + sealed.count
     }
 
     /// The next chunk; nil after the last. A chunk may be used immediately, but truncation is detected only at the end.

@@ -4,7 +4,7 @@ import LinuxSystem
 import Primitives
 
 /// A host port, bound to one address or to all.
-struct HostPort: Hashable, Sendable {
+struct BoundPort: Hashable, Sendable {
     var `protocol`: PortProtocol
     var number: UInt16
     var binding = HostBinding.everywhere
@@ -15,26 +15,26 @@ struct HostPort: Hashable, Sendable {
 
     /// The part of the binding that the host's IPv4 rules can redirect, or nil if there is none. IPv6 traffic goes
     /// through a relay instead.
-    var led: HostPort? {
+    var led: BoundPort? {
         switch binding {
-        case .everywhere: HostPort(protocol: `protocol`, number: number, binding: .allIPv4)
+        case .everywhere: BoundPort(protocol: `protocol`, number: number, binding: .allIPv4)
         case .ipv4: self
         case .ipv6: nil
         }
     }
 
     /// Whether this binding includes all of `other`.
-    func covers(_ other: HostPort) -> Bool {
+    func covers(_ other: BoundPort) -> Bool {
         number == other.number && `protocol` == other.protocol && binding.covers(other.binding)
     }
 
     /// Whether bind(2) would reject two sockets with these bindings.
-    func overlaps(_ other: HostPort) -> Bool { covers(other) || other.covers(self) }
+    func overlaps(_ other: BoundPort) -> Bool { covers(other) || other.covers(self) }
 }
 
 /// A server socket of the host: a listening TCP socket, or an unconnected UDP socket.
 struct BoundSocket: Hashable, Sendable {
-    var port: HostPort
+    var port: BoundPort
     var inode: UInt64
 
     /// The server sockets of the calling thread's network namespace.
@@ -86,7 +86,7 @@ struct BoundSocket: Hashable, Sendable {
             guard local.count == 2, let number = UInt16(local[1], radix: 16), let binding = binding(local[0]) else {
                 return nil
             }
-            return BoundSocket(port: HostPort(protocol: kind, number: number, binding: binding), inode: inode)
+            return BoundSocket(port: BoundPort(protocol: kind, number: number, binding: binding), inode: inode)
         }
     }
 

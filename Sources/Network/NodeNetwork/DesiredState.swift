@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 
 /// The layer 2 segment that a container interface is attached to. It determines the link names.
-enum Segment: Hashable, Sendable {
+enum LinkSegment: Hashable, Sendable {
     /// A cluster network, by its VNI.
     case overlay(UInt32)
     /// The node-local bridge for tasks that are in no network, or in Docker's `bridge`.
@@ -44,7 +44,7 @@ struct DesiredNetwork: Hashable, Sendable {
         var prefixLength: UInt8
     }
 
-    var segment: Segment
+    var segment: LinkSegment
     var mac: MACAddress
     var mtu: UInt32
     var addresses: [Address]
@@ -65,7 +65,7 @@ struct DesiredNetwork: Hashable, Sendable {
 /// A container's interface.
 struct DesiredEndpoint: Hashable, Sendable {
     var task: TaskID
-    var segment: Segment
+    var segment: LinkSegment
     /// Its name inside the container.
     var name: String
     var address: IPv4Address
@@ -155,7 +155,7 @@ extension DesiredState {
     ) {
         isComplete = view != nil || node == nil
         var byID: [NetworkID: Network] = [:]
-        var segments: [NetworkID: Segment] = [:]
+        var segments: [NetworkID: LinkSegment] = [:]
         if let node {
             for network in (view?.networks ?? []).sorted(by: { $0.id < $1.id }) {
                 guard let allocation = network.allocation else { continue }
@@ -210,7 +210,7 @@ extension DesiredState {
     }
 
     private static func endpoints(
-        of task: ClusterTask, networks: [NetworkID: Network], _ segments: [NetworkID: Segment],
+        of task: ClusterTask, networks: [NetworkID: Network], _ segments: [NetworkID: LinkSegment],
         hasOtherExit: Bool = false
     ) -> [DesiredEndpoint] {
         let exit = hasOtherExit ? nil : defaultNetwork(of: task, networks: networks)
@@ -247,7 +247,7 @@ extension DesiredEndpoint {
     }
 
     /// The endpoint of a plain container in a cluster network. Nil if the network has no subnet yet.
-    init?(_ task: TaskID, _ endpoint: LocalEndpoint, in network: Network, _ segment: Segment?) {
+    init?(_ task: TaskID, _ endpoint: LocalEndpoint, in network: Network, _ segment: LinkSegment?) {
         guard let allocation = network.allocation, let segment else { return nil }
         self.init(
             task: task, segment: segment, name: endpoint.interface, address: endpoint.address,

@@ -104,7 +104,7 @@ extension KernelNetwork {
             if let everywhere = NetworkLimits.everywhere {
                 try netlink.perform(
                     .setRoute(
-                        NetworkRoute(destination: everywhere, gateway: NetworkLimits.hostAddress, link: index)))
+                        IPv4Route(destination: everywhere, gateway: NetworkLimits.hostAddress, link: index)))
             }
         }
     }
@@ -124,13 +124,13 @@ extension KernelNetwork {
     /// The gateway addresses and container routes that the host needs as the gateway of local networks.
     private struct HostReach {
         var addresses: Set<LinkAddress>
-        var routes: Set<NetworkRoute>
+        var routes: Set<IPv4Route>
 
         init(_ locals: [LocalNetwork], link: Int32) {
             addresses = Set(locals.map { LinkAddress(link: link, address: $0.gateway, prefixLength: 32) })
             routes = Set(
                 locals.map {
-                    NetworkRoute(
+                    IPv4Route(
                         destination: $0.subnet, gateway: NetworkLimits.nodeAddress, link: link, source: $0.gateway)
                 })
         }

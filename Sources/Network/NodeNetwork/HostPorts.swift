@@ -31,7 +31,7 @@ extension NodeNetwork {
         // The service's clients would reach the container on this node, and vice versa. Only a binding to a single IPv4
         // address can coexist.
         if local.isPlain, binding.ipv4Address == nil, let service = service(with: port) { return "service \(service)" }
-        let wanted = HostPort(protocol: port.protocol, number: port.publishedPort, binding: binding)
+        let wanted = BoundPort(protocol: port.protocol, number: port.publishedPort, binding: binding)
         let threads = try started()
         return try await threads.thread.run {
             do throws(Errno) {
@@ -98,7 +98,7 @@ struct HostPortState {
     var claims: PortClaims
     var numbers: InnerPorts
     /// Service ports whose conflict with another user of the port has been reported.
-    var reported: Set<HostPort> = []
+    var reported: Set<BoundPort> = []
 }
 
 extension KernelNetwork {
@@ -156,7 +156,7 @@ extension KernelNetwork {
 }
 
 extension PortTable {
-    fileprivate func only(_ some: Set<HostPort>) -> PortTable {
+    fileprivate func only(_ some: Set<BoundPort>) -> PortTable {
         var table = self
         table.ports.removeAll { port in !some.contains { port.hostPort.covers($0) } }
         table.containerPorts = containerPorts.filter { some.contains($0.key) }

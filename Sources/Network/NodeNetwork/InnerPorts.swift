@@ -13,9 +13,9 @@ struct InnerPorts: Sendable {
     }
 
     /// The numbers of the ports in the last table.
-    private(set) var numbers: [HostPort: UInt16] = [:]
+    private(set) var numbers: [BoundPort: UInt16] = [:]
     /// The numbers of ports that are no longer published.
-    private(set) var former: [HostPort: UInt16] = [:]
+    private(set) var former: [BoundPort: UInt16] = [:]
     /// The range for ports that cannot use their published number.
     private let range: ClosedRange<UInt16>
     private var next: UInt16
@@ -77,12 +77,12 @@ struct InnerPorts: Sendable {
         return table
     }
 
-    private static func set(_ numbers: [HostPort: UInt16]) -> Set<Number> {
+    private static func set(_ numbers: [BoundPort: UInt16]) -> Set<Number> {
         Set(numbers.map { Number(protocol: $0.key.protocol, value: $0.value) })
     }
 
     /// Reuses a port's former number, so that anything still forwarding to it reaches the right target.
-    private mutating func takeBack(_ port: HostPort, besides given: Set<Number>) -> UInt16? {
+    private mutating func takeBack(_ port: BoundPort, besides given: Set<Number>) -> UInt16? {
         // On a host without IPv6, the recovered rules show only the IPv4 binding.
         let bindings: [HostBinding] = port.binding == .everywhere ? [.everywhere, .allIPv4] : [port.binding]
         for key in bindings.map(port.at) {
@@ -95,7 +95,7 @@ struct InnerPorts: Sendable {
         return nil
     }
 
-    private mutating func free(_ port: PublishedPort, _ taken: Set<Number>, _ own: Set<Number>) -> UInt16? {
+    private mutating func free(_ port: PortTranslation, _ taken: Set<Number>, _ own: Set<Number>) -> UInt16? {
         if port.binding.covers(.allIPv4), !taken.contains(Number(protocol: port.protocol, value: port.port)) {
             return port.port
         }
@@ -126,7 +126,7 @@ struct InnerPorts: Sendable {
 }
 
 extension PortRelay {
-    fileprivate var hostPort: HostPort {
-        HostPort(protocol: transport == .tcp ? .tcp : .udp, number: port, binding: .ipv6(address))
+    fileprivate var hostPort: BoundPort {
+        BoundPort(protocol: transport == .tcp ? .tcp : .udp, number: port, binding: .ipv6(address))
     }
 }

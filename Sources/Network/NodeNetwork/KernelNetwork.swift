@@ -244,7 +244,7 @@ final class KernelNetwork: Sendable {
         out endpoint: DesiredEndpoint, link: Int32, _ netlink: inout NetlinkSocket
     ) throws(Errno) {
         if let gateway = endpoint.gateway, let everywhere = NetworkLimits.everywhere {
-            try netlink.perform(.setRoute(NetworkRoute(destination: everywhere, gateway: gateway, link: link)))
+            try netlink.perform(.setRoute(IPv4Route(destination: everywhere, gateway: gateway, link: link)))
         }
         try setIPv6DefaultRoute(out: endpoint, link: link, &netlink)
     }

@@ -9,7 +9,7 @@ extension OverlayTables {
         var vnis: [NetworkID: UInt32] = [:]
         var networks: [OverlayNetwork] = []
         var endpoints: [OverlayEndpoint] = []
-        var nodeAddresses: NodeAddresses?
+        var nodeAddresses: IngressAddresses?
         for network in view.networks {
             guard let allocation = network.allocation, network.spec.isOverlay else { continue }
             vnis[network.id] = allocation.vni
@@ -22,7 +22,7 @@ extension OverlayTables {
                     gatewayMAC: isIngress
                         ? MACAddress(value: 0) : DesiredNetwork.gatewayMAC(node: node, vni: allocation.vni),
                     dualSubnet: network.dualSubnet))
-            if isIngress { nodeAddresses = NodeAddresses(vni: allocation.vni, allocation.nodeAddresses) }
+            if isIngress { nodeAddresses = IngressAddresses(vni: allocation.vni, allocation.nodeAddresses) }
             for (owner, address) in allocation.nodeAddresses.sorted(by: { $0.key < $1.key }) where isIngress {
                 endpoints.append(
                     OverlayEndpoint(
@@ -36,11 +36,11 @@ extension OverlayTables {
                     vni: vni, mac: MACAddress(container: endpoint.address), address: endpoint.address,
                     node: endpoint.node))
         }
-        let peers = view.peers.compactMap { peer -> OverlayProtocol.OverlayPeer? in
+        let peers = view.peers.compactMap { peer -> PeerEntry? in
             guard let key = PublicKey(bytes: peer.key), let endpoint = UnderlayEndpoint(text: peer.endpoint) else {
                 return nil
             }
-            return OverlayProtocol.OverlayPeer(node: peer.node, publicKey: key, endpoint: endpoint)
+            return PeerEntry(node: peer.node, publicKey: key, endpoint: endpoint)
         }
         self.init(peers: peers, networks: networks, endpoints: endpoints, nodeAddresses: nodeAddresses)
     }

@@ -22,9 +22,9 @@ struct PortClaims: Sendable {
     }
 
     /// The holder of each ingress port. A port without an entry is unassigned, because its listeners are not known.
-    private(set) var holders: [HostPort: Holder] = [:]
+    private(set) var holders: [BoundPort: Holder] = [:]
     /// For ports in `holders` that no service publishes: since when.
-    private var released: [HostPort: Instant] = [:]
+    private var released: [BoundPort: Instant] = [:]
     private var nextLook = Instant(nanoseconds: 0)
 
     init() {}
@@ -47,7 +47,7 @@ struct PortClaims: Sendable {
     /// - Parameter listeners: returns the host's listeners, and is called only if needed. If it returns nil, nothing
     ///   changes.
     mutating func claim(
-        _ table: PortTable, now: Instant, _ listeners: (PortProtocol) -> Set<HostPort>?
+        _ table: PortTable, now: Instant, _ listeners: (PortProtocol) -> Set<BoundPort>?
     ) -> PortTable {
         let wanted = Set(table.ports.filter(\.isShared).compactMap(\.hostPort.led))
         forget(besides: table.servicePorts, now: now)
@@ -63,7 +63,7 @@ struct PortClaims: Sendable {
 
     /// Forgets unpublished ports after a delay, because a crashed task's port is unpublished until the managers have
     /// replaced the task.
-    private mutating func forget(besides published: Set<HostPort>, now: Instant) {
+    private mutating func forget(besides published: Set<BoundPort>, now: Instant) {
         let unpublished = holders.keys.filter { !published.contains($0) }
         released = Dictionary(uniqueKeysWithValues: unpublished.map { ($0, released[$0] ?? now) })
         for (port, since) in released where now >= since + .seconds(NetworkLimits.releasedPortSeconds) {
@@ -71,11 +71,11 @@ struct PortClaims: Sendable {
         }
     }
 
-    private static func holder(of port: HostPort, after former: Holder?, _ found: Set<HostPort>) -> Holder {
+    private static func holder(of port: BoundPort, after former: Holder?, _ found: Set<BoundPort>) -> Holder {
         if case .services(let besides) = former {
             return .services(
                 besides: besides.reduce(into: [:]) { kept, entry in
-                    let own = HostPort(protocol: port.protocol, number: port.number, binding: .ipv4(entry.key))
+                    let own = BoundPort(protocol: port.protocol, number: port.number, binding: .ipv4(entry.key))
                     if found.contains(where: { $0.covers(own) }) {
                         kept[entry.key] = .there
                     } else if entry.value == .there {
@@ -90,24 +90,24 @@ struct PortClaims: Sendable {
     }
 }
 
-extension PublishedPort {
-    var hostPort: HostPort { HostPort(protocol: `protocol`, number: port, binding: binding) }
+extension PortTranslation {
+    var hostPort: BoundPort { BoundPort(protocol: `protocol`, number: port, binding: binding) }
 
     /// The bindings that the host's rules leave to programs: the whole port, or single addresses.
-    var portsOfPrograms: [HostPort] {
+    var portsOfPrograms: [BoundPort] {
         guard let led = hostPort.led else { return [] }
         return isForeign ? [led] : foreignAddresses.map { led.at(.ipv4($0)) }
     }
 
     /// Whether the rules take all traffic away from a program that listens at `listener`.
-    func hides(_ listener: HostPort) -> Bool {
+    func hides(_ listener: BoundPort) -> Bool {
         guard !isForeign, let led = hostPort.led, led.overlaps(listener) else { return false }
         return !foreignAddresses.contains { .ipv4($0) == listener.binding }
     }
 }
 
 extension PortTable {
-    fileprivate func settled(_ holders: [HostPort: PortClaims.Holder]) -> PortTable {
+    fileprivate func settled(_ holders: [BoundPort: PortClaims.Holder]) -> PortTable {
         var table = self
         table.ports = ports.compactMap { port in
             guard port.isShared, let led = port.hostPort.led else { return port }
@@ -124,10 +124,10 @@ extension PortTable {
 }
 
 extension PortClaims {
-    private static func title(_ port: HostPort) -> String { "port \(port.title) of this node" }
+    private static func title(_ port: BoundPort) -> String { "port \(port.title) of this node" }
 
     /// The message for a port that a service does not get on this node.
-    static func text(_ port: HostPort, isOf owner: String) -> String {
+    static func text(_ port: BoundPort, isOf owner: String) -> String {
         "\(title(port)) is \(owner)'s: the service that publishes it is not reached by it here"
     }
 
@@ -157,12 +157,12 @@ extension PortClaims {
     }
 
     /// - Parameter program: nil if the program has exited.
-    private static func text(_ port: HostPort, isLeftTo program: String?) -> String {
+    private static func text(_ port: BoundPort, isLeftTo program: String?) -> String {
         if let program { return text(port, isOf: program) }
         return "\(title(port)) was a program's until now: the service that publishes it has it in some seconds"
     }
 
-    private static func text(_ port: HostPort, isHiddenFrom program: String) -> String {
+    private static func text(_ port: BoundPort, isHiddenFrom program: String) -> String {
         "\(title(port)) leads to the containers that publish it, and \(program) listens there, too: "
             + "its clients do not reach it"
     }

@@ -12,7 +12,7 @@ public enum PortOwner {
     public static func of(
         _ port: UInt16, protocol: PortProtocol = .tcp, at binding: HostBinding = .everywhere
     ) -> String? {
-        let wanted = HostPort(protocol: `protocol`, number: port, binding: binding)
+        let wanted = BoundPort(protocol: `protocol`, number: port, binding: binding)
         return name(((try? BoundSocket.all(`protocol`)) ?? []).filter { $0.port.overlaps(wanted) })
     }
 

@@ -5,9 +5,9 @@ import Primitives
 /// of the host passes them, even an outbound one.
 struct PortRules: Hashable, Sendable {
     /// The forwarded ports, with their inner ports in the node's namespace.
-    private(set) var led: [HostPort: UInt16] = [:]
+    private(set) var led: [BoundPort: UInt16] = [:]
     /// The ports left to host programs.
-    private(set) var left: Set<HostPort> = []
+    private(set) var left: Set<BoundPort> = []
 
     init(_ table: PortTable) {
         let ports = table.ports.filter(\.isLed)
@@ -36,7 +36,7 @@ struct PortRules: Hashable, Sendable {
                 let sides = element.split(separator: ":").map { $0.split(separator: " ").filter { $0 != "." } }
                 guard let key = sides.first, let number = key.last.flatMap({ UInt16($0) }) else { continue }
                 let place = key.count > 1 ? key.first.flatMap { IPv4Address(String($0)) } : address
-                let port = HostPort(protocol: kind, number: number, binding: place.map(HostBinding.ipv4) ?? .allIPv4)
+                let port = BoundPort(protocol: kind, number: number, binding: place.map(HostBinding.ipv4) ?? .allIPv4)
                 if !isLed {
                     add(port, nil)
                 } else if let inner = sides.last?.last.flatMap({ UInt16($0) }) {
@@ -47,7 +47,7 @@ struct PortRules: Hashable, Sendable {
     }
 
     /// The first rule for a port wins.
-    private mutating func add(_ port: HostPort, _ inner: UInt16?) {
+    private mutating func add(_ port: BoundPort, _ inner: UInt16?) {
         if led[port] != nil || left.contains(port) { return }
         if let inner { led[port] = inner } else { left.insert(port) }
     }
@@ -59,7 +59,7 @@ struct PortRules: Hashable, Sendable {
                 (port, "\(port.key) : \(NetworkLimits.nodeAddress) . \(inner)")
             }
             let left = left.filter { $0.protocol == kind }.map { ($0, $0.key) }
-            func rule(_ ports: [(HostPort, String)], isWide: Bool, _ text: (String) -> String) -> String? {
+            func rule(_ ports: [(BoundPort, String)], isWide: Bool, _ text: (String) -> String) -> String? {
                 let chosen = ports.filter { $0.0.binding.isWide == isWide }.sorted { $0.0.order < $1.0.order }
                 return chosen.isEmpty ? nil : text("{ \(chosen.map { $0.1 }.joined(separator: ", ")) }")
             }
@@ -75,8 +75,8 @@ struct PortRules: Hashable, Sendable {
     }
 }
 
-extension HostPort {
-    func at(_ binding: HostBinding) -> HostPort { HostPort(protocol: `protocol`, number: number, binding: binding) }
+extension BoundPort {
+    func at(_ binding: HostBinding) -> BoundPort { BoundPort(protocol: `protocol`, number: number, binding: binding) }
 
     /// The port as a key of an nft(8) map.
     fileprivate var key: String { binding.ipv4Address.map { "\($0) . \(number)" } ?? "\(number)" }

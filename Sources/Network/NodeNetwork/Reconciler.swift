@@ -7,7 +7,7 @@ struct ObservedState: Hashable, Sendable {
     var links: [NetworkLink] = []
     var addresses: [LinkAddress] = []
     /// Routes of the main table.
-    var routes: [NetworkRoute] = []
+    var routes: [IPv4Route] = []
     /// TAPs whose descriptor this process holds.
     var openTAPs: Set<UInt32> = []
 }
@@ -20,8 +20,8 @@ enum ReconcileStep: Hashable, Sendable, CustomStringConvertible {
     case changeLink(String, mac: MACAddress?, mtu: UInt32?, master: Int32?, up: Bool)
     case addAddress(LinkAddress, on: String)
     case removeAddress(LinkAddress, on: String)
-    case setRoute(NetworkRoute)
-    case removeRoute(NetworkRoute)
+    case setRoute(IPv4Route)
+    case removeRoute(IPv4Route)
     case openTAP(vni: UInt32, name: String, mtu: UInt32)
     case attach(DesiredEndpoint, bridge: Int32)
 
@@ -96,7 +96,7 @@ enum Reconciler {
         let unwanted = observed.links.filter {
             !wanted.contains($0.name) && !desired.departing.contains($0.name)
                 && ["bridge", "veth", "tun"].contains($0.kind)
-                && (desired.isComplete || Segment.isLocal($0.name))
+                && (desired.isComplete || LinkSegment.isLocal($0.name))
         }
         return served.map { .closeTAP(vni: $0) } + unwanted.map { .deleteLink($0.name) }
     }
@@ -121,8 +121,8 @@ enum Reconciler {
             let host = IPv4Network(address: local.gateway, prefixLength: 32)
         else { return [] }
         return [
-            NetworkRoute(destination: local.subnet, gateway: nil, link: bridge.index),
-            NetworkRoute(destination: host, gateway: NetworkLimits.hostAddress, link: uplink.index),
+            IPv4Route(destination: local.subnet, gateway: nil, link: bridge.index),
+            IPv4Route(destination: host, gateway: NetworkLimits.hostAddress, link: uplink.index),
         ].filter { !observed.routes.contains($0) }.map { .setRoute($0) }
     }
 

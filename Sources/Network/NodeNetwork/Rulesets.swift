@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 
 /// A published port of the node and its targets.
-struct PublishedPort: Hashable, Sendable {
+struct PortTranslation: Hashable, Sendable {
     struct Target: Hashable, Comparable, Sendable {
         var address: IPv4Address
         var port: UInt16
@@ -47,11 +47,11 @@ struct PortTable: Hashable, Sendable {
         }
     }
 
-    var ports: [PublishedPort] = []
+    var ports: [PortTranslation] = []
     /// The ingress ports of services, even those without a serving task, so that the port stays free for the next task.
-    private(set) var servicePorts: Set<HostPort> = []
+    private(set) var servicePorts: Set<BoundPort> = []
     /// Ingress ports that a local plain container holds, with that container's name.
-    var containerPorts: [HostPort: String] = [:]
+    var containerPorts: [BoundPort: String] = [:]
     /// Addresses of tasks on this node. Connections to them keep the client's address.
     private(set) var localAddresses: [IPv4Address] = []
     /// Addresses of local containers whose replies to clients would bypass this node.
@@ -74,7 +74,7 @@ struct PortTable: Hashable, Sendable {
         locals: [NetworkID: LocalNetwork] = [:], silent: Set<NodeID> = [], abandoned: Set<IPv4Address> = []
     ) {
         lostAddresses = abandoned
-        var collected: [Key: (protocol: PortProtocol, targets: Set<PublishedPort.Target>)] = [:]
+        var collected: [Key: (protocol: PortProtocol, targets: Set<PortTranslation.Target>)] = [:]
         var shared: Set<Key> = []
         func add(_ port: PortConfig, at address: IPv4Address) {
             // An invalid host address must not fall back to all addresses, so skip the port.
@@ -82,7 +82,7 @@ struct PortTable: Hashable, Sendable {
             let key = Key(protocol: port.protocol.word, port: port.publishedPort, binding: binding)
             if port.mode == .ingress { shared.insert(key) }
             collected[key, default: (port.protocol, [])].targets
-                .insert(PublishedPort.Target(address: address, port: port.targetPort))
+                .insert(PortTranslation.Target(address: address, port: port.targetPort))
         }
         let ways = PublishedAddressChooser(view: view, locals: locals)
         var (local, hidden): (Set<IPv4Address>, Set<IPv4Address>) = ([], [])
@@ -93,9 +93,9 @@ struct PortTable: Hashable, Sendable {
             return address
         }
         // Ports published by a local plain container. A service that comes later does not take them over.
-        let held = tasks.values.filter(\.isPlain).reduce(into: [HostPort: String]()) { held, local in
+        let held = tasks.values.filter(\.isPlain).reduce(into: [BoundPort: String]()) { held, local in
             for port in local.task.ports where port.mode == .host && port.binding?.covers(.allIPv4) == true {
-                held[HostPort(protocol: port.protocol, number: port.publishedPort)] = local.title
+                held[BoundPort(protocol: port.protocol, number: port.publishedPort)] = local.title
             }
         }
         if let node, let ingress = view?.networks.first(where: { $0.spec.isIngress }),
@@ -108,13 +108,13 @@ struct PortTable: Hashable, Sendable {
                 let isLocal = endpoint.node == node
                 if !isLocal && endpoint.keepsClientAddress { continue }
                 let published = endpoint.ports.filter { port in
-                    let all = HostPort(protocol: port.protocol, number: port.publishedPort)
+                    let all = BoundPort(protocol: port.protocol, number: port.publishedPort)
                     if let owner = held[all] { containerPorts[all] = owner }
                     return held[all] == nil
                 }
                 for port in published {
                     guard let binding = port.binding else { continue }
-                    let all = HostPort(protocol: port.protocol, number: port.publishedPort, binding: binding)
+                    let all = BoundPort(protocol: port.protocol, number: port.publishedPort, binding: binding)
                     if let led = all.led { servicePorts.insert(led) }
                 }
                 // A container that has exited or not started yet cannot accept connections.
@@ -129,7 +129,7 @@ struct PortTable: Hashable, Sendable {
         }
         (localAddresses, hiddenFromClients) = (local.sorted(), hidden.sorted())
         ports = collected.sorted { $0.key < $1.key }.map { key, value in
-            PublishedPort(
+            PortTranslation(
                 protocol: value.protocol, port: key.port, binding: key.binding, innerPort: key.port,
                 targets: value.targets.sorted(), isShared: shared.contains(key))
         }

@@ -50,7 +50,7 @@ extension DesiredState {
     /// If a local network overlaps another network and only one of them has containers, drops the unused one.
     ///
     /// - Parameter needed: segments that count as used even without a container.
-    mutating func leaveOutUnused(besides needed: [Segment]) {
+    mutating func leaveOutUnused(besides needed: [LinkSegment]) {
         let (own, others) = (networks.filter { $0.local != nil }, networks.filter { $0.local == nil })
         if own.isEmpty || others.isEmpty { return }
         let used = Set(endpoints.map(\.segment) + needed)

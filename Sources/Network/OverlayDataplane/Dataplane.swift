@@ -108,7 +108,7 @@ public final class Dataplane: Sendable {
         }
         let instance = OverlayInstance(
             identity: identity, aes: AESEngineBenchmark.fastest, track: track, of: threads.count, inheriting: sessions)
-        let worker = Worker(
+        let worker = DataplaneWorker(
             threads: threads, instance: instance, socket: copy, features: features, poll: poll,
             onSilence: onSilence)
         // The thread owns the worker from here: this reference is given away, not shared.
@@ -144,7 +144,7 @@ public final class Dataplane: Sendable {
             let queue = track == 0 ? -EOPNOTSUPP : overlay_tap_join(tapDescriptor)
             let tap = queue >= 0 ? queue : overlay_duplicate(tapDescriptor)
             guard tap >= 0 else { throw Dataplane.failure("duplicating the TAP of VNI \(vni)", tap) }
-            let network = NetworkAttachment(
+            let network = NetworkTAP(
                 vni: vni, tap: tap, mtu: mtu, joinsUDP: joinsUDP, isRead: track == 0 || queue >= 0)
             if !thread.post(.add(network)) { overlay_close(tap) }
         }
@@ -218,9 +218,9 @@ public final class Dataplane: Sendable {
 
 /// Passes a worker to its thread.
 private final class WorkerReference {
-    private var worker: Worker
+    private var worker: DataplaneWorker
 
-    init(_ worker: consuming Worker) { self.worker = worker }
+    init(_ worker: consuming DataplaneWorker) { self.worker = worker }
 
     func run() { worker.run() }
 }

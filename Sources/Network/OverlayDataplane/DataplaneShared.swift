@@ -5,7 +5,7 @@ import Synchronization
 
 enum DataplaneCommand: Sendable {
     case tables(OverlayTables)
-    case add(NetworkAttachment)
+    case add(NetworkTAP)
     case remove(vni: UInt32)
     /// A message from another data path thread.
     case message(TrackMessage)

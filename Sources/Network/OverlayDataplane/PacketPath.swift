@@ -3,7 +3,7 @@ package import OverlayProtocol
 package import Primitives
 
 /// A TAP of one network, as one thread serves it.
-package struct NetworkAttachment: Sendable {
+package struct NetworkTAP: Sendable {
     let vni: UInt32
     /// The thread's own descriptor.
     let tap: Int32
@@ -31,7 +31,7 @@ package struct NetworkAttachment: Sendable {
 /// packet.
 package struct PacketPath: ~Copyable {
     package var instance: OverlayInstance
-    private(set) var networks: [UInt32: NetworkAttachment] = [:]
+    private(set) var networks: [UInt32: NetworkTAP] = [:]
     /// Also updated by the worker that reads the descriptors.
     var figures = DataplaneCounters()
     private var random = SystemRandomNumberGenerator()
@@ -72,9 +72,9 @@ package struct PacketPath: ~Copyable {
 
     // MARK: Changes
 
-    package mutating func add(_ network: NetworkAttachment) { networks[network.vni] = network }
+    package mutating func add(_ network: NetworkTAP) { networks[network.vni] = network }
 
-    mutating func remove(_ vni: UInt32) -> NetworkAttachment? { networks.removeValue(forKey: vni) }
+    mutating func remove(_ vni: UInt32) -> NetworkTAP? { networks.removeValue(forKey: vni) }
 
     package mutating func update(_ tables: OverlayTables, now: Instant) {
         batch.flush()
@@ -157,7 +157,7 @@ package struct PacketPath: ~Copyable {
 
     /// Forwards the result of one TAP read, including its virtio header.
     package mutating func forward(
-        _ read: UnsafeMutableRawBufferPointer, _ network: NetworkAttachment, now: Instant
+        _ read: UnsafeMutableRawBufferPointer, _ network: NetworkTAP, now: Instant
     ) {
         guard let header = VirtioHeader(UnsafeRawBufferPointer(read)) else {
             instance.countDrop(.malformed)
@@ -181,7 +181,7 @@ package struct PacketPath: ~Copyable {
     }
 
     private mutating func sendWhole(
-        _ frame: UnsafeMutableRawBufferPointer, _ header: VirtioHeader, _ network: NetworkAttachment, peer: Int,
+        _ frame: UnsafeMutableRawBufferPointer, _ header: VirtioHeader, _ network: NetworkTAP, peer: Int,
         now: Instant
     ) {
         guard frame.count <= network.largestFrameBytes else {
@@ -208,7 +208,7 @@ package struct PacketPath: ~Copyable {
     }
 
     private mutating func sendSegments(
-        _ frame: UnsafeRawBufferPointer, _ header: VirtioHeader, _ network: NetworkAttachment, peer: Int, now: Instant
+        _ frame: UnsafeRawBufferPointer, _ header: VirtioHeader, _ network: NetworkTAP, peer: Int, now: Instant
     ) {
         if let plan = SuperFrame(header, frame) {
             send(plan, of: frame, network, peer: peer, now: now)
@@ -221,7 +221,7 @@ package struct PacketPath: ~Copyable {
 
     @inline(__always)
     private mutating func send(
-        _ plan: some SegmentedFrame, of frame: UnsafeRawBufferPointer, _ network: NetworkAttachment, peer: Int,
+        _ plan: some SegmentedFrame, of frame: UnsafeRawBufferPointer, _ network: NetworkTAP, peer: Int,
         now: Instant
     ) {
         guard plan.largestSegmentBytes <= network.largestFrameBytes else {
@@ -271,7 +271,7 @@ package struct PacketPath: ~Copyable {
 
     @inline(__always)
     private mutating func write(
-        _ frame: UnsafeMutableRawBufferPointer, _ checksum: InnerChecksum, to network: NetworkAttachment
+        _ frame: UnsafeMutableRawBufferPointer, _ checksum: InnerChecksum, to network: NetworkTAP
     ) {
         let isTaken = coalescer.add(frame, checksum: checksum, tap: network.tap, joinsUDP: network.joinsUDP)
         if !isTaken { instance.countDrop(.malformed) }

@@ -22,7 +22,7 @@ extension OverlayInstance {
 
     /// The state for a peer that is new in the tables. A handshake is scheduled unless a session was inherited.
     mutating func admit(
-        _ peer: OverlayPeer, now: Instant, using random: inout some RandomNumberGenerator
+        _ peer: PeerEntry, now: Instant, using random: inout some RandomNumberGenerator
     ) -> PeerState {
         var state = PeerState(peer)
         if let former = inherited.removeValue(forKey: peer.node), former.publicKey == peer.publicKey {

@@ -54,7 +54,7 @@ public struct OverlayInstance: Sendable {
     var indexByNode: [NodeID: Int] = [:]
     var indexByKeyID: [UInt32: Int] = [:]
     var plan = ForwardingPlan()
-    var nodeAddresses: NodeAddresses?
+    var nodeAddresses: IngressAddresses?
     /// The timestamp of this node's newest initiation. The next one is greater, even if the wall clock goes back.
     var lastTimestamp = Int64.min
     var directives: [OverlayDirective] = []

@@ -24,7 +24,7 @@ public struct UnderlayEndpoint: Hashable, Sendable, CustomStringConvertible {
 }
 
 /// Another node of the cluster, as the managers know it.
-public struct OverlayPeer: Hashable, Sendable {
+public struct PeerEntry: Hashable, Sendable {
     public var node: NodeID
     public var publicKey: PublicKey
     public var endpoint: UnderlayEndpoint
@@ -70,7 +70,7 @@ public struct OverlayEndpoint: Hashable, Sendable {
 }
 
 /// The nodes' own addresses on the ingress network, at which their kernels respond.
-public struct NodeAddresses: Hashable, Sendable {
+public struct IngressAddresses: Hashable, Sendable {
     public var vni: UInt32
     /// These addresses are also among the network's endpoints.
     public var addresses: [NodeID: IPv4Address]
@@ -84,16 +84,16 @@ public struct NodeAddresses: Hashable, Sendable {
 /// The managers' data that one node's overlay needs. The order of the lists is irrelevant.
 public struct OverlayTables: Hashable, Sendable {
     /// Excludes this node.
-    public var peers: [OverlayPeer]
+    public var peers: [PeerEntry]
     public var networks: [OverlayNetwork]
     /// The endpoints of all nodes, including this one.
     public var endpoints: [OverlayEndpoint]
     /// Nil if the nodes have no ingress addresses.
-    public var nodeAddresses: NodeAddresses?
+    public var nodeAddresses: IngressAddresses?
 
     public init(
-        peers: [OverlayPeer] = [], networks: [OverlayNetwork] = [], endpoints: [OverlayEndpoint] = [],
-        nodeAddresses: NodeAddresses? = nil
+        peers: [PeerEntry] = [], networks: [OverlayNetwork] = [], endpoints: [OverlayEndpoint] = [],
+        nodeAddresses: IngressAddresses? = nil
     ) {
         self.peers = peers
         self.networks = networks

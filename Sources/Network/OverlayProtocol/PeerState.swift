@@ -26,7 +26,7 @@ struct PeerState: Sendable {
     var hasSentData = false
     var queue = FrameQueue()
 
-    init(_ peer: OverlayPeer) {
+    init(_ peer: PeerEntry) {
         node = peer.node
         publicKey = peer.publicKey
         endpoint = peer.endpoint

@@ -25,7 +25,7 @@ enum Example {
     static func tables(for node: Int, peer: IPv4Address) throws(Failure) -> OverlayTables {
         OverlayTables(
             peers: [
-                OverlayPeer(
+                PeerEntry(
                     node: nodes[1 - node], publicKey: try keys(of: 1 - node).publicKey,
                     endpoint: UnderlayEndpoint(peer, port: port))
             ],

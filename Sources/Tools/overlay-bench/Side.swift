@@ -110,8 +110,8 @@ private enum Stream {
     /// Enough frames that they do not fit into the nearest CPU caches.
     static let recordedFrames = 40
 
-    static func network(tap: Int32) -> NetworkAttachment {
-        NetworkAttachment(vni: Example.vni, tap: tap, mtu: mtu, joinsUDP: false)
+    static func network(tap: Int32) -> NetworkTAP {
+        NetworkTAP(vni: Example.vni, tap: tap, mtu: mtu, joinsUDP: false)
     }
 
     /// Ethernet, IPv4 and TCP from one node's container to the other's.

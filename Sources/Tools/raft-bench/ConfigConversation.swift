@@ -6,7 +6,7 @@ struct ConfigConversation: Conversation {
     private let rest: String?
 
     /// - Parameter value: the data of each config; nil sends pings.
-    init(value: [UInt8]?) { rest = value.map { "\",\"Data\":\"\(Base64.encode($0))\"}" } }
+    init(value: [UInt8]?) { rest = value.map { "\",\"Data\":\"\(PayloadBase64.encode($0))\"}" } }
 
     func begin(_ output: inout ByteBuffer) {}
 
@@ -74,7 +74,7 @@ private struct AnswerHead {
     }
 }
 
-enum Base64 {
+enum PayloadBase64 {
     private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 
     /// RFC 4648 §4.

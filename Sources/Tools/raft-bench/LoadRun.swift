@@ -10,7 +10,7 @@ struct LoadRun: Sendable {
     var prefix: String
 
     func perform(_ peer: RaftBench.Peer, _ connector: Connector) async throws -> LoadReport {
-        let before = ProcessTime.now
+        let before = LoadCPUTime.now
         // Each client starts writing once it is connected. The warm-up is longer than it takes all to connect.
         let finished = try await withThrowingTaskGroup(of: EventLoopFuture<ClientReport>.self) { group in
             for number in 0..<clients {
@@ -32,7 +32,7 @@ struct LoadRun: Sendable {
         for future in finished { reports.append(try await future.get()) }
         return LoadReport(
             reports.sorted { $0.client < $1.client }, prefix: prefix, seconds: Double(measured.nanoseconds) / 1e9,
-            cpuSeconds: ProcessTime.now - before)
+            cpuSeconds: LoadCPUTime.now - before)
     }
 }
 
@@ -172,7 +172,7 @@ struct LoadReport {
 }
 
 /// Processor time of this process, in seconds.
-enum ProcessTime {
+enum LoadCPUTime {
     static var now: Double {
         var time = timespec()
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time)

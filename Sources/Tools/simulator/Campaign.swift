@@ -93,7 +93,7 @@ struct Campaign {
         while let end = children[index].pending.firstIndex(of: 10) {
             let line = String(decoding: children[index].pending[..<end], as: UTF8.self)
             children[index].pending.removeFirst(end + 1)
-            switch Worker.Line(line) {
+            switch SeedRunner.Line(line) {
             case .begun(let seed)?: children[index].current = seed
             case .passed(let time, let counts)?:
                 children[index].current = nil

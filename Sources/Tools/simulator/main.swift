@@ -28,7 +28,7 @@ func runOne(_ seed: UInt64, faultSeconds: Int?, isTraced: Bool) -> Int32 {
 do throws(UsageError) {
     switch try Request(Array(CommandLine.arguments.dropFirst())) {
     case .help: print(Request.usage)
-    case .worker(let first, let count): Worker.run(first: first, count: count)
+    case .worker(let first, let count): SeedRunner.run(first: first, count: count)
     case .one(let seed, let faultSeconds, let isTraced):
         exit(runOne(seed, faultSeconds: faultSeconds, isTraced: isTraced))
     case .seeds(let first, let count, let stopsAtFailure):

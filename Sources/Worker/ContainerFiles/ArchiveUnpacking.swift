@@ -28,7 +28,7 @@ struct ArchiveUnpacking {
     /// Caches the last directory written to: archives list their entries directory by directory.
     private var latest: (path: [UInt8], folder: SharedDescriptor)?
     /// Applied at the end, because writing into a directory changes its times.
-    private var folderTimes = FolderTimes(bytesMax: Limits.folderTimesBytes)
+    private var folderTimes = FolderTimes(bytesMax: ContainerFileLimits.folderTimesBytes)
     /// The archive ends with the file that was written last.
     private var isAtEnd = false
     /// The name of an entry until it is complete.
@@ -42,7 +42,7 @@ struct ArchiveUnpacking {
     }
 
     mutating func unpack(_ archive: DecompressedBytes) throws {
-        let tar = try TarReader(archive)
+        let tar = try LayerReader(archive)
         while !isAtEnd, let entry = try tar.next() {
             do {
                 try add(entry, from: tar)
@@ -55,7 +55,7 @@ struct ArchiveUnpacking {
         }
     }
 
-    private mutating func add(_ entry: TarEntry, from tar: TarReader) throws {
+    private mutating func add(_ entry: LayerEntry, from tar: LayerReader) throws {
         let names = try ArchiveUnpacking.names(of: entry.path)
         // The destination directory itself stays unchanged.
         guard let last = names.last else { return }
@@ -140,7 +140,7 @@ struct ArchiveUnpacking {
 
     /// Removes the existing entry if exactly one of the two is a directory. Otherwise directories are merged and files
     /// replaced.
-    private mutating func makeWay(for entry: TarEntry, _ folder: SharedDescriptor, _ name: [CChar]) throws {
+    private mutating func makeWay(for entry: LayerEntry, _ folder: SharedDescriptor, _ name: [CChar]) throws {
         guard let existing = try folder.descriptor.status(of: name) else { return }
         let isFolder = existing.st_mode & S_IFMT == S_IFDIR
         var wantsFolder = false
@@ -164,7 +164,7 @@ struct ArchiveUnpacking {
 
     // MARK: Entries
 
-    private func addFolder(_ entry: TarEntry, _ parent: SharedDescriptor, _ name: [CChar]) throws(Errno) {
+    private func addFolder(_ entry: LayerEntry, _ parent: SharedDescriptor, _ name: [CChar]) throws(Errno) {
         if mkdirat(parent.descriptor.number, name, 0o700) == -1, Errno.current != .exists { throw Errno.current }
         try setAttributes(entry, of: try parent.descriptor.open(name, O_RDONLY | O_DIRECTORY))
     }
@@ -193,7 +193,7 @@ struct ArchiveUnpacking {
         }
         let source = try folder.descriptor.open(temporary, O_RDONLY | O_NONBLOCK)
         let mounted = try folder.descriptor.open(name, O_WRONLY | O_TRUNC)
-        while case let piece = try source.read(upTo: Limits.pieceBytes), !piece.isEmpty {
+        while case let piece = try source.read(upTo: ContainerFileLimits.pieceBytes), !piece.isEmpty {
             try mounted.write(all: piece)
         }
     }
@@ -201,7 +201,7 @@ struct ArchiveUnpacking {
     /// - Returns: whether the archive ends right after the file's last byte, without block padding. This happens when
     ///   `docker build -f -` adds the Dockerfile to a context.
     private func addFile(
-        _ entry: TarEntry, from tar: TarReader, in folder: SharedDescriptor, as name: [CChar]
+        _ entry: LayerEntry, from tar: LayerReader, in folder: SharedDescriptor, as name: [CChar]
     ) throws -> Bool {
         let file = try folder.descriptor.open(name, O_WRONLY | O_CREAT | O_EXCL, mode: 0o600)
         var end: Int64 = 0
@@ -234,7 +234,7 @@ struct ArchiveUnpacking {
     }
 
     private func addNode(
-        _ entry: TarEntry, _ type: mode_t, device: UInt64, _ folder: SharedDescriptor, _ name: [CChar]
+        _ entry: LayerEntry, _ type: mode_t, device: UInt64, _ folder: SharedDescriptor, _ name: [CChar]
     ) throws {
         try putInPlace(folder, name) { name in
             try checked(mknodat(folder.descriptor.number, name, type | entry.mode, dev_t(device)))
@@ -244,12 +244,12 @@ struct ArchiveUnpacking {
 
     // MARK: Attributes
 
-    private func owner(of entry: TarEntry) -> (user: UInt32, group: UInt32) {
+    private func owner(of entry: LayerEntry) -> (user: UInt32, group: UInt32) {
         options.owner ?? (entry.owner, entry.group)
     }
 
     /// Owner first: changing it clears set-user-id bits and file capabilities.
-    private func setAttributes(_ entry: TarEntry, of file: borrowing OwnedDescriptor) throws(Errno) {
+    private func setAttributes(_ entry: LayerEntry, of file: borrowing OwnedDescriptor) throws(Errno) {
         let owner = owner(of: entry)
         try checked(fchown(file.number, owner.user, owner.group))
         try checked(fchmod(file.number, entry.mode))
@@ -265,7 +265,7 @@ struct ArchiveUnpacking {
     }
 
     /// For entries that cannot be opened: symlinks, FIFOs and devices.
-    private func setOwnerAndTime(_ entry: TarEntry, in folder: SharedDescriptor, _ name: [CChar]) throws(Errno) {
+    private func setOwnerAndTime(_ entry: LayerEntry, in folder: SharedDescriptor, _ name: [CChar]) throws(Errno) {
         let owner = owner(of: entry)
         let number = folder.descriptor.number
         try checked(fchownat(number, name, owner.user, owner.group, AT_SYMLINK_NOFOLLOW))

@@ -27,13 +27,13 @@ public struct FileStatus: Hashable, Sendable {
 public final class ContainerFiles: Sendable {
     let copying: BlockingPool
     private let counting: BlockingPool
-    private let layerSizes = LayerSizes()
+    private let layerSizes = LayerSizeCache()
     private let uploads = Mutex(0)
-    private let turns = UploadLimiter(Limits.foldersAtOnce)
+    private let turns = UploadLimiter(ContainerFileLimits.foldersAtOnce)
 
     public init() throws {
-        copying = try BlockingPool(threads: Limits.copyingThreads)
-        counting = try BlockingPool(threads: Limits.countingThreads)
+        copying = try BlockingPool(threads: ContainerFileLimits.copyingThreads)
+        counting = try BlockingPool(threads: ContainerFileLimits.countingThreads)
     }
 
     /// Runs blocking file I/O on the copying pool.
@@ -144,13 +144,13 @@ public final class ContainerFiles: Sendable {
 
     private func withUpload(_ body: () async throws -> Void) async throws {
         let isAllowed = uploads.withLock { uploads in
-            guard uploads < Limits.uploadsAtOnce else { return false }
+            guard uploads < ContainerFileLimits.uploadsAtOnce else { return false }
             uploads += 1
             return true
         }
         guard isAllowed else {
             throw Failure(
-                .unavailable, "\(Limits.uploadsAtOnce) archives are being copied into containers: try again later")
+                .unavailable, "\(ContainerFileLimits.uploadsAtOnce) archives are being copied into containers: try again later")
         }
         defer { uploads.withLock { $0 -= 1 } }
         try await body()
@@ -196,7 +196,7 @@ public final class ContainerFiles: Sendable {
 
     static func numbers(of user: String, in view: TreeView) throws -> (user: UInt32, group: UInt32) {
         func text(_ path: String) -> String {
-            let bytes = try? view.root.open(path, O_RDONLY | O_NONBLOCK).readAll(maximumBytes: Limits.userDatabaseBytes)
+            let bytes = try? view.root.open(path, O_RDONLY | O_NONBLOCK).readAll(maximumBytes: ContainerFileLimits.userDatabaseBytes)
             return String(decoding: bytes ?? [], as: UTF8.self)
         }
         let resolved = try UserDatabase(passwd: text("/etc/passwd"), group: text("/etc/group"))

@@ -43,7 +43,7 @@ extension TreeView {
     func resolve(_ path: ContainerPath) throws(Errno) -> String {
         var pending = path.names[...]
         var names: [String] = []
-        var linksLeft = Limits.linksInPath
+        var linksLeft = ContainerFileLimits.linksInPath
         while let name = pending.popFirst() {
             if name == "." { continue }
             if name == ".." {

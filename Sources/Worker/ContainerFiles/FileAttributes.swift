@@ -40,7 +40,7 @@ enum FileAttributes {
             if error == .notSupported || error == Errno(ENODATA) { return nil }
             throw error
         }
-        var value = [UInt8](repeating: 0, count: Limits.attributeBytes)
+        var value = [UInt8](repeating: 0, count: ContainerFileLimits.attributeBytes)
         let count = value.withUnsafeMutableBytes { fgetxattr(file.number, name, $0.baseAddress, $0.count) }
         if count == -1, Errno.current == Errno(ENODATA) { return nil }
         return Array(value.prefix(try checked(count)))

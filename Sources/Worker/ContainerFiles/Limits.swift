@@ -1,5 +1,5 @@
 /// Every bound of the module, with its unit in its name.
-enum Limits {
+enum ContainerFileLimits {
     /// The chunk size for reading and sending.
     static let pieceBytes = 1 << 20
     /// Maximum directory depth; each level holds a descriptor open.

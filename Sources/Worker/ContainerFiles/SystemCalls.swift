@@ -40,7 +40,7 @@ extension OwnedDescriptor {
 
     /// Reads the target of a symlink in this directory.
     func link(_ name: [CChar]) throws(Errno) -> [UInt8] {
-        var target = [UInt8](repeating: 0, count: Limits.pathBytes)
+        var target = [UInt8](repeating: 0, count: ContainerFileLimits.pathBytes)
         let count = try checked(
             target.withUnsafeMutableBytes { bytes in
                 bytes.withMemoryRebound(to: CChar.self) { text in

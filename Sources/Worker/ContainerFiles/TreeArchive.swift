@@ -93,10 +93,10 @@ struct TreeArchive: ArchiveMaking {
     mutating func next() throws(FileProblem) -> ByteBuffer? {
         guard !isAtEnd else { return nil }
         var piece = ByteBuffer()
-        piece.reserveCapacity(Limits.pieceBytes + TarFormat.blockBytes)
+        piece.reserveCapacity(ContainerFileLimits.pieceBytes + TarFormat.blockBytes)
         piece.writeBytes(first)
         first = []
-        while piece.readableBytes < Limits.pieceBytes {
+        while piece.readableBytes < ContainerFileLimits.pieceBytes {
             if let content {
                 self.content = try TreeArchive.copy(content, to: &piece)
             } else if let level = levels.last {
@@ -128,7 +128,7 @@ struct TreeArchive: ArchiveMaking {
             return
         }
         if status.st_mode & S_IFMT != S_IFDIR, let earlier = otherName(of: status, path) {
-            piece.writeBytes(TarFormat.header(of: TarEntry(path: path, .hardLink(target: earlier), status)))
+            piece.writeBytes(TarFormat.header(of: LayerEntry(path: path, .hardLink(target: earlier), status)))
             return
         }
         switch status.st_mode & S_IFMT {
@@ -136,16 +136,16 @@ struct TreeArchive: ArchiveMaking {
         case S_IFREG: try addFile(terminated, path, folder, to: &piece)
         case S_IFLNK:
             let target = try folder.descriptor.link(terminated)
-            piece.writeBytes(TarFormat.header(of: TarEntry(path: path, .symbolicLink(target: target), status)))
-        case S_IFIFO: piece.writeBytes(TarFormat.header(of: TarEntry(path: path, .fifo, status)))
+            piece.writeBytes(TarFormat.header(of: LayerEntry(path: path, .symbolicLink(target: target), status)))
+        case S_IFIFO: piece.writeBytes(TarFormat.header(of: LayerEntry(path: path, .fifo, status)))
         case S_IFCHR where form.isOfChanges && status.st_rdev == 0:
             let hidden = level.prefix + Array(".wh.".utf8) + name
-            piece.writeBytes(TarFormat.header(of: TarEntry(path: hidden, .file, status)))
+            piece.writeBytes(TarFormat.header(of: LayerEntry(path: hidden, .file, status)))
         case S_IFCHR, S_IFBLK:
-            let device = TarEntry.Kind.device(
+            let device = LayerEntry.Kind.device(
                 status.st_mode & S_IFMT, major: clinux_major(UInt64(status.st_rdev)),
                 minor: clinux_minor(UInt64(status.st_rdev)))
-            piece.writeBytes(TarFormat.header(of: TarEntry(path: path, device, status)))
+            piece.writeBytes(TarFormat.header(of: LayerEntry(path: path, device, status)))
         default: break  // A socket is nothing without its server.
         }
     }
@@ -153,14 +153,14 @@ struct TreeArchive: ArchiveMaking {
     private mutating func addFolder(
         _ name: [CChar], _ path: [UInt8], _ level: Level, to piece: inout ByteBuffer
     ) throws(Errno) {
-        guard levels.count < Limits.depthFolders else { throw .nameTooLong }
+        guard levels.count < ContainerFileLimits.depthFolders else { throw .nameTooLong }
         guard let folder = try open(name, in: level.folder, O_RDONLY | O_DIRECTORY) else { return }
         let status = try folder.descriptor.status()
         piece.writeBytes(
             TarFormat.header(of: try entry(path + slash, .directory, status, of: folder.descriptor)))
         if form.isOfChanges, try FileAttributes.isOpaque(folder.descriptor) {
             let mark = path + Array("/.wh..wh..opq".utf8)
-            piece.writeBytes(TarFormat.header(of: TarEntry(path: mark, .file, status)))
+            piece.writeBytes(TarFormat.header(of: LayerEntry(path: mark, .file, status)))
         }
         let names = try folder.descriptor.names()
         let place = level.place + path.dropFirst(level.prefix.count) + slash
@@ -194,9 +194,9 @@ struct TreeArchive: ArchiveMaking {
     }
 
     private func entry(
-        _ path: [UInt8], _ kind: TarEntry.Kind, _ status: stat, of file: borrowing OwnedDescriptor
-    ) throws(Errno) -> TarEntry {
-        var entry = TarEntry(path: path, kind, status)
+        _ path: [UInt8], _ kind: LayerEntry.Kind, _ status: stat, of file: borrowing OwnedDescriptor
+    ) throws(Errno) -> LayerEntry {
+        var entry = LayerEntry(path: path, kind, status)
         entry.xattrs = try FileAttributes.read(file, capabilitiesOnly: form == .files)
         return entry
     }
@@ -226,7 +226,7 @@ struct TreeArchive: ArchiveMaking {
     /// Returns what is left to copy.
     private static func copy(_ content: Content, to piece: inout ByteBuffer) throws(FileProblem) -> Content? {
         var content = content
-        let wanted = Int(min(content.bytesLeft, Int64(Limits.pieceBytes)))
+        let wanted = Int(min(content.bytesLeft, Int64(ContainerFileLimits.pieceBytes)))
         var failure: Errno?
         let count =
             content.isShort
@@ -254,7 +254,7 @@ struct TreeArchive: ArchiveMaking {
 
 private let slash = [UInt8(ascii: "/")]
 
-extension TarEntry {
+extension LayerEntry {
     /// Times in whole seconds, as Docker writes them.
     fileprivate init(path: [UInt8], _ kind: Kind, _ status: stat) {
         self.init(

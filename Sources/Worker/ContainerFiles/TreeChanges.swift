@@ -43,7 +43,7 @@ struct TreeChanges {
     private mutating func compare(
         _ upper: SharedDescriptor, _ image: SharedDescriptor?, _ path: [UInt8], depth: Int
     ) throws(Errno) -> Contents {
-        guard depth < Limits.depthFolders else { throw .nameTooLong }
+        guard depth < ContainerFileLimits.depthFolders else { throw .nameTooLong }
         var names = try upper.descriptor.names()
         var gone: Set<[UInt8]> = []
         // An opaque directory hides all of the image's entries.

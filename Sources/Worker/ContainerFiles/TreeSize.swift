@@ -27,7 +27,7 @@ public enum TreeSize {
             guard let status = try folder.descriptor.status(of: name) else { continue }
             switch status.st_mode & S_IFMT {
             case S_IFDIR:
-                guard folders.count < Limits.depthFolders else { throw .nameTooLong }
+                guard folders.count < ContainerFileLimits.depthFolders else { throw .nameTooLong }
                 guard let inner = try? folder.descriptor.open(name, O_RDONLY | O_DIRECTORY) else { continue }
                 folders.append(SharedDescriptor(inner))
                 names.append(try folders[folders.count - 1].descriptor.names())
@@ -42,14 +42,14 @@ public enum TreeSize {
 }
 
 /// Caches layer sizes, which never change.
-final class LayerSizes: Sendable {
+final class LayerSizeCache: Sendable {
     private let known = Mutex<[String: Int64]>([:])
 
     func bytes(of layer: String) throws(Errno) -> Int64 {
         if let bytes = known.withLock({ $0[layer] }) { return bytes }
         let bytes = try TreeSize.bytes(below: layer)
         known.withLock { known in
-            if known.count >= Limits.layerSizes { known = [:] }
+            if known.count >= ContainerFileLimits.layerSizes { known = [:] }
             known[layer] = bytes
         }
         return bytes

@@ -160,7 +160,7 @@ final class TreeView: Sendable {
         try MountTree.makePrivate()
         let mounts = OwnedDescriptor(
             adopting: try checked(openat(kernel.number, "thread-self/mountinfo", O_RDONLY | O_CLOEXEC)))
-        let text = String(decoding: try mounts.readAll(maximumBytes: Limits.mountListBytes), as: UTF8.self)
+        let text = String(decoding: try mounts.readAll(maximumBytes: ContainerFileLimits.mountListBytes), as: UTF8.self)
         // Newest first, because later mounts cover earlier ones.
         for mount in MountInfo.parse(text).reversed() where isKernels(mount) {
             // Ignore errors: the mount may have been detached with its parent.

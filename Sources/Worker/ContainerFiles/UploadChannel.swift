@@ -43,7 +43,7 @@ final class UploadChannel: Sendable {
                 var waiting = state.piece.take() ?? ByteBuffer()
                 let isFirst = waiting.readableBytes == 0
                 if isFirst { waiting = piece } else { waiting.writeImmutableBuffer(piece) }
-                let hasRoom = waiting.readableBytes < Limits.waitingUploadBytes
+                let hasRoom = waiting.readableBytes < ContainerFileLimits.waitingUploadBytes
                 state.piece = waiting
                 if !hasRoom { state.sender = sender }
                 return (hasRoom ? true : nil, isFirst)

@@ -68,7 +68,7 @@ final class AttachedClient {
     func finish() {
         // Unread bytes occupy the send buffer too, and so does the kernel's bookkeeping.
         let unread = (try? sendQueueBytes(on: socket.number)) ?? 0
-        try? socket.makeRoom(forBytes: unread + 2 * pending.count + Limits.pipeReadBytes)
+        try? socket.makeRoom(forBytes: unread + 2 * pending.count + SupervisorLimits.pipeReadBytes)
         flush()
         // Drain the socket: closing it with unread data gives the peer an error instead of EOF.
         shutdown(socket.number, Int32(SHUT_RD))
@@ -81,7 +81,7 @@ final class AttachedClient {
     /// Reads from the client; nil if no data is available, empty at EOF.
     func receive() -> [UInt8]? {
         do throws(Errno) {
-            let bytes = try socket.read(upTo: Limits.pipeReadBytes)
+            let bytes = try socket.read(upTo: SupervisorLimits.pipeReadBytes)
             if bytes.isEmpty { hasEnded = true }
             return bytes
         } catch {

@@ -16,7 +16,7 @@ public enum ContainerInitProgram {
         case "monitor":
             return monitor()
         case "--version":
-            print("container-init, launch protocol \(LaunchProtocol.Limits.protocolVersions.upperBound)")
+            print("container-init, launch protocol \(LaunchLimits.protocolVersions.upperBound)")
             return 0
         default:
             print("container-init is started by swarmd; it has no use on its own")
@@ -45,7 +45,7 @@ public enum ContainerInitProgram {
     private static func readConfiguration() throws(LaunchFailure) -> LaunchConfiguration {
         let bytes = try during("read the launch configuration") { () throws(Errno) in
             try OwnedDescriptor(adopting: configurationDescriptor)
-                .readAll(maximumBytes: LaunchProtocol.Limits.configurationBytesMax)
+                .readAll(maximumBytes: LaunchLimits.configurationBytesMax)
         }
         do throws(DecodeError) {
             return try LaunchConfiguration(versionedBytes: bytes)
@@ -73,7 +73,7 @@ public enum ContainerInitProgram {
         umask(0o022)
         chdir("/")
         // Fails without CAP_SYS_RESOURCE; the supervisor then has no protection from the OOM killer.
-        try? File.writeValue("/proc/self/oom_score_adj", "\(Limits.outOfMemoryScore)")
+        try? File.writeValue("/proc/self/oom_score_adj", "\(SupervisorLimits.outOfMemoryScore)")
         // Keeps /proc/PID/exe and this process's memory inaccessible from the container.
         try during("prctl") { () throws(Errno) in try CurrentProcess.setDumpable(false) }
     }

@@ -9,7 +9,7 @@ import LinuxSystem
 enum ExecStage {
     static func run(
         _ program: ProgramLaunch, _ configuration: LaunchConfiguration, target: borrowing OwnedDescriptor,
-        channel: borrowing MessageSocket, streams: ProgramStreams
+        channel: borrowing MessageSocket, streams: StreamDescriptors
     ) -> Never {
         CurrentProcess.setName("swarm-exec")
         do throws(LaunchFailure) {
@@ -56,7 +56,7 @@ enum ExecStage {
 
     /// Connects the streams that are not pipes to /dev/null or a terminal.
     private static func connect(
-        _ wanted: ProgramLaunch.Streams, _ streams: ProgramStreams, _ channel: borrowing StageChannel
+        _ wanted: ProgramLaunch.Streams, _ streams: StreamDescriptors, _ channel: borrowing StageChannel
     ) throws(LaunchFailure) {
         guard case .terminal(let size, _) = wanted else {
             return try during("open", "/dev/null") { () throws(Errno) in
@@ -74,7 +74,7 @@ enum ExecStage {
 
     /// Returns only on failure.
     private static func perform(
-        _ program: ProgramLaunch, _ configuration: LaunchConfiguration, _ streams: ProgramStreams
+        _ program: ProgramLaunch, _ configuration: LaunchConfiguration, _ streams: StreamDescriptors
     ) -> LaunchFailure {
         var process = configuration.process
         process.arguments = program.arguments

@@ -53,7 +53,7 @@ struct JSONFileLog: ~Copyable {
         lastTime = max(time, Timestamp(nanoseconds: lastTime.nanoseconds + 1))
         let start = buffer.count
         buffer += JSONFileLog.beforeText
-        JSONText.append(line, to: &buffer)
+        JSONEscaping.append(line, to: &buffer)
         if endsLine { buffer += Array("\\n".utf8) }
         buffer += stream == .stdout ? JSONFileLog.afterStdout : JSONFileLog.afterStderr
         appendTime()
@@ -66,7 +66,7 @@ struct JSONFileLog: ~Copyable {
             buffer += record
         }
         bufferedLines += 1
-        if buffer.count >= Limits.logBufferBytes { flush() }
+        if buffer.count >= SupervisorLimits.logBufferBytes { flush() }
     }
 
     private static let beforeText = Array(#"{"log":""#.utf8)

@@ -1,5 +1,5 @@
 /// The limits of one supervisor.
-enum Limits {
+enum SupervisorLimits {
     /// Longer lines are written in pieces, as Docker does.
     static let logLineBytesMax = 16 << 10
     /// Bytes per read from a pipe.

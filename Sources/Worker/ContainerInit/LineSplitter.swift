@@ -3,7 +3,7 @@ struct LineSplitter {
     private var partial: [UInt8] = []
     private let maximumBytes: Int
 
-    init(maximumBytes: Int = Limits.logLineBytesMax) {
+    init(maximumBytes: Int = SupervisorLimits.logLineBytesMax) {
         self.maximumBytes = maximumBytes
     }
 

@@ -18,7 +18,7 @@ extension Monitor {
 
     func attach(_ selection: StreamSelection, _ waiter: Waiter) {
         do throws(LaunchFailure) {
-            guard attachedClients.count < Limits.attachedClientsMax else {
+            guard attachedClients.count < SupervisorLimits.attachedClientsMax else {
                 throw LaunchFailure(
                     stage: "attach", errno: EAGAIN, reason: "\(attachedClients.count) clients are attached already")
             }

@@ -26,7 +26,7 @@ extension Monitor {
 
     func acceptClients() {
         while let accepted = try? MessageSocket.accept(listener) {
-            if clients.count < Limits.clientsMax { addClient(accepted) }
+            if clients.count < SupervisorLimits.clientsMax { addClient(accepted) }
         }
     }
 
@@ -41,7 +41,7 @@ extension Monitor {
         guard let client = clients[token] else { return }
         let message: MessageSocket.Message?
         do throws(Errno) {
-            message = try client.socket.receive(maximumBytes: LaunchProtocol.Limits.messageBytesMax, waits: false)
+            message = try client.socket.receive(maximumBytes: LaunchLimits.messageBytesMax, waits: false)
         } catch {
             if error != .tryAgain { clients[token] = nil }
             return
@@ -86,7 +86,7 @@ extension Monitor {
         case .attach(let selection): attach(selection, waiter)
         case .resize(let size): resizeTerminal(size, waiter)
         case .storeDescriptors(let name):
-            if stored[name] == nil, stored.count >= Limits.storedNamesMax {
+            if stored[name] == nil, stored.count >= SupervisorLimits.storedNamesMax {
                 return reply(.failed(refusal("store descriptors", "too many names")), to: waiter)
             }
             stored[name] = descriptors.numbers.isEmpty ? nil : descriptors

@@ -57,7 +57,7 @@ extension Monitor {
             guard case .running = phase, let processDescriptor else {
                 throw LaunchFailure(stage: "exec", errno: ESRCH, reason: "the container is not running")
             }
-            guard programs.count < Limits.concurrentExecsMax else {
+            guard programs.count < SupervisorLimits.concurrentExecsMax else {
                 throw LaunchFailure(
                     stage: "exec", errno: EAGAIN, reason: "\(programs.count) programs are being run in it already")
             }
@@ -119,7 +119,7 @@ extension Monitor {
             _ = collection.read()
         } else if let terminal = program.unseenTerminal {
             do throws(Errno) {
-                _ = try terminal.descriptor.read(upTo: Limits.pipeReadBytes)
+                _ = try terminal.descriptor.read(upTo: SupervisorLimits.pipeReadBytes)
             } catch {
                 // The terminal's other side is closed.
                 if error != .tryAgain { program.unseenTerminal = nil }
@@ -131,7 +131,7 @@ extension Monitor {
         while let channel = program.channel.take() {
             let message: MessageSocket.Message?
             do throws(Errno) {
-                message = try channel.receive(maximumBytes: LaunchProtocol.Limits.messageBytesMax, waits: false)
+                message = try channel.receive(maximumBytes: LaunchLimits.messageBytesMax, waits: false)
             } catch {
                 if error == .tryAgain { program.channel = consume channel }
                 return
@@ -204,7 +204,7 @@ extension Monitor {
         if let failure = program.failure { return reply(.failed(failure), to: program.waiter) }
         if case .answer(let collection) = program.purpose {
             var reads = 0
-            while reads < Limits.drainReadsMax, collection.read() { reads += 1 }
+            while reads < SupervisorLimits.drainReadsMax, collection.read() { reads += 1 }
             let result = ExecResult(
                 exitCode: end.exitCode, timedOut: collection.timedOut, output: collection.bytes,
                 outputWasCut: collection.wasCut)

@@ -28,7 +28,7 @@ extension Monitor {
     /// Docker's stream frame header: the stream number, three zeros, the length (big-endian).
     private static let headerBytes = 8
 
-    static func makeReadBuffer() -> [UInt8] { [UInt8](repeating: 0, count: headerBytes + Limits.pipeReadBytes) }
+    static func makeReadBuffer() -> [UInt8] { [UInt8](repeating: 0, count: headerBytes + SupervisorLimits.pipeReadBytes) }
 
     var hasTerminal: Bool {
         if case .terminal = configuration.streams { true } else { false }
@@ -143,7 +143,7 @@ extension Monitor {
         terminal = nil
         for stream in [output, error].compactMap({ $0 }) {
             var reads = 0
-            while reads < Limits.drainReadsMax, pass(stream) == .some { reads += 1 }
+            while reads < SupervisorLimits.drainReadsMax, pass(stream) == .some { reads += 1 }
             finishLines(of: stream)
         }
         (output, error) = (nil, nil)

@@ -113,7 +113,7 @@ final class Monitor {
     private func waitForEvents() -> [EventQueue.Event] {
         let deadline = nextDeadlineMilliseconds()
         if deadline == nil, !isTrimmed {
-            let idle = Limits.idleMillisecondsBeforeTrim
+            let idle = SupervisorLimits.idleMillisecondsBeforeTrim
             if let ready = try? events.wait(timeoutMilliseconds: idle), !ready.isEmpty { return ready }
             CurrentProcess.trimMemory()
             isTrimmed = true
@@ -198,7 +198,7 @@ final class Monitor {
         guard let channel = stage.take() else { return }
         let message: MessageSocket.Message?
         do throws(Errno) {
-            message = try channel.receive(maximumBytes: LaunchProtocol.Limits.messageBytesMax, waits: false)
+            message = try channel.receive(maximumBytes: LaunchLimits.messageBytesMax, waits: false)
         } catch {
             if error == .tryAgain { stage = consume channel }
             return
@@ -307,9 +307,9 @@ final class Monitor {
     private func endOthers() {
         if configuration.namespaces.process == .own { return }
         let groups = configuration.cgroups
-        for _ in 0..<Limits.killAttemptsMax {
+        for _ in 0..<SupervisorLimits.killAttemptsMax {
             if Cgroup.kill(unified: groups.unified, legacy: groups.legacy.map(\.value)) == 0 { return }
-            usleep(Limits.killPauseMicroseconds)
+            usleep(SupervisorLimits.killPauseMicroseconds)
             reapChildren()
         }
     }

@@ -28,12 +28,12 @@ final class Program {
             deadline =
                 request.timeoutMilliseconds == 0
                 ? nil : Clock.now + .milliseconds(Int64(request.timeoutMilliseconds))
-            maximumBytes = min(Int(request.outputBytesMax), LaunchProtocol.Limits.execOutputBytesMax)
+            maximumBytes = min(Int(request.outputBytesMax), LaunchLimits.execOutputBytesMax)
         }
 
         /// Returns false if no data is available, or at EOF.
         func read() -> Bool {
-            guard let pipe, let read = try? pipe.descriptor.read(upTo: Limits.pipeReadBytes) else { return false }
+            guard let pipe, let read = try? pipe.descriptor.read(upTo: SupervisorLimits.pipeReadBytes) else { return false }
             if read.isEmpty {
                 // Close the pipe, or epoll would report it as readable endlessly.
                 self.pipe = nil

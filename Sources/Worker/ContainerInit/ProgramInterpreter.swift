@@ -8,7 +8,7 @@ enum ProgramInterpreter {
     /// Explains an ENOENT that a missing interpreter caused; nil if that is not the cause.
     static func absence(for program: String) -> String? {
         guard let file = try? File.open(program, O_RDONLY | O_NONBLOCK),
-            let head = try? file.read(upTo: Limits.programHeadBytes), let interpreter = path(in: head),
+            let head = try? file.read(upTo: SupervisorLimits.programHeadBytes), let interpreter = path(in: head),
             !File.exists(interpreter)
         else { return nil }
         if interpreter.hasSuffix("\r") {

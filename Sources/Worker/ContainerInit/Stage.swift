@@ -8,10 +8,10 @@ import LinuxSystem
 struct Stage: ~Copyable {
     private let configuration: LaunchConfiguration
     private let channel: StageChannel
-    private let streams: ProgramStreams
+    private let streams: StreamDescriptors
 
     static func run(
-        _ configuration: LaunchConfiguration, channel: borrowing MessageSocket, streams: ProgramStreams
+        _ configuration: LaunchConfiguration, channel: borrowing MessageSocket, streams: StreamDescriptors
     ) -> Never {
         // A signal to process group 0 must not reach the supervisor: process groups span pid namespaces.
         guard (try? CurrentProcess.startSession()) != nil, (try? streams.take(channel: channel)) != nil else {

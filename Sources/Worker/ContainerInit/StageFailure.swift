@@ -20,9 +20,9 @@ struct StageChannel: ~Copyable {
         self.socket = socket
     }
 
-    /// The channel at the descriptor where ``ProgramStreams/take(channel:)`` has put it.
+    /// The channel at the descriptor where ``StreamDescriptors/take(channel:)`` has put it.
     static func ofThisProcess() -> StageChannel {
-        StageChannel(MessageSocket(OwnedDescriptor(adopting: ProgramStreams.channel)))
+        StageChannel(MessageSocket(OwnedDescriptor(adopting: StreamDescriptors.channel)))
     }
 
     func send(_ message: StageMessage, descriptors: [Int32] = []) throws(Errno) {
@@ -31,7 +31,7 @@ struct StageChannel: ~Copyable {
 
     /// The next message; nil if the peer is gone or the message is malformed.
     func receive() -> StageMessage? {
-        guard let message = try? socket.receive(maximumBytes: LaunchProtocol.Limits.messageBytesMax) else { return nil }
+        guard let message = try? socket.receive(maximumBytes: LaunchLimits.messageBytesMax) else { return nil }
         return try? StageMessage(versionedBytes: message.bytes)
     }
 }

@@ -51,7 +51,7 @@ package struct UserDatabase {
     /// Reads both files below the current root; a missing one is empty.
     static func ofCurrentRoot() -> UserDatabase {
         func text(_ path: String) -> String {
-            (try? File.readText(path, maximumBytes: Limits.userDatabaseBytesMax)) ?? ""
+            (try? File.readText(path, maximumBytes: SupervisorLimits.userDatabaseBytesMax)) ?? ""
         }
         return UserDatabase(passwd: text("/etc/passwd"), group: text("/etc/group"))
     }

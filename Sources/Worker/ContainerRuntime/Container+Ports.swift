@@ -29,7 +29,7 @@ extension Container {
 }
 
 func awaitConnection(
-    _ socket: borrowing OwnedDescriptor, milliseconds: Int32 = Limits.portMilliseconds
+    _ socket: borrowing OwnedDescriptor, milliseconds: Int32 = RuntimeLimits.portMilliseconds
 ) throws(Errno) {
     var entry = pollfd(fd: socket.number, events: Int16(POLLOUT), revents: 0)
     var count: Int32

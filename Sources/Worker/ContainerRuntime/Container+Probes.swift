@@ -57,10 +57,10 @@ private enum PortProbe {
             rest = rest.dropFirst(try InternetSocket.write(rest, to: socket))
         }
         var heard: [UInt8] = []
-        while heard.count < Limits.probeAnswerBytes, !heard.contains(UInt8(ascii: "\n")) {
+        while heard.count < RuntimeLimits.probeAnswerBytes, !heard.contains(UInt8(ascii: "\n")) {
             try wait(for: POLLIN, on: socket, until: deadline)
             do throws(Errno) {
-                let piece = try socket.read(upTo: Limits.probeAnswerBytes)
+                let piece = try socket.read(upTo: RuntimeLimits.probeAnswerBytes)
                 if piece.isEmpty { break }
                 heard += piece
             } catch .tryAgain { continue }

@@ -141,10 +141,10 @@ public final class Container: Sendable {
         do {
             try await ignoringEnd {
                 _ = try await connection.request(
-                    .signal(Signal.kill), what: "kill container \(id)", timeout: Limits.answerTimeout)
+                    .signal(Signal.kill), what: "kill container \(id)", timeout: RuntimeLimits.answerTimeout)
             }
             try await unpause()
-            if let record = try await wait(upTo: Limits.answerTimeout) { return record }
+            if let record = try await wait(upTo: RuntimeLimits.answerTimeout) { return record }
         } catch let failure as Failure where failure.code == .deadlineExceeded {
             // Its supervisor does not answer.
         }
@@ -154,12 +154,12 @@ public final class Container: Sendable {
     /// Kills the container without its supervisor's help, and then the supervisor unless it records the exit.
     private func killPastSupervisor() async throws -> ExitRecord {
         try await runtime.pool.run { [paths] in paths.killContainer() }
-        if let record = try await wait(upTo: Limits.killTimeout) { return record }
+        if let record = try await wait(upTo: RuntimeLimits.killTimeout) { return record }
         if process.isAlive {
             throw Failure(.deadlineExceeded, "container \(id) does not end: a process of it hangs in the kernel")
         }
         try await runtime.pool.run { [paths] in paths.killSupervisor() }
-        guard let record = try await wait(upTo: Limits.killTimeout) else {
+        guard let record = try await wait(upTo: RuntimeLimits.killTimeout) else {
             throw Failure(.deadlineExceeded, "the supervisor of container \(id) does not end: it hangs in the kernel")
         }
         return record
@@ -181,13 +181,13 @@ public final class Container: Sendable {
     /// is truncated.
     public func exec(
         _ arguments: [String], environment: [String] = [], user: String? = nil, workingDirectory: String? = nil,
-        timeout: Duration, outputBytesMax: Int = LaunchProtocol.Limits.execOutputBytesMax
+        timeout: Duration, outputBytesMax: Int = LaunchLimits.execOutputBytesMax
     ) async throws -> ExecResult {
         let request = ExecRequest(
             arguments: arguments, environment: environment, user: user, workingDirectory: workingDirectory,
             timeoutMilliseconds: UInt32(clamping: timeout.wholeMilliseconds),
             outputBytesMax: UInt32(clamping: outputBytesMax))
-        let limit: Duration = timeout > .zero ? timeout + Limits.execReplyMargin : .seconds(Int64(Int32.max))
+        let limit: Duration = timeout > .zero ? timeout + RuntimeLimits.execReplyMargin : .seconds(Int64(Int32.max))
         let answer = try await connection.request(
             .execute(request), what: "run a program in container \(id)", timeout: limit)
         guard case .executed(let result) = answer.reply else {

@@ -41,7 +41,7 @@ public struct ContainerConfiguration: Hashable, Sendable {
     public var maskedPaths = ContainerDefaults.maskedPaths
     public var readOnlyPaths = ContainerDefaults.readOnlyPaths
     /// 0: without /dev/shm.
-    public var sharedMemoryBytes: UInt64 = Limits.sharedMemoryBytesDefault
+    public var sharedMemoryBytes: UInt64 = RuntimeLimits.sharedMemoryBytesDefault
     public var outOfMemoryScoreAdjustment: Int32 = 0
     /// Runs a small init as pid 1.
     public var usesInit = false

@@ -64,7 +64,7 @@ extension ContainerGauges.State {
         let gauge = ContainerGauges.Gauge(
             container: container, cgroup: CgroupGauge(container.paths.cgroup), hasOwnNetwork: own != machine)
         // Beyond the limit, files are reopened for each sample.
-        if gauges.count < Limits.openGauges || gauges[container.id] != nil { gauges[container.id] = gauge }
+        if gauges.count < RuntimeLimits.openGauges || gauges[container.id] != nil { gauges[container.id] = gauge }
         return gauge
     }
 }

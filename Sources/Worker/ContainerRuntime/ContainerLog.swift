@@ -24,7 +24,7 @@ public struct ContainerLog: Sendable {
     public static func size(at path: String) -> Int64 {
         var total: Int64 = 0
         var missing = 0
-        for number in 0..<Limits.logFilesMax {
+        for number in 0..<RuntimeLimits.logFilesMax {
             var status = stat()
             if stat(number == 0 ? path : "\(path).\(number)", &status) == 0 {
                 total += Int64(status.st_size)
@@ -58,7 +58,7 @@ public struct ContainerLog: Sendable {
     }
 
     public struct Entries: AsyncSequence, Sendable {
-        public typealias Element = LogEntry
+        public typealias Element = ContainerLogEntry
 
         let path: String
         let exitPath: String
@@ -77,7 +77,7 @@ public struct ContainerLog: Sendable {
     public struct Iterator: AsyncIteratorProtocol, Sendable {
         private let entries: Entries
         private let reader: Reader
-        private var batch: [LogEntry] = []
+        private var batch: [ContainerLogEntry] = []
         private var position = 0
         private var hasEnded = false
         /// Whether the container's directory has been seen. If it then disappears, the container was removed.
@@ -102,14 +102,14 @@ public struct ContainerLog: Sendable {
         /// Whether lines before the last returned one may have been lost to rotation.
         public func takeGap() -> Bool { reader.takeGap() }
 
-        public mutating func next() async throws -> LogEntry? { try await next(onlyPast: !entries.follow) }
+        public mutating func next() async throws -> ContainerLogEntry? { try await next(onlyPast: !entries.follow) }
 
         /// The next line that existed when the log was opened. When following, ``next()`` continues after the last of
         /// these.
-        public mutating func nextOfPast() async throws -> LogEntry? { try await next(onlyPast: true) }
+        public mutating func nextOfPast() async throws -> ContainerLogEntry? { try await next(onlyPast: true) }
 
         /// The next line and those that were read together with it.
-        public mutating func nextBatch() async throws -> [LogEntry]? {
+        public mutating func nextBatch() async throws -> [ContainerLogEntry]? {
             guard let first = try await next() else { return nil }
             var entries = [first]
             while case .entry(let entry) = take() { entries.append(entry) }
@@ -117,7 +117,7 @@ public struct ContainerLog: Sendable {
         }
 
         private enum Taken {
-            case entry(LogEntry)
+            case entry(ContainerLogEntry)
             case nothing
             /// The remaining lines are after `until`.
             case end
@@ -135,7 +135,7 @@ public struct ContainerLog: Sendable {
             return .nothing
         }
 
-        private mutating func next(onlyPast: Bool) async throws -> LogEntry? {
+        private mutating func next(onlyPast: Bool) async throws -> ContainerLogEntry? {
             while true {
                 switch take() {
                 case .entry(let entry): return entry
@@ -165,15 +165,15 @@ public struct ContainerLog: Sendable {
             hasEnded = isOver || isRecorded || (wasThere && !isThere)
             wasThere = wasThere || isThere
             change = expected
-            if !hasEnded, expected == nil { try await Task.sleep(for: Limits.logPollInterval) }
+            if !hasEnded, expected == nil { try await Task.sleep(for: RuntimeLimits.logPollInterval) }
         }
 
         private mutating func waitForMore(_ change: FolderChanges.Expectation) async {
-            let left = entries.until.map { $0 - Clock.wallTime } ?? Limits.logWaitLimit
-            await change.wait(upTo: max(.zero, min(left, Limits.logWaitLimit)))
+            let left = entries.until.map { $0 - Clock.wallTime } ?? RuntimeLimits.logWaitLimit
+            await change.wait(upTo: max(.zero, min(left, RuntimeLimits.logWaitLimit)))
             self.change = nil
             // Rate-limit reads of a busy log to the polling interval.
-            let early = lastWait + Limits.logPollInterval - Clock.now
+            let early = lastWait + RuntimeLimits.logPollInterval - Clock.now
             if early > .zero { try? await Task.sleep(for: early) }
             lastWait = Clock.now
         }
@@ -211,17 +211,17 @@ public struct ContainerLog: Sendable {
         func open() { place.withLock { $0 = $0 ?? opened() } }
 
         private func opened() -> Place {
-            let run = entries.follow ? ContainerRecords.readState(entries.folder) : nil
+            let run = entries.follow ? SupervisorRecords.readState(entries.folder) : nil
             return Place(cursor: LogCursor(path: entries.path, tail: entries.tail), run: run)
         }
 
         /// `isOver`: the container has begun another run.
-        func next(onlyPast: Bool) -> (entries: [LogEntry], isOver: Bool) {
+        func next(onlyPast: Bool) -> (entries: [ContainerLogEntry], isOver: Bool) {
             place.withLock { place in
                 var current = place ?? opened()
                 defer { place = current }
                 let found = current.cursor.next(onlyPast: onlyPast)
-                if entries.follow, !onlyPast { current.lookForEnd(ContainerRecords.readState(entries.folder)) }
+                if entries.follow, !onlyPast { current.lookForEnd(SupervisorRecords.readState(entries.folder)) }
                 guard let end = current.end else { return (found, false) }
                 return (Array(found.prefix { $0.time < end }), true)
             }

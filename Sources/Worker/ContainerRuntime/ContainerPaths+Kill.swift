@@ -6,7 +6,7 @@ import LinuxSystem
 extension ContainerPaths {
     /// Kills all processes in the container, and resumes a stopped supervisor so that it records the exit.
     func killContainer() {
-        if let state = ContainerRecords.readState(stateFolder) {
+        if let state = SupervisorRecords.readState(stateFolder) {
             // Errors are ESRCH: the process has already exited.
             try? ProcessIdentity(state.process).send(Signal.kill)
             try? ProcessIdentity(state.supervisor).send(Signal.proceed)
@@ -21,7 +21,7 @@ extension ContainerPaths {
     }
 
     func killSupervisor() {
-        guard let state = ContainerRecords.readState(stateFolder) else { return }
+        guard let state = SupervisorRecords.readState(stateFolder) else { return }
         try? ProcessIdentity(state.supervisor).send(Signal.kill)
     }
 }

@@ -32,7 +32,7 @@ private func renew(
     let place = try MountedFile(path)
     var failures: [(id: String, failure: Failure)] = []
     for (id, folder) in containers {
-        guard let record = ContainerRecords.readState(folder)?.process else { continue }
+        guard let record = SupervisorRecords.readState(folder)?.process else { continue }
         let process = ProcessIdentity(pid: record.pid, startTime: record.startTime)
         guard process.isAlive else { continue }
         do throws(Errno) {

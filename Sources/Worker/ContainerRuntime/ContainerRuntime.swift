@@ -45,7 +45,7 @@ public final class ContainerRuntime: Sendable {
             try CgroupLayout.ofThisNode()
         }
         pool = try ContainerRuntime.attempt("start threads") { () throws(Errno) in
-            try BlockingPool(threads: Limits.blockingThreads)
+            try BlockingPool(threads: RuntimeLimits.blockingThreads)
         }
         reactor = try ContainerRuntime.attempt("start threads") { () throws(Errno) in try SupervisorReactor() }
         program = try ContainerRuntime.attempt("open \(settings.initPath)") { () throws(Errno) in
@@ -117,7 +117,7 @@ public final class ContainerRuntime: Sendable {
                 return try spawn(launch, paths)
             }
             try ContainerRuntime.attempt("watch the supervisor") { () throws(Errno) in try reactor.add(connection) }
-            switch try await connection.firstMessage(timeout: Limits.createTimeout) {
+            switch try await connection.firstMessage(timeout: RuntimeLimits.createTimeout) {
             case .created(let state):
                 figures.creations.note(Clock.now - begun)
                 return Container(self, paths, connection, process: state.process)
@@ -161,7 +161,7 @@ public final class ContainerRuntime: Sendable {
             throw Failure(.invalidArgument, "container \(launch.id) has no command")
         }
         for (what, texts) in [("argument", launch.process.arguments), ("variable", launch.process.environment)] {
-            let wrong = texts.first { $0.utf8.count >= LaunchProtocol.Limits.textBytesMax || $0.utf8.contains(0) }
+            let wrong = texts.first { $0.utf8.count >= LaunchLimits.textBytesMax || $0.utf8.contains(0) }
             guard let wrong else { continue }
             throw Failure(
                 .invalidArgument,
@@ -180,9 +180,9 @@ public final class ContainerRuntime: Sendable {
                     "mount target \"\(mount.target)\" is the runtime's own: choose a place outside of it")
             }
         }
-        guard launch.log.maximumFiles <= Limits.logFilesMax else {
+        guard launch.log.maximumFiles <= RuntimeLimits.logFilesMax else {
             throw Failure(
-                .invalidArgument, "log option max-file \(launch.log.maximumFiles) is above \(Limits.logFilesMax)")
+                .invalidArgument, "log option max-file \(launch.log.maximumFiles) is above \(RuntimeLimits.logFilesMax)")
         }
     }
 
@@ -253,7 +253,7 @@ public final class ContainerRuntime: Sendable {
     /// - Throws: ``Failure`` `resourceExhausted` if file descriptors run out; the container may still be running.
     public func reconnect(_ id: String) async throws -> FoundContainer {
         let paths = try paths(id)
-        if let record = try await pool.run({ ContainerRecords.readExit(paths.stateFolder) }) { return .exited(record) }
+        if let record = try await pool.run({ SupervisorRecords.readExit(paths.stateFolder) }) { return .exited(record) }
         let connection = try await pool.run { () -> SupervisorConnection? in
             do throws(Errno) {
                 let folder = try File.open(paths.runFolder, O_RDONLY | O_DIRECTORY)
@@ -269,7 +269,7 @@ public final class ContainerRuntime: Sendable {
         }
         guard let connection else {
             // It may have exited since the first check.
-            let record = try await pool.run { ContainerRecords.readExit(paths.stateFolder) }
+            let record = try await pool.run { SupervisorRecords.readExit(paths.stateFolder) }
             if let record { return .exited(record) }
             try await pool.run {
                 paths.killContainer()
@@ -281,7 +281,7 @@ public final class ContainerRuntime: Sendable {
         let answer: SupervisorConnection.Answer
         do {
             answer = try await connection.request(
-                .status, what: "find container \(id)", timeout: Limits.answerTimeout)
+                .status, what: "find container \(id)", timeout: RuntimeLimits.answerTimeout)
         } catch let failure as Failure where failure.code == .failedPrecondition {
             return try await FoundContainer(connection.outcome())
         }
@@ -327,7 +327,7 @@ public final class ContainerRuntime: Sendable {
     /// A container's creation time and exit record; each is nil if not recorded.
     public func records(of id: String) throws -> (createdAt: Timestamp?, exit: ExitRecord?) {
         let folder = try paths(id).stateFolder
-        return (ContainerRecords.readState(folder)?.createdAt, ContainerRecords.readExit(folder))
+        return (SupervisorRecords.readState(folder)?.createdAt, SupervisorRecords.readExit(folder))
     }
 
     /// The parent of all container directories.

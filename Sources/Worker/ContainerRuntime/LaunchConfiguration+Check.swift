@@ -19,9 +19,9 @@ extension LaunchConfiguration {
     private func checkNames() throws(Failure) {
         for (field, name) in [("Hostname", hostname), ("Domainname", domainName)] {
             // They are written to /etc/hosts, too.
-            guard name.utf8.count <= Limits.hostnameBytesMax, !name.utf8.contains(where: { $0 < 0x20 }) else {
+            guard name.utf8.count <= RuntimeLimits.hostnameBytesMax, !name.utf8.contains(where: { $0 < 0x20 }) else {
                 throw LaunchConfiguration.refuse(
-                    field, "\"\(name.prefix(80))\" is above \(Limits.hostnameBytesMax) characters, or has a line's end")
+                    field, "\"\(name.prefix(80))\" is above \(RuntimeLimits.hostnameBytesMax) characters, or has a line's end")
             }
         }
     }

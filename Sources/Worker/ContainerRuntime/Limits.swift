@@ -1,7 +1,7 @@
 import Primitives
 
 /// The limits of the daemon's side of the runtime.
-enum Limits {
+enum RuntimeLimits {
     /// Namespaces and mounts take milliseconds; a stuck disk takes longer.
     static let createTimeout: Duration = .seconds(60)
     static let requestTimeout: Duration = .seconds(20)

@@ -29,7 +29,7 @@ struct LogCursor {
     {
         var files: [LogFile] = []
         var isMissing = false
-        for number in 0..<Limits.logFilesMax {
+        for number in 0..<RuntimeLimits.logFilesMax {
             guard let file = LogFile(number == 0 ? path : "\(path).\(number)") else {
                 // A rotation leaves one name free for a moment.
                 if isMissing { break }
@@ -63,7 +63,7 @@ struct LogCursor {
     /// The next lines, whole ones; empty when there are none now.
     ///
     /// - Parameter onlyPast: leaves out what was written after the log was opened.
-    mutating func next(onlyPast: Bool = false) -> [LogEntry] {
+    mutating func next(onlyPast: Bool = false) -> [ContainerLogEntry] {
         while true {
             if files.isEmpty, !onlyPast { files = LogCursor.open(path).newestFirst.reversed() }
             guard !files.isEmpty else { return [] }
@@ -72,7 +72,7 @@ struct LogCursor {
                 files[0].offset = 0
                 rest = []
             }
-            var limit = Limits.logBatchBytes
+            var limit = RuntimeLimits.logBatchBytes
             if onlyPast {
                 guard let past else { return [] }
                 if files[0].inode == past.inode { limit = min(limit, past.end - files[0].offset) }
@@ -116,18 +116,18 @@ struct LogCursor {
         return hasGap
     }
 
-    private mutating func split(_ bytes: [UInt8]) -> [LogEntry] {
-        var entries: [LogEntry] = []
+    private mutating func split(_ bytes: [UInt8]) -> [ContainerLogEntry] {
+        var entries: [ContainerLogEntry] = []
         var start = 0
         while let newline = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = rest.isEmpty ? bytes[start..<newline] : (rest + bytes[start..<newline])[...]
-            if !isSkipping, let entry = LogEntry(jsonLine: line) { entries.append(entry) }
+            if !isSkipping, let entry = ContainerLogEntry(jsonLine: line) { entries.append(entry) }
             rest = []
             isSkipping = false
             start = newline + 1
         }
         rest += bytes[start...]
-        if rest.count > Limits.logLineBytesMax {
+        if rest.count > RuntimeLimits.logLineBytesMax {
             // Longer than any line that a supervisor writes: skip it.
             rest = []
             isSkipping = true

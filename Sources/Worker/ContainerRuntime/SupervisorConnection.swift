@@ -62,7 +62,7 @@ final class SupervisorConnection: Sendable {
 
     /// Sends a request and waits for its answer; a refusal is thrown.
     func request(
-        _ body: ControlRequest, what: String, descriptors: [Int32] = [], timeout: Duration = Limits.requestTimeout
+        _ body: ControlRequest, what: String, descriptors: [Int32] = [], timeout: Duration = RuntimeLimits.requestTimeout
     ) async throws -> Answer {
         let answer = try await withCheckedThrowingContinuation { continuation in
             submit(body, what, descriptors, timeout, continuation)
@@ -86,7 +86,7 @@ final class SupervisorConnection: Sendable {
         guard let number else { return continuation.resume(throwing: hasEnded(what)) }
         do throws(Errno) {
             let message = ControlMessage(number: number, body: body).versionedBytes
-            guard message.count <= LaunchProtocol.Limits.messageBytesMax else { throw .messageTooLong }
+            guard message.count <= LaunchLimits.messageBytesMax else { throw .messageTooLong }
             try socket.send(message, descriptors: descriptors, waits: false)
         } catch {
             let failure = Failure(.unavailable, "cannot \(what): the supervisor of container \(id) says \(error)")
@@ -141,7 +141,7 @@ final class SupervisorConnection: Sendable {
     func read() -> Bool {
         let message: MessageSocket.Message?
         do throws(Errno) {
-            message = try socket.receive(maximumBytes: LaunchProtocol.Limits.messageBytesMax, waits: false)
+            message = try socket.receive(maximumBytes: LaunchLimits.messageBytesMax, waits: false)
         } catch {
             return error == .tryAgain
         }
@@ -180,7 +180,7 @@ final class SupervisorConnection: Sendable {
 
     /// The supervisor is gone: resolves the outcome from its exit record, if there is one, and fails pending requests.
     func ended() {
-        let record = ContainerRecords.readExit(stateFolder)
+        let record = SupervisorRecords.readExit(stateFolder)
         announcedOutcome.announce(record.map(Outcome.exited) ?? .lost)
         let (pending, programs) = state.withLock { state in
             defer { (state.pending, state.programs) = ([:], [:]) }
@@ -193,7 +193,7 @@ final class SupervisorConnection: Sendable {
 }
 
 /// The records that a supervisor writes to a container's directory.
-enum ContainerRecords {
+enum SupervisorRecords {
     static func readExit(_ folder: String) -> ExitRecord? {
         read(folder + "/" + ExitRecord.fileName).flatMap { try? ExitRecord(versionedBytes: $0) }
     }
@@ -203,6 +203,6 @@ enum ContainerRecords {
     }
 
     private static func read(_ path: String) -> [UInt8]? {
-        try? File.read(path, maximumBytes: LaunchProtocol.Limits.recordBytesMax)
+        try? File.read(path, maximumBytes: LaunchLimits.recordBytesMax)
     }
 }

@@ -13,7 +13,7 @@ public protocol LaunchCodable {
 }
 
 extension LaunchCodable {
-    public var version: UInt16 { Limits.protocolVersions.lowerBound }
+    public var version: UInt16 { LaunchLimits.protocolVersions.lowerBound }
 
     /// The version number followed by the encoding.
     public var versionedBytes: [UInt8] {
@@ -26,7 +26,7 @@ extension LaunchCodable {
 
     /// Decodes a complete value. Rejects an unsupported version, naming it, and trailing bytes.
     public init(
-        versionedBytes bytes: [UInt8], of versions: ClosedRange<UInt16> = Limits.protocolVersions
+        versionedBytes bytes: [UInt8], of versions: ClosedRange<UInt16> = LaunchLimits.protocolVersions
     ) throws(DecodeError) {
         var reader = ByteReader(bytes)
         reader.version = try reader.readUInt16()
@@ -78,7 +78,7 @@ extension ByteReader {
 
     mutating func readInt32() throws(DecodeError) -> Int32 { Int32(bitPattern: try readUInt32()) }
     mutating func readInt64() throws(DecodeError) -> Int64 { Int64(bitPattern: try readUInt64()) }
-    mutating func readText() throws(DecodeError) -> String { try readPrefixedString(maximum: Limits.textBytesMax) }
+    mutating func readText() throws(DecodeError) -> String { try readPrefixedString(maximum: LaunchLimits.textBytesMax) }
     mutating func readOptionalText() throws(DecodeError) -> String? { try readBool() ? try readText() : nil }
 
     mutating func readOptional<Value: LaunchCodable>(_: Value.Type = Value.self) throws(DecodeError) -> Value? {
@@ -89,7 +89,7 @@ extension ByteReader {
         let start = offset
         let count = Int(try readUInt32())
         // Each entry takes at least one byte, so a count beyond the input is rejected before allocating.
-        guard count <= Limits.listCountMax, count <= remaining else {
+        guard count <= LaunchLimits.listCountMax, count <= remaining else {
             throw DecodeError("a list of \(count) entries in \(remaining) bytes", offset: start)
         }
         return count

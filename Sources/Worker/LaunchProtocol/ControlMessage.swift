@@ -187,7 +187,7 @@ public struct ExecRequest: Hashable, Sendable, LaunchCodable {
     public var workingDirectory: String?
     /// The program is killed after this time; 0 means never.
     public var timeoutMilliseconds: UInt32
-    /// The limit for both streams together; further output is discarded. At most ``Limits/execOutputBytesMax``.
+    /// The limit for both streams together; further output is discarded. At most ``LaunchLimits/execOutputBytesMax``.
     public var outputBytesMax: UInt32
 
     public init(
@@ -247,7 +247,7 @@ public struct ExecResult: Hashable, Sendable, LaunchCodable {
     public init(from reader: inout ByteReader) throws(DecodeError) {
         exitCode = try reader.readInt32()
         timedOut = try reader.readBool()
-        output = Array(try reader.readPrefixedBytes(maximum: Limits.execOutputBytesMax))
+        output = Array(try reader.readPrefixedBytes(maximum: LaunchLimits.execOutputBytesMax))
         outputWasCut = try reader.readBool()
     }
 }

@@ -242,7 +242,7 @@ extension MemoryFile: LaunchCodable {
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         target = try reader.readText()
-        contents = Array(try reader.readPrefixedBytes(maximum: Limits.configurationBytesMax))
+        contents = Array(try reader.readPrefixedBytes(maximum: LaunchLimits.configurationBytesMax))
         mode = try reader.readUInt32()
         user = try reader.readUInt32()
         group = try reader.readUInt32()
@@ -309,7 +309,7 @@ extension ProcessConfiguration: LaunchCodable {
         workingDirectory = try reader.readText()
         capabilities = try reader.readUInt64()
         noNewPrivileges = try reader.readBool()
-        seccompFilter = Array(try reader.readPrefixedBytes(maximum: Limits.configurationBytesMax))
+        seccompFilter = Array(try reader.readPrefixedBytes(maximum: LaunchLimits.configurationBytesMax))
         limits = try reader.readList()
         outOfMemoryScoreAdjustment = try reader.readInt32()
     }

@@ -1,5 +1,5 @@
 /// The limits of the protocol between daemon and supervisor.
-public enum Limits {
+public enum LaunchLimits {
     /// The versions that this code reads and writes. The oldest is never dropped: supervisors of any earlier release
     /// may still be running, and their records must stay readable.
     public static let protocolVersions: ClosedRange<UInt16> = 1...5

@@ -19,11 +19,11 @@ struct LinePiece: Hashable, Sendable {
 struct LinePieces {
     let containerID: String
     /// The last piece of each stream's unfinished line.
-    private var open: [LogEntry.Stream: LinePiece] = [:]
+    private var open: [ContainerLogEntry.Stream: LinePiece] = [:]
 
     init(containerID: String) { self.containerID = containerID }
 
-    mutating func line(_ entry: LogEntry) -> ForwardedLine {
+    mutating func line(_ entry: ContainerLogEntry) -> ForwardedLine {
         let endsLine = entry.text.last == UInt8(ascii: "\n")
         let goesOn = !endsLine && entry.text.count >= ForwardingLimits.pieceBytes
         var piece = open[entry.stream]
@@ -37,7 +37,7 @@ struct LinePieces {
     }
 
     /// Stable across resends, and unique because log timestamps are.
-    private func id(of entry: LogEntry) -> String {
+    private func id(of entry: ContainerLogEntry) -> String {
         let time = String(entry.time.nanoseconds, radix: 16)
         return containerID.prefix(48) + String(repeating: "0", count: max(0, 16 - time.count)) + time
     }

@@ -64,7 +64,7 @@ struct LogService: RegistrableRPCService {
 }
 
 extension LogFrame {
-    fileprivate init(_ entry: LogEntry, of task: TaskID) {
+    fileprivate init(_ entry: ContainerLogEntry, of task: TaskID) {
         self.init(
             task: task, stream: entry.stream == .stderr ? .stderr : .stdout, timestamp: entry.time,
             data: Array(entry.text))

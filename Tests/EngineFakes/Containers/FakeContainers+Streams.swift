@@ -24,7 +24,7 @@ extension FakeContainers {
 
     // MARK: Programs beside the container's own
 
-    public func createExec(in name: String, _ request: ExecRequest) throws -> String {
+    public func createExec(in name: String, _ request: APIExecRequest) throws -> String {
         let entry = entries[try index(name)]
         guard entry.details.state.phase == .running else {
             throw Failure(.conflict, "container \(entry.details.id) is not running")
@@ -76,7 +76,7 @@ extension FakeContainers {
         }
     }
 
-    private func run(_ id: String, _ request: ExecRequest, _ streams: [SharedDescriptor]) throws {
+    private func run(_ id: String, _ request: APIExecRequest, _ streams: [SharedDescriptor]) throws {
         let process = try FakeProcess(request.arguments, streams)
         // These are the program's alone now.
         for stream in streams { stream.descriptor.end() }

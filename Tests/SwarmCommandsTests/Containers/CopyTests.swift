@@ -30,7 +30,7 @@ import Testing
         #expect(throws: CommandFailure.self) {
             try CopyPlan(source: "a", isFolder: true, destination: "file", existing: .file)
         }
-        #expect(CopyPlace("./a:b") == .here("./a:b") && CopyPlace("web:/a") == .container(ContainerName("web"), "/a"))
+        #expect(CopyEndpoint("./a:b") == .here("./a:b") && CopyEndpoint("web:/a") == .container(ContainerName("web"), "/a"))
     }
 
     private func withFolder(_ body: (String) async throws -> Void) async throws {
@@ -58,7 +58,7 @@ import Testing
             chmod("\(folder)/in/sub", 0o555)
             var reader = TarReader()
             var parts: [TarReader.Part] = []
-            for try await piece in TreeArchive(path: "\(folder)/in", name: "in") {
+            for try await piece in LocalArchive(path: "\(folder)/in", name: "in") {
                 // Cut where no block ends.
                 var piece = piece
                 while let part = piece.readSlice(length: min(333, piece.readableBytes)), part.readableBytes > 0 {
@@ -96,7 +96,7 @@ import Testing
             var context = ContextArchive()
             context.add("\(folder)/in", as: "in", IgnoreRules())
             let archives: [any AsyncSequence<ByteBuffer, any Error>] = [
-                TreeArchive(path: "\(folder)/in", name: "in"), PrefacedArchive(line: [], archive: context),
+                LocalArchive(path: "\(folder)/in", name: "in"), PrefacedArchive(line: [], archive: context),
             ]
             for (number, archive) in archives.enumerated() {
                 var (reader, parts) = (TarReader(), [TarReader.Part]())

@@ -113,13 +113,13 @@ import Testing
         ("127.0.0.1:0", "127.0.0.1", 0), ("[::1]:80", "::1", 80), ("0.0.0.0:8000", "0.0.0.0", 8000),
     ])
     func `It listens at an address`(text: String, host: String, port: Int) throws {
-        let address = try #require(ListenAddress(text))
+        let address = try #require(DashboardAddress(text))
         #expect(address.host == host && address.port == port)
     }
 
     @Test func `A name, or an address without a port, is none`() {
-        for text in ["localhost:80", "127.0.0.1", "127.0.0.1:x", ":80", "::1"] { #expect(ListenAddress(text) == nil) }
-        #expect(ListenAddress("127.9.0.1:1")?.isLocal == true && ListenAddress("0.0.0.0:1")?.isLocal == false)
-        #expect(ListenAddress("0.0.0.0:1")?.shownHost == "127.0.0.1" && ListenAddress("[::]:1")?.shownHost == "::1")
+        for text in ["localhost:80", "127.0.0.1", "127.0.0.1:x", ":80", "::1"] { #expect(DashboardAddress(text) == nil) }
+        #expect(DashboardAddress("127.9.0.1:1")?.isLocal == true && DashboardAddress("0.0.0.0:1")?.isLocal == false)
+        #expect(DashboardAddress("0.0.0.0:1")?.shownHost == "127.0.0.1" && DashboardAddress("[::]:1")?.shownHost == "::1")
     }
 }

@@ -204,7 +204,7 @@ extension ClientSession: BuildClient {
         return secret.map { Array($0.data) }
     }
 
-    func account(at registry: String) async throws -> RegistryCredentials? {
+    func account(at registry: String) async throws -> APICredentials? {
         // Clients store Docker Hub's credentials under another host name.
         let host = registry == "docker.io" ? "registry-1.docker.io" : registry
         let account = try await ask(
@@ -213,8 +213,8 @@ extension ClientSession: BuildClient {
         guard let account, !account.secret.isEmpty else { return nil }
         // A secret without a user name is an identity token.
         return account.username.isEmpty
-            ? RegistryCredentials(identityToken: account.secret)
-            : RegistryCredentials(username: account.username, password: account.secret)
+            ? APICredentials(identityToken: account.secret)
+            : APICredentials(username: account.username, password: account.secret)
     }
 
     func agent(_ id: String) async throws -> String? {

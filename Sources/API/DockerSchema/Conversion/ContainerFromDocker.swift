@@ -15,7 +15,7 @@ extension ClusterModel.ContainerSpec {
         capabilitiesDropped = docker.CapabilityDrop ?? []
         sysctls = docker.Sysctls ?? [:]
         noNewPrivileges = docker.Privileges?.NoNewPrivileges ?? false
-        stopGracePeriod = try Field.duration(
+        stopGracePeriod = try FieldCheck.duration(
             docker.StopGracePeriod, default: stopGracePeriod, "\(field).StopGracePeriod")
         hosts = docker.Hosts ?? []
         var docker = docker
@@ -76,8 +76,8 @@ extension ClusterModel.FileReference {
     ) throws(Failure) {
         self.init(
             id: id, name: name, target: file?.Name?.nonEmpty ?? defaultTarget,
-            uid: try Field.userID(file?.UID, "\(field).File.UID"),
-            gid: try Field.userID(file?.GID, "\(field).File.GID"), mode: file?.Mode ?? 0o444)
+            uid: try FieldCheck.userID(file?.UID, "\(field).File.UID"),
+            gid: try FieldCheck.userID(file?.GID, "\(field).File.GID"), mode: file?.Mode ?? 0o444)
     }
 }
 
@@ -85,11 +85,11 @@ extension ClusterModel.Healthcheck {
     init(_ docker: Docker.HealthConfig, field: String) throws(Failure) {
         self.init(
             test: docker.Test ?? [],
-            interval: try Field.duration(docker.Interval, default: .zero, "\(field).Interval"),
-            timeout: try Field.duration(docker.Timeout, default: .zero, "\(field).Timeout"),
-            startPeriod: try Field.duration(docker.StartPeriod, default: .zero, "\(field).StartPeriod"),
-            startInterval: try Field.duration(docker.StartInterval, default: .zero, "\(field).StartInterval"),
-            retries: try Field.notNegative(docker.Retries, "\(field).Retries"))
+            interval: try FieldCheck.duration(docker.Interval, default: .zero, "\(field).Interval"),
+            timeout: try FieldCheck.duration(docker.Timeout, default: .zero, "\(field).Timeout"),
+            startPeriod: try FieldCheck.duration(docker.StartPeriod, default: .zero, "\(field).StartPeriod"),
+            startInterval: try FieldCheck.duration(docker.StartInterval, default: .zero, "\(field).StartInterval"),
+            retries: try FieldCheck.notNegative(docker.Retries, "\(field).Retries"))
     }
 }
 
@@ -172,7 +172,7 @@ extension ClusterModel.Mount {
             guard name.isEmpty else {
                 throw Failure(.invalidArgument, "\(field).Source: a tmpfs has none")
             }
-            let size = try Field.notNegative(docker.TmpfsOptions?.SizeBytes, "\(field).TmpfsOptions.SizeBytes")
+            let size = try FieldCheck.notNegative(docker.TmpfsOptions?.SizeBytes, "\(field).TmpfsOptions.SizeBytes")
             return .tmpfs(sizeBytes: size, mode: docker.TmpfsOptions?.Mode ?? MountDefaults.tmpfsMode)
         case "image":
             guard !name.isEmpty else { throw Failure(.invalidArgument, "\(field).Source: no image is named") }

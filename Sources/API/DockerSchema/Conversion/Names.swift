@@ -87,7 +87,7 @@ extension BindPropagation: DockerNamed {
 }
 
 /// Checks of single fields, whose errors name the field.
-enum Field {
+enum FieldCheck {
     static func duration(_ nanoseconds: Int64?, default: Duration, _ field: String) throws(Failure) -> Duration {
         guard let nanoseconds else { return `default` }
         guard nanoseconds >= 0 else {

@@ -29,7 +29,7 @@ extension ClusterModel.ClusterSpec {
         // Clients send 0 for "not set".
         if let period = docker.Dispatcher?.HeartbeatPeriod?.nonZero {
             let former = heartbeatPeriod
-            heartbeatPeriod = try Field.duration(period, default: heartbeatPeriod, "Dispatcher.HeartbeatPeriod")
+            heartbeatPeriod = try FieldCheck.duration(period, default: heartbeatPeriod, "Dispatcher.HeartbeatPeriod")
             guard heartbeatPeriod == former || ClusterSpec.heartbeatPeriods.contains(heartbeatPeriod) else {
                 throw Failure(
                     .invalidArgument,
@@ -38,7 +38,7 @@ extension ClusterModel.ClusterSpec {
         }
         forceRotate = docker.CAConfig?.ForceRotate?.nonZero ?? forceRotate
         if let validity = docker.CAConfig?.NodeCertExpiry?.nonZero {
-            certificateValidity = try Field.duration(
+            certificateValidity = try FieldCheck.duration(
                 validity, default: certificateValidity, "CAConfig.NodeCertExpiry")
             guard certificateValidity >= .seconds(3600) else {
                 throw Failure(.invalidArgument, "CAConfig.NodeCertExpiry: at least one hour is needed")

@@ -67,10 +67,10 @@ extension ClusterModel.UpdateConfig {
         guard (0...1).contains(ratio) else {
             throw Failure(.invalidArgument, "\(field).MaxFailureRatio: \(ratio) is not between 0 and 1")
         }
-        let monitor = try Field.duration(docker.Monitor, default: .zero, "\(field).Monitor")
+        let monitor = try FieldCheck.duration(docker.Monitor, default: .zero, "\(field).Monitor")
         self.init(
             parallelism: docker.Parallelism ?? 0,
-            delay: try Field.duration(docker.Delay, default: .zero, "\(field).Delay"),
+            delay: try FieldCheck.duration(docker.Delay, default: .zero, "\(field).Delay"),
             failureAction: try UpdateFailureAction(
                 dockerName: docker.FailureAction, default: .pause, field: "\(field).FailureAction"),
             monitor: monitor == .zero ? ClusterModel.UpdateConfig().monitor : monitor, maxFailureRatio: ratio,
@@ -159,8 +159,8 @@ extension ClusterModel.ResourceLimits {
     init(_ docker: Docker.ResourceRequirements?, field: String) throws(Failure) {
         let limits = docker?.Limits
         self.init(
-            nanoCPUs: try Field.notNegative(limits?.NanoCPUs, "\(field).Limits.NanoCPUs"),
-            memoryBytes: try Field.notNegative(limits?.MemoryBytes, "\(field).Limits.MemoryBytes"),
+            nanoCPUs: try FieldCheck.notNegative(limits?.NanoCPUs, "\(field).Limits.NanoCPUs"),
+            memoryBytes: try FieldCheck.notNegative(limits?.MemoryBytes, "\(field).Limits.MemoryBytes"),
             // Docker uses both -1 and 0 for "no limit".
             pids: max(0, limits?.Pids ?? 0), swapBytes: docker?.SwapBytes)
         guard let swapBytes else { return }
@@ -177,8 +177,8 @@ extension ClusterModel.ResourceLimits {
 extension ClusterModel.Resources {
     init(_ docker: Docker.Resources?, field: String) throws(Failure) {
         self.init(
-            nanoCPUs: try Field.notNegative(docker?.NanoCPUs, "\(field).NanoCPUs"),
-            memoryBytes: try Field.notNegative(docker?.MemoryBytes, "\(field).MemoryBytes"),
+            nanoCPUs: try FieldCheck.notNegative(docker?.NanoCPUs, "\(field).NanoCPUs"),
+            memoryBytes: try FieldCheck.notNegative(docker?.MemoryBytes, "\(field).MemoryBytes"),
             generic: try Docker.GenericResource.read(docker?.GenericResources, field: "\(field).GenericResources"))
     }
 }
@@ -189,9 +189,9 @@ extension ClusterModel.RestartPolicy {
         self.init(
             condition: try RestartCondition(
                 dockerName: docker?.Condition, default: defaults.condition, field: "\(field).Condition"),
-            delay: try Field.duration(docker?.Delay, default: defaults.delay, "\(field).Delay"),
+            delay: try FieldCheck.duration(docker?.Delay, default: defaults.delay, "\(field).Delay"),
             maxAttempts: docker?.MaxAttempts ?? defaults.maxAttempts,
-            window: try Field.duration(docker?.Window, default: defaults.window, "\(field).Window"))
+            window: try FieldCheck.duration(docker?.Window, default: defaults.window, "\(field).Window"))
     }
 }
 

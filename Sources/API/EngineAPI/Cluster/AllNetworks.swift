@@ -71,7 +71,7 @@ extension EngineAPI {
         return isManaging(await cluster.membership()) ? all.filter { $0.Scope == "local" } : all
     }
 
-    private func isManaging(_ membership: Membership) -> Bool { DockerTexts.refusal(of: membership) == nil }
+    private func isManaging(_ membership: SwarmMembership) -> Bool { DockerTexts.refusal(of: membership) == nil }
 
     /// nil unless this node is an active manager.
     func clusterTables() async throws -> ClusterTables? {

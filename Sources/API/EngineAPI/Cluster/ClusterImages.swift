@@ -9,7 +9,7 @@ extension EngineAPI {
     ///
     /// - Parameter isForCluster: push to the cluster even if Docker Hub would accept the image.
     public func push(
-        _ transfer: ImageTransfer, isForCluster: Bool = false, progress: @escaping @Sendable (ImageProgress) -> Void
+        _ transfer: ImageTransfer, isForCluster: Bool = false, progress: @escaping @Sendable (APIImageProgress) -> Void
     ) async throws {
         if await staysInCluster(transfer, isForCluster) {
             try await pushToCluster(transfer, progress: progress)
@@ -29,7 +29,7 @@ extension EngineAPI {
     }
 
     private func pushToCluster(
-        _ transfer: ImageTransfer, progress: @escaping @Sendable (ImageProgress) -> Void
+        _ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void
     ) async throws {
         guard await cluster.membership().isManager else {
             throw Failure(
@@ -37,19 +37,19 @@ extension EngineAPI {
                 "\(transfer.reference) has no registry in its name and would be pushed to the cluster, which only works on a manager: "
                     + "push it there, or add a registry to the name")
         }
-        progress(ImageProgress(status: "No registry in the name: pushing to the cluster's managers"))
+        progress(APIImageProgress(status: "No registry in the name: pushing to the cluster's managers"))
         var fault: Failure?
         for name in try await names(of: transfer) {
             let record = try await images.inspect(name.text, platform: transfer.platform)
             let manifest = try await share(record, as: name)
             do {
                 if try await !images.waitForCopy(of: manifest.digest) {
-                    progress(ImageProgress(status: "No other manager has a copy yet: see the log of their swarmd"))
+                    progress(APIImageProgress(status: "No other manager has a copy yet: see the log of their swarmd"))
                 }
             } catch let failure as Failure where failure.code == .resourceExhausted {
                 fault = Failure(failure.code, "\(name.text) is on this manager only: \(failure.message)")
             }
-            progress(ImageProgress(status: "\(name.tag): digest: \(manifest.digest) size: \(manifest.sizeBytes)"))
+            progress(APIImageProgress(status: "\(name.tag): digest: \(manifest.digest) size: \(manifest.sizeBytes)"))
         }
         if let fault { throw fault }
     }
@@ -132,7 +132,7 @@ extension EngineAPI {
 
     /// Resolves an image name: first to an unpushed local image, then to an image pushed to the cluster, then at its
     /// registry.
-    func resolve(_ image: String, credentials: RegistryCredentials?) async throws -> ResolvedImage {
+    func resolve(_ image: String, credentials: APICredentials?) async throws -> ResolvedImage {
         if let own = try await clustersImage(image) { return own }
         return try await images.resolveDigest(image, credentials: credentials)
     }
@@ -141,7 +141,7 @@ extension EngineAPI {
     ///
     /// - Parameter isOfCluster: do not fall back to a registry.
     func describe(
-        _ image: String, credentials: RegistryCredentials?, isOfCluster: Bool = false
+        _ image: String, credentials: APICredentials?, isOfCluster: Bool = false
     ) async throws -> ResolvedImage {
         guard var own = try await clustersImage(image) else {
             if isOfCluster { throw Failure(.notFound, "\(image) was not pushed to the cluster") }
@@ -161,11 +161,11 @@ extension EngineAPI {
         if StoredFeature.refusal(of: [.clusterImage], in: tables) == nil, let record = try await unpushed(name),
             let digest = record.manifest?.digest
         {
-            let platform = ImagePlatform(architecture: record.architecture, os: record.os)
+            let platform = APIImagePlatform(architecture: record.architecture, os: record.os)
             return ResolvedImage(digest: digest, platforms: [platform])
         }
         guard let own = tables.cluster?.image(named: image) else { return nil }
-        let platform = ImagePlatform(architecture: own.platform.architecture, os: own.platform.os)
+        let platform = APIImagePlatform(architecture: own.platform.architecture, os: own.platform.os)
         var found = ResolvedImage(digest: own.digest, platforms: [platform])
         if own.platform == Platform(),
             let stored = try? await registry.manifest(own.digest, of: own.repository, isListed: false),

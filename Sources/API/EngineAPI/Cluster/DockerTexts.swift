@@ -2,7 +2,7 @@ import Primitives
 
 /// Docker's error messages for a node that cannot serve cluster requests. Clients match on these texts.
 enum DockerTexts {
-    static func refusal(of membership: Membership) -> Failure? {
+    static func refusal(of membership: SwarmMembership) -> Failure? {
         switch membership.state {
         case .inactive:
             Failure(
@@ -40,7 +40,7 @@ enum DockerTexts {
             + " Its certificate has expired: \"swarmctl join --renew TOKEN\" brings it back into this "
             + "one, with its tasks.")
 
-    private static func reason(_ membership: Membership) -> String {
+    private static func reason(_ membership: SwarmMembership) -> String {
         membership.error.isEmpty ? "" : ": \(membership.error)"
     }
 }

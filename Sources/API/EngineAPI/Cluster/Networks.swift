@@ -77,7 +77,7 @@ extension EngineAPI {
                 }
             }
             if let facts {
-                try NetworkPlan(tables, hostRoutes: facts.subnets).checkNodes(spec, host: facts.hostname)
+                try NetworkAllocator(tables, hostRoutes: facts.subnets).checkNodes(spec, host: facts.hostname)
             }
             return [.create(.network(network))]
         }

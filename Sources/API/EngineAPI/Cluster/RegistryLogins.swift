@@ -49,7 +49,7 @@ extension EngineAPI {
             registry: registry, auth: RegistryAuth(username: username, password: password), updatedAt: cluster.now())
         _ = try Self.cluster(of: try await managerTables(), with: login)
         try await images.authenticate(
-            RegistryCredentials(username: username, password: password, serverAddress: registry))
+            APICredentials(username: username, password: password, serverAddress: registry))
         try await write { tables in [.update(.cluster(try Self.cluster(of: tables, with: login)), bySpec: false)] }
         return try Reply.json(Docker.RegistryLogin(login))
     }
@@ -85,7 +85,7 @@ extension EngineAPI {
     /// - Parameter service: a service whose own credentials take precedence over the cluster's.
     func credentials(
         for image: String, _ exchange: Exchange, ofService service: String? = nil
-    ) async throws -> RegistryCredentials? {
+    ) async throws -> APICredentials? {
         let given = try exchange.credentials()
         if let given, !given.isAnonymous { return given }
         let member = await cluster.membership()
@@ -93,13 +93,13 @@ extension EngineAPI {
         if let service, let found = try? Lookup.service(service, in: tables),
             let own = found.spec.task.container.account(for: image, among: [])
         {
-            return RegistryCredentials(own)
+            return APICredentials(own)
         }
-        return tables.cluster?.login(ofImage: image).map { RegistryCredentials($0.auth) } ?? given
+        return tables.cluster?.login(ofImage: image).map { APICredentials($0.auth) } ?? given
     }
 }
 
-extension RegistryCredentials {
+extension APICredentials {
     init(_ account: RegistryAuth) { self.init(username: account.username, password: account.password) }
 
     /// Docker clients send the registry's address even if they have no account there.

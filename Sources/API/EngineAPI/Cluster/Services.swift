@@ -214,7 +214,7 @@ extension EngineAPI {
         }
         do {
             let logins = try await cluster.tables().cluster?.logins ?? []
-            let account = spec.task.container.account(for: image, among: logins).map(RegistryCredentials.init)
+            let account = spec.task.container.account(for: image, among: logins).map(APICredentials.init)
             let resolved = try await resolve(image, credentials: account)
             spec.task.container.image = "\(image)@\(resolved.digest)"
             if spec.task.placement.platforms.isEmpty {
@@ -260,7 +260,7 @@ extension EngineAPI {
     }
 }
 
-extension RegistryCredentials {
+extension APICredentials {
     /// The part that nodes need; nil if there are no usable credentials.
     fileprivate var stored: RegistryAuth? {
         // The format that Docker's credential helpers write and the nodes' image stores read.

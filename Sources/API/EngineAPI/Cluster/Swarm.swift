@@ -114,7 +114,7 @@ extension EngineAPI {
         return try warning.map { try Reply.json(Docker.JoinAnswer(Warning: $0)) } ?? Reply.empty()
     }
 
-    private static func checkJoin(_ docker: Docker.SwarmJoin, _ isRenewal: Bool, _ membership: Membership) throws {
+    private static func checkJoin(_ docker: Docker.SwarmJoin, _ isRenewal: Bool, _ membership: SwarmMembership) throws {
         guard isRenewal else {
             if membership.state == .inactive { return }
             throw membership.isExpired ? DockerTexts.expiredInSwarm : DockerTexts.alreadyInSwarm

@@ -92,10 +92,10 @@ extension Query {
     }
 
     /// Reads the parameters `h` and `w`.
-    func terminalSize() throws(Failure) -> TerminalSize {
+    func terminalSize() throws(Failure) -> APITerminalSize {
         guard let rows = UInt16(self["h"] ?? ""), let columns = UInt16(self["w"] ?? "") else {
             throw Failure(.invalidArgument, "h and w are required: the terminal's height and width in characters")
         }
-        return TerminalSize(columns: columns, rows: rows)
+        return APITerminalSize(columns: columns, rows: rows)
     }
 }

@@ -43,9 +43,9 @@ extension EngineAPI {
 
     /// Throws `notFound` on a platform mismatch, which makes clients pull the image for the requested platform.
     private func checkPlatform(_ text: String, of image: String) async throws {
-        let wanted = try ImagePlatform(text)
+        let wanted = try APIImagePlatform(text)
         let record = try await images.inspect(image)
-        let found = ImagePlatform(architecture: record.architecture, os: record.os)
+        let found = APIImagePlatform(architecture: record.architecture, os: record.os)
         guard found == wanted else {
             throw Failure(
                 .notFound,
@@ -55,7 +55,7 @@ extension EngineAPI {
     }
 }
 
-extension ImagePlatform {
+extension APIImagePlatform {
     /// Parses `OS`, `ARCHITECTURE` or `OS/ARCHITECTURE[/VARIANT]`. The variant is ignored.
     init(_ text: String) throws(Failure) {
         let parts = text.lowercased().split(separator: "/", omittingEmptySubsequences: false).map(String.init)

@@ -31,14 +31,14 @@ extension EngineAPI {
     func execCreate(in container: String, _ exchange: Exchange) async throws -> Response {
         let body = try await exchange.body(Docker.ExecCreate.self)
         try body.checkZeroBytes()
-        let id = try await containers.createExec(in: container, try ExecRequest(body.value))
+        let id = try await containers.createExec(in: container, try APIExecRequest(body.value))
         let warnings = try body.warnings()
         return try Reply.json(
             Docker.ContainerCreated(Id: id, Warnings: warnings.isEmpty ? nil : warnings), status: .created)
     }
 }
 
-extension ExecRequest {
+extension APIExecRequest {
     fileprivate init(_ body: Docker.ExecCreate) throws(Failure) {
         guard let arguments = body.Cmd, !arguments.isEmpty else {
             throw Failure(.invalidArgument, "No exec command specified")
@@ -49,7 +49,7 @@ extension ExecRequest {
         workingDirectory = body.WorkingDir ?? ""
         isPrivileged = body.Privileged ?? false
         hasTerminal = body.Tty ?? false
-        size = TerminalSize(body.ConsoleSize)
+        size = APITerminalSize(body.ConsoleSize)
         input = body.AttachStdin ?? false
         output = body.AttachStdout ?? false
         error = body.AttachStderr ?? false
@@ -59,7 +59,7 @@ extension ExecRequest {
     }
 }
 
-extension TerminalSize {
+extension APITerminalSize {
     /// Reads Docker's `[height, width]`; nil if either is missing or 0.
     init?(_ size: [UInt16]?) {
         guard let size, size.count == 2, size.allSatisfy({ $0 > 0 }) else { return nil }

@@ -138,8 +138,8 @@ extension BuildOrder {
     }
 
     /// Clients send all their credentials, because only the Dockerfile determines which registries are needed.
-    private static func accounts(_ exchange: Exchange) throws(Failure) -> [String: RegistryCredentials] {
+    private static func accounts(_ exchange: Exchange) throws(Failure) -> [String: APICredentials] {
         let known = try exchange.object([String: Docker.AuthConfig].self, inHeader: "X-Registry-Config")
-        return known?.mapValues { RegistryCredentials($0) } ?? [:]
+        return known?.mapValues { APICredentials($0) } ?? [:]
     }
 }

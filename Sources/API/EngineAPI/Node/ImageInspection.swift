@@ -50,23 +50,23 @@ extension Docker.Descriptor {
 
 extension Query {
     /// Parses `platform`: either `linux/arm64`, or a JSON object as newer clients send it.
-    func platform() throws(Failure) -> ImagePlatform? { try self["platform"].map(Query.parse(platform:)) }
+    func platform() throws(Failure) -> APIImagePlatform? { try self["platform"].map(Query.parse(platform:)) }
 
     /// Parses the `platforms` of an image removal, each a JSON object.
-    func platforms() throws(Failure) -> [ImagePlatform] { try all("platforms").map(Query.parse(platform:)) }
+    func platforms() throws(Failure) -> [APIImagePlatform] { try all("platforms").map(Query.parse(platform:)) }
 
-    private static func parse(platform text: String) throws(Failure) -> ImagePlatform {
-        guard text.hasPrefix("{") else { return try ImagePlatform(withVariant: text) }
+    private static func parse(platform text: String) throws(Failure) -> APIImagePlatform {
+        guard text.hasPrefix("{") else { return try APIImagePlatform(withVariant: text) }
         let members = try DockerJSON.decode([String: JSONValue].self, from: text.utf8)
         let parts = ["os", "architecture", "variant"].compactMap { name -> String? in
             guard case .string(let part)? = members[name], !part.isEmpty else { return nil }
             return part
         }
-        return try ImagePlatform(withVariant: parts.joined(separator: "/"))
+        return try APIImagePlatform(withVariant: parts.joined(separator: "/"))
     }
 }
 
-extension ImagePlatform {
+extension APIImagePlatform {
     /// Like ``init(_:)``, but keeps the variant.
     fileprivate init(withVariant text: String) throws(Failure) {
         try self.init(text)

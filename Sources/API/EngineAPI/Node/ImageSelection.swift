@@ -118,7 +118,7 @@ extension EngineAPI {
     }
 
     /// Newest step first. Each layer's size is reported with the step that created it.
-    func imageHistory(_ name: String, _ platform: ImagePlatform?) async throws -> Response {
+    func imageHistory(_ name: String, _ platform: APIImagePlatform?) async throws -> Response {
         let image = try await images.inspect(name, platform: platform)
         var sizes = image.layerSizes[...]
         var steps = image.history.map { step in
@@ -136,7 +136,7 @@ extension EngineAPI {
 }
 
 extension Docker.ImageDeleted {
-    init(_ removal: ImageRemoval) {
+    init(_ removal: APIImageRemoval) {
         switch removal {
         case .untagged(let name): self.init(Untagged: name)
         case .deleted(let id): self.init(Deleted: id)

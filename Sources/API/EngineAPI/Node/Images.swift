@@ -66,7 +66,7 @@ extension EngineAPI {
             if !isForced { try await checkRepositories(ofImage: name) }
             // `noprune` is ignored: it concerns untagged parent images, which do not exist here.
             let platforms = try exchange.query.platforms()
-            var removals: [ImageRemoval] = []
+            var removals: [APIImageRemoval] = []
             for platform in platforms.isEmpty ? [nil] : platforms.map(Optional.some) {
                 removals += try await images.remove(name, platform: platform, force: isForced)
             }
@@ -93,7 +93,7 @@ extension EngineAPI {
         case .authenticate:
             let account = try await exchange.body(Docker.AuthConfig.self).value
             try await images.authenticate(
-                RegistryCredentials(
+                APICredentials(
                     username: account.username ?? "", password: account.password ?? "",
                     serverAddress: account.serveraddress ?? ""))
             return try Reply.json(Docker.AuthStatus(Status: "Login Succeeded", IdentityToken: ""))
@@ -157,13 +157,13 @@ extension EngineAPI {
 
     /// Streams one JSON line per event. An error is sent as the last line, because the status is already sent.
     private func streamProgress(
-        _ work: @escaping @Sendable (@escaping @Sendable (ImageProgress) -> Void) async throws -> Void
+        _ work: @escaping @Sendable (@escaping @Sendable (APIImageProgress) -> Void) async throws -> Void
     ) -> Response {
         Response(
             status: .ok, headers: [.contentType: "application/json"],
             body: ResponseBody { writer in
                 let (events, continuation) = AsyncStream.makeStream(
-                    of: ImageProgress.self, bufferingPolicy: .bufferingNewest(EngineLimits.progressEvents))
+                    of: APIImageProgress.self, bufferingPolicy: .bufferingNewest(EngineLimits.progressEvents))
                 async let failure: (any Error)? = Self.outcome(of: work, continuation)
                 for await event in events {
                     try await writer.write(try Self.line(Docker.Progress(event)))
@@ -179,11 +179,11 @@ extension EngineAPI {
     /// image does not exist. A later error is sent as the last line.
     private func imagePull(_ transfer: ImageTransfer) async throws -> Response {
         let (events, source) = AsyncStream.makeStream(
-            of: ImageProgress.self, bufferingPolicy: .bufferingNewest(EngineLimits.progressEvents))
+            of: APIImageProgress.self, bufferingPolicy: .bufferingNewest(EngineLimits.progressEvents))
         let pull = Task { [images] in
             await Self.outcome(of: { try await images.pull(transfer, progress: $0) }, source)
         }
-        let first = try await withTaskCancellationHandler { () async throws -> ImageProgress? in
+        let first = try await withTaskCancellationHandler { () async throws -> APIImageProgress? in
             for await event in events { return event }
             if let failure = await pull.value { throw Self.absence(failure) }
             return nil
@@ -216,8 +216,8 @@ extension EngineAPI {
     }
 
     private static func outcome(
-        of work: @Sendable (@escaping @Sendable (ImageProgress) -> Void) async throws -> Void,
-        _ continuation: AsyncStream<ImageProgress>.Continuation
+        of work: @Sendable (@escaping @Sendable (APIImageProgress) -> Void) async throws -> Void,
+        _ continuation: AsyncStream<APIImageProgress>.Continuation
     ) async -> (any Error)? {
         defer { continuation.finish() }
         do {
@@ -234,7 +234,7 @@ extension EngineAPI {
 }
 
 extension Docker.Progress {
-    fileprivate init(_ event: ImageProgress) {
+    fileprivate init(_ event: APIImageProgress) {
         let detail =
             event.currentBytes == nil && event.totalBytes == nil
             ? nil : Docker.ProgressDetail(current: event.currentBytes, total: event.totalBytes)

@@ -62,7 +62,7 @@ public protocol BuildClient: Sendable {
     func secret(_ id: String) async throws -> [UInt8]?
     /// The path of a local socket that forwards to an `ssh-agent`.
     func agent(_ id: String) async throws -> String?
-    func account(at registry: String) async throws -> RegistryCredentials?
+    func account(at registry: String) async throws -> APICredentials?
 }
 
 /// Connections of BuildKit clients: unencrypted HTTP/2 in both directions.
@@ -97,7 +97,7 @@ public struct BuildOrder: Sendable {
     /// Resource limits and extra hosts for the containers of the build's commands.
     public var host = Docker.HostConfig()
     /// Keyed by the client's names for registries.
-    public var accounts: [String: RegistryCredentials] = [:]
+    public var accounts: [String: APICredentials] = [:]
     /// The location of the context, if it is not in the request body.
     public var remote: String?
     /// The body has a line with a ``Docker/BuildPreface`` before the archive.

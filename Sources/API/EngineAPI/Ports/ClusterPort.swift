@@ -7,7 +7,7 @@ public import Primitives
 /// Every method throws ``Failure``. On a follower, the port forwards writes to the leader; callers need not.
 public protocol ClusterPort: Sendable {
     /// This node's membership, without a network round trip. Must be cheap: it is called before every change.
-    func membership() async -> Membership
+    func membership() async -> SwarmMembership
 
     /// Managers that this node knows, `HOST:PORT` each.
     func knownManagers() async -> [(id: NodeID, address: String)]
@@ -91,7 +91,7 @@ public protocol ClusterPort: Sendable {
     func freshID() -> UInt128
 }
 
-public struct Membership: Sendable {
+public struct SwarmMembership: Sendable {
     public enum State: String, Sendable {
         case inactive
         case pending

@@ -47,7 +47,7 @@ public protocol ContainerPort: Sendable {
     func connect(to name: String, port: UInt16) async throws -> SharedDescriptor
 
     /// Creates an exec, which ``startExec(_:isDetached:)`` runs.
-    func createExec(in name: String, _ request: ExecRequest) async throws -> String
+    func createExec(in name: String, _ request: APIExecRequest) async throws -> String
     /// - Returns: the exec's streams; nil if `isDetached`.
     func startExec(_ id: String, isDetached: Bool) async throws -> ProgramStreams?
     func resizeExec(_ id: String, columns: UInt16, rows: UInt16) async throws
@@ -235,7 +235,7 @@ public enum ProgramStreams: Sendable {
 }
 
 /// A program to run in a container.
-public struct ExecRequest: Hashable, Sendable {
+public struct APIExecRequest: Hashable, Sendable {
     public var arguments: [String]
     public var environment: [String]
     /// If empty, the container's user.
@@ -244,7 +244,7 @@ public struct ExecRequest: Hashable, Sendable {
     public var isPrivileged: Bool
     public var hasTerminal: Bool
     /// The initial terminal size; nil if unknown.
-    public var size: TerminalSize?
+    public var size: APITerminalSize?
     public var input: Bool
     public var output: Bool
     public var error: Bool
@@ -266,7 +266,7 @@ public struct ExecRequest: Hashable, Sendable {
     }
 }
 
-public struct TerminalSize: Hashable, Sendable {
+public struct APITerminalSize: Hashable, Sendable {
     public var columns: UInt16
     public var rows: UInt16
 
@@ -279,14 +279,14 @@ public struct TerminalSize: Hashable, Sendable {
 public struct ExecDetails: Sendable {
     public var id: String
     public var containerID: String
-    public var request: ExecRequest
+    public var request: APIExecRequest
     public var isRunning: Bool
     /// nil until the exec has exited.
     public var exitCode: Int32?
     public var pid: Int32
 
     public init(
-        id: String, containerID: String, request: ExecRequest, isRunning: Bool, exitCode: Int32?, pid: Int32
+        id: String, containerID: String, request: APIExecRequest, isRunning: Bool, exitCode: Int32?, pid: Int32
     ) {
         self.id = id
         self.containerID = containerID

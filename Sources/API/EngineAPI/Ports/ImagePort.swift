@@ -12,9 +12,9 @@ public protocol ImagePort: Sendable {
     ///
     /// - Parameter platform: nil for any.
     /// - Throws: ``Failure`` `notFound`, also if the image is for another platform.
-    func inspect(_ name: String, platform: ImagePlatform?) async throws -> ImageRecord
-    func pull(_ transfer: ImageTransfer, progress: @escaping @Sendable (ImageProgress) -> Void) async throws
-    func push(_ transfer: ImageTransfer, progress: @escaping @Sendable (ImageProgress) -> Void) async throws
+    func inspect(_ name: String, platform: APIImagePlatform?) async throws -> ImageRecord
+    func pull(_ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void) async throws
+    func push(_ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void) async throws
     /// Makes an image that is in no registry available to the cluster's nodes.
     ///
     /// - Parameter digest: the manifest digest, which the cluster state already lists for the image.
@@ -33,12 +33,12 @@ public protocol ImagePort: Sendable {
     /// Reads a `docker save` or OCI archive.
     ///
     /// - Returns: the names of the loaded images, or the ids of those without a name.
-    func load(_ body: UploadBody, platform: ImagePlatform?) async throws -> [String]
+    func load(_ body: UploadBody, platform: APIImagePlatform?) async throws -> [String]
     /// Creates an archive in the format of `docker save`.
-    func save(_ names: [String], platform: ImagePlatform?) async throws -> ArchiveBody
+    func save(_ names: [String], platform: APIImagePlatform?) async throws -> ArchiveBody
     /// Saves one image under the given names, which apply only in the archive.
     func save(_ image: String, as names: [String]) async throws -> ArchiveBody
-    func remove(_ name: String, platform: ImagePlatform?, force: Bool) async throws -> [ImageRemoval]
+    func remove(_ name: String, platform: APIImagePlatform?, force: Bool) async throws -> [APIImageRemoval]
     /// Emits the event for a prune of unused images.
     func notePrune(reclaimedBytes: Int64) async
     func tag(_ name: String, as reference: String) async throws
@@ -47,15 +47,15 @@ public protocol ImagePort: Sendable {
     /// Digests of the uncompressed layers in the build cache. They are kept even if no image uses them.
     func layersOfCache() async throws -> Set<String>
     /// The files of each layer, as lines of text (docs/protocols.md, "An image's files").
-    func files(of name: String, platform: ImagePlatform?) async throws -> ArchiveBody
+    func files(of name: String, platform: APIImagePlatform?) async throws -> ArchiveBody
     /// The manifest or manifest list, as the registry serves it.
-    func manifest(of reference: String, credentials: RegistryCredentials?) async throws -> [UInt8]
+    func manifest(of reference: String, credentials: APICredentials?) async throws -> [UInt8]
     /// Checks the credentials with the registry at `serverAddress`. Throws `unauthenticated` if it rejects them.
-    func authenticate(_ credentials: RegistryCredentials) async throws
+    func authenticate(_ credentials: APICredentials) async throws
     /// Resolves the name at its registry, without the manifest's media type and size.
-    func resolveDigest(_ reference: String, credentials: RegistryCredentials?) async throws -> ResolvedImage
+    func resolveDigest(_ reference: String, credentials: APICredentials?) async throws -> ResolvedImage
     /// Like `resolveDigest`, but includes the media type and size.
-    func describe(_ reference: String, credentials: RegistryCredentials?) async throws -> ResolvedImage
+    func describe(_ reference: String, credentials: APICredentials?) async throws -> ResolvedImage
 }
 
 extension ImagePort {
@@ -68,12 +68,12 @@ public struct ImageTransfer: Hashable, Sendable {
     /// Transfer all tags of the reference's repository.
     public var hasAllTags: Bool
     /// nil for this machine's platform.
-    public var platform: ImagePlatform?
-    public var credentials: RegistryCredentials?
+    public var platform: APIImagePlatform?
+    public var credentials: APICredentials?
 
     public init(
-        reference: String, hasAllTags: Bool = false, platform: ImagePlatform? = nil,
-        credentials: RegistryCredentials? = nil
+        reference: String, hasAllTags: Bool = false, platform: APIImagePlatform? = nil,
+        credentials: APICredentials? = nil
     ) {
         self.reference = reference
         self.hasAllTags = hasAllTags
@@ -95,9 +95,9 @@ public struct ImportRequest: Hashable, Sendable {
     public var changes: [String]
     public var message: String
     /// nil for this machine's platform.
-    public var platform: ImagePlatform?
+    public var platform: APIImagePlatform?
 
-    public init(reference: String, changes: [String] = [], message: String = "", platform: ImagePlatform? = nil) {
+    public init(reference: String, changes: [String] = [], message: String = "", platform: APIImagePlatform? = nil) {
         self.reference = reference
         self.changes = changes
         self.message = message
@@ -209,7 +209,7 @@ public struct ImageStep: Hashable, Sendable {
     }
 }
 
-public struct ImageProgress: Hashable, Sendable {
+public struct APIImageProgress: Hashable, Sendable {
     /// The layer, or empty for the whole image.
     public var id: String
     public var status: String
@@ -224,7 +224,7 @@ public struct ImageProgress: Hashable, Sendable {
     }
 }
 
-public enum ImageRemoval: Hashable, Sendable {
+public enum APIImageRemoval: Hashable, Sendable {
     case untagged(String)
     case deleted(String)
 }
@@ -234,11 +234,11 @@ public struct ResolvedImage: Hashable, Sendable {
     public var digest: String
     public var mediaType: String
     public var sizeBytes: Int64
-    public var platforms: [ImagePlatform]
+    public var platforms: [APIImagePlatform]
 
     public init(
         digest: String, mediaType: String = "application/vnd.oci.image.manifest.v1+json", sizeBytes: Int64 = 0,
-        platforms: [ImagePlatform] = []
+        platforms: [APIImagePlatform] = []
     ) {
         self.digest = digest
         self.mediaType = mediaType
@@ -247,7 +247,7 @@ public struct ResolvedImage: Hashable, Sendable {
     }
 }
 
-public struct ImagePlatform: Hashable, Sendable {
+public struct APIImagePlatform: Hashable, Sendable {
     /// Go's name: `amd64`.
     public var architecture: String
     public var os: String
@@ -262,7 +262,7 @@ public struct ImagePlatform: Hashable, Sendable {
 }
 
 /// The content of the `X-Registry-Auth` header.
-public struct RegistryCredentials: Hashable, Sendable {
+public struct APICredentials: Hashable, Sendable {
     public var username: String
     public var password: String
     public var serverAddress: String

@@ -4,7 +4,7 @@ import HTTPTypes
 enum ByteRange {
     /// Parses a `Range` header (RFC 9110 §14.2): `bytes=0-99`, `bytes=100-`, `bytes=-100`. Returns nil for the whole
     /// blob, also if the header is missing, malformed or has several ranges.
-    static func wanted(_ header: String?, ofBytes size: Int64) throws(RegistryError) -> Range<Int64>? {
+    static func wanted(_ header: String?, ofBytes size: Int64) throws(RegistryErrorResponse) -> Range<Int64>? {
         guard let header, let match = header.wholeMatch(of: /bytes=([0-9]*)-([0-9]*)/) else { return nil }
         let (first, last) = (Int64(match.1), Int64(match.2))
         if match.1.isEmpty, match.2.isEmpty { return nil }
@@ -15,7 +15,7 @@ enum ByteRange {
                 (first ?? .max, match.2.isEmpty ? size : min(last ?? .max, size - 1) + 1)
             }
         guard range.start < range.end else {
-            var error = RegistryError(.rangeInvalid, "the blob has \(size) bytes, and none of \(header)")
+            var error = RegistryErrorResponse(.rangeInvalid, "the blob has \(size) bytes, and none of \(header)")
             error.headers[.contentRange] = "bytes */\(size)"
             throw error
         }
@@ -23,12 +23,12 @@ enum ByteRange {
     }
 
     /// Parses the `Content-Range` of an uploaded chunk: `0-99`, both inclusive.
-    static func sent(_ header: String?) throws(RegistryError) -> ClosedRange<Int64>? {
+    static func sent(_ header: String?) throws(RegistryErrorResponse) -> ClosedRange<Int64>? {
         guard let header else { return nil }
         // Some clients use the syntax of a response's `Content-Range`.
         guard let match = header.wholeMatch(of: /(?:bytes[ =])?([0-9]+)-([0-9]+)(?:\/.*)?/),
             let first = Int64(match.1), let last = Int64(match.2), first <= last
-        else { throw RegistryError(.rangeInvalid, "\"\(header)\" is no range of the form 0-99") }
+        else { throw RegistryErrorResponse(.rangeInvalid, "\"\(header)\" is no range of the form 0-99") }
         return first...last
     }
 }

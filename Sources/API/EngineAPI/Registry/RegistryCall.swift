@@ -14,9 +14,9 @@ enum RegistryCall: Hashable, Sendable {
     /// Parses from the end, because repository names can contain slashes and any of the endpoint keywords.
     ///
     /// - Parameter path: decoded segments, `v2` first.
-    init(path: [String]) throws(RegistryError) {
+    init(path: [String]) throws(RegistryErrorResponse) {
         let parts = path.dropFirst()
-        func name(_ count: Int) throws(RegistryError) -> RepositoryName {
+        func name(_ count: Int) throws(RegistryErrorResponse) -> RepositoryName {
             try RepositoryName(parts.dropLast(count).joined(separator: "/"))
         }
         let words = Array(parts.suffix(3))
@@ -29,7 +29,7 @@ enum RegistryCall: Hashable, Sendable {
         case (3..., let last?, "blobs"): self = .blob(try name(2), try BlobDigest(last))
         case (3..., let last?, "referrers"): self = .referrers(try name(2), try BlobDigest(last))
         case (4..., let last?, "uploads") where words[0] == "blobs": self = .upload(try name(3), id: last)
-        default: throw RegistryError(.nameUnknown, "page not found")
+        default: throw RegistryErrorResponse(.nameUnknown, "page not found")
         }
     }
 
@@ -52,8 +52,8 @@ enum RegistryCall: Hashable, Sendable {
 struct RepositoryName: Hashable, Sendable, CustomStringConvertible {
     let description: String
 
-    init(_ text: String) throws(RegistryError) {
-        func refusal(_ why: String) -> RegistryError { RegistryError(.nameInvalid, "\"\(text)\": \(why)") }
+    init(_ text: String) throws(RegistryErrorResponse) {
+        func refusal(_ why: String) -> RegistryErrorResponse { RegistryErrorResponse(.nameInvalid, "\"\(text)\": \(why)") }
         guard text.utf8.count <= EngineLimits.repositoryNameCharacters else {
             throw refusal("a name has at most \(EngineLimits.repositoryNameCharacters) characters")
         }
@@ -84,9 +84,9 @@ struct RepositoryName: Hashable, Sendable, CustomStringConvertible {
 struct BlobDigest: Hashable, Comparable, Sendable, CustomStringConvertible {
     let description: String
 
-    init(_ text: String) throws(RegistryError) {
+    init(_ text: String) throws(RegistryErrorResponse) {
         guard text.hasPrefix("sha256:"), Self.isHex(text.utf8.dropFirst("sha256:".utf8.count)) else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .digestInvalid, "\"\(text)\" is no digest that is known here: sha256: and 64 hexadecimal digits")
         }
         description = text
@@ -108,14 +108,14 @@ enum ManifestName: Hashable, Sendable, CustomStringConvertible {
     case tag(String)
     case digest(BlobDigest)
 
-    init(_ text: String) throws(RegistryError) {
+    init(_ text: String) throws(RegistryErrorResponse) {
         self = text.contains(":") ? .digest(try BlobDigest(text)) : .tag(text)
     }
 
     /// Validates a tag for a push. Lookups need no check: an invalid tag is simply not found.
-    static func check(tag: String) throws(RegistryError) {
+    static func check(tag: String) throws(RegistryErrorResponse) {
         guard tag.wholeMatch(of: /[A-Za-z0-9_][A-Za-z0-9._\-]{0,127}/) != nil else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .tagInvalid,
                 "\"\(tag)\": a tag is 1 to 128 letters, digits, '_', '.' and '-', not starting with . or -")
         }

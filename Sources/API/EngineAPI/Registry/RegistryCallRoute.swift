@@ -23,13 +23,13 @@ struct RegistryCallRoute: SubjectRoute {
             var response = try await api.answer(try RegistryCall(path: path), method, exchange)
             response.headers[.registryVersion] = "registry/2.0"
             return response
-        } catch let error as RegistryError {
+        } catch let error as RegistryErrorResponse {
             throw error
         } catch let failure as Failure {
-            throw RegistryError(failure)
+            throw RegistryErrorResponse(failure)
         } catch {
             // The client has disconnected or sent malformed HTTP.
-            throw RegistryError(.blobUploadInvalid, "the request broke off: \(error)")
+            throw RegistryErrorResponse(.blobUploadInvalid, "the request broke off: \(error)")
         }
     }
 }
@@ -86,7 +86,7 @@ extension EngineAPI {
             try await uploads.cancel(id, in: name)
             return Response(status: .noContent)
         default:
-            throw RegistryError(.unsupported, "\(method.rawValue) \(call.path) is nothing that a registry does")
+            throw RegistryErrorResponse(.unsupported, "\(method.rawValue) \(call.path) is nothing that a registry does")
         }
     }
 
@@ -98,12 +98,12 @@ extension EngineAPI {
             let managers = await registry.managers().sorted().map { address in
                 String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)])
             }
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .denied,
                 "this node is a worker, and the cluster's registry is on its managers: use one of them"
                     + " (\(managers.joined(separator: ", ")))")
         }
-        if let refusal = DockerTexts.refusal(of: membership) { throw RegistryError(.denied, refusal.message) }
+        if let refusal = DockerTexts.refusal(of: membership) { throw RegistryErrorResponse(.denied, refusal.message) }
         return registry
     }
 }

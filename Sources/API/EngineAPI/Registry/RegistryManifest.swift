@@ -37,21 +37,21 @@ struct RegistryManifest: Sendable {
     let subject: BlobDigest?
 
     /// - Parameter contentType: used if the manifest has no `mediaType`.
-    init(decoding bytes: [UInt8], contentType: String?) throws(RegistryError) {
+    init(decoding bytes: [UInt8], contentType: String?) throws(RegistryErrorResponse) {
         do { document = try DockerJSON.decode(Document.self, from: bytes) } catch {
-            throw RegistryError(.manifestInvalid, "the manifest cannot be read: \(error)")
+            throw RegistryErrorResponse(.manifestInvalid, "the manifest cannot be read: \(error)")
         }
         guard document.schemaVersion == 2 else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .manifestInvalid, "the manifest's schemaVersion is \(document.schemaVersion ?? 0): only 2 is supported")
         }
         // A document must not be both an image and an index, or two clients could resolve it to different images.
         guard (document.manifests == nil) != (document.config == nil) else {
-            throw RegistryError(.manifestInvalid, "a manifest has either config or manifests")
+            throw RegistryErrorResponse(.manifestInvalid, "a manifest has either config or manifests")
         }
         let type = contentType.map { String($0.prefix { $0 != ";" }) }.flatMap { $0.isEmpty ? nil : $0 }
         mediaType = document.mediaType ?? type ?? (document.manifests == nil ? Self.image : Self.index)
-        subject = try document.subject.map { subject throws(RegistryError) in try BlobDigest(subject.digest) }
+        subject = try document.subject.map { subject throws(RegistryErrorResponse) in try BlobDigest(subject.digest) }
     }
 
     /// The blobs and manifests that this one references. Foreign layers, which are downloaded elsewhere, are optional.
@@ -63,12 +63,12 @@ struct RegistryManifest: Sendable {
     }
 
     /// The platforms of an index.
-    var platforms: [ImagePlatform] {
+    var platforms: [APIImagePlatform] {
         (document.manifests ?? []).compactMap { manifest in
             guard let platform = manifest.platform, let architecture = platform.architecture, let os = platform.os,
                 os != "unknown"
             else { return nil }
-            return ImagePlatform(architecture: architecture, os: os, variant: platform.variant)
+            return APIImagePlatform(architecture: architecture, os: os, variant: platform.variant)
         }
     }
 

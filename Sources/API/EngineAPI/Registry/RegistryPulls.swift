@@ -28,14 +28,14 @@ extension EngineAPI {
         case .digest(let given): digest = given
         case .tag(let tag):
             guard let image = images.first(where: { $0.tag == tag }) else {
-                throw RegistryError(.manifestUnknown, "\(name):\(tag) was not pushed to the cluster")
+                throw RegistryErrorResponse(.manifestUnknown, "\(name):\(tag) was not pushed to the cluster")
             }
             digest = try BlobDigest(image.digest)
         }
         let isListed = images.contains { $0.digest == digest.description }
         guard let manifest = try await registry.manifest(digest.description, of: name.description, isListed: isListed)
         else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .manifestUnknown,
                 isListed
                     ? "no manager has \(name):\(reference) any more: they keep the last push of a repository, and what services use"
@@ -48,7 +48,7 @@ extension EngineAPI {
         _ digest: BlobDigest, in name: RepositoryName, _ exchange: Exchange, _ registry: any RegistryPort
     ) async throws -> Response {
         guard let size = try await registry.size(ofBlob: digest.description) else {
-            throw RegistryError(.blobUnknown, "this manager has no blob \(digest)")
+            throw RegistryErrorResponse(.blobUnknown, "this manager has no blob \(digest)")
         }
         var headers: HTTPFields = [
             .contentType: "application/octet-stream", .contentDigest: digest.description, .acceptRanges: "bytes",
@@ -92,7 +92,7 @@ extension EngineAPI {
             var tags: [String]
         }
         let tags = try await images(of: name).map(\.tag)
-        guard !tags.isEmpty else { throw RegistryError(.nameUnknown, "nothing was pushed to the cluster as \(name)") }
+        guard !tags.isEmpty else { throw RegistryErrorResponse(.nameUnknown, "nothing was pushed to the cluster as \(name)") }
         let page = try RegistryPage(of: tags, exchange.query)
         var response = try Reply.json(Answer(name: name.description, tags: page.items))
         response.headers[.link] = page.link(RegistryCall.tags(name).path)
@@ -115,11 +115,11 @@ struct RegistryPage: Hashable, Sendable {
     /// The size limit of the next page; nil on the last page.
     var next: Int?
 
-    init(of all: [String], _ query: Query) throws(RegistryError) {
+    init(of all: [String], _ query: Query) throws(RegistryErrorResponse) {
         let text = query["n"]
         let limit = text.map { Int($0) ?? -1 } ?? EngineLimits.registryListItems
         guard limit >= 0 else {
-            var error = RegistryError(.unsupported, "n=\(text ?? ""): give a number of 0 or more")
+            var error = RegistryErrorResponse(.unsupported, "n=\(text ?? ""): give a number of 0 or more")
             error.status = .badRequest
             throw error
         }

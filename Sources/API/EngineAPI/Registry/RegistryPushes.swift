@@ -67,14 +67,14 @@ extension EngineAPI {
         do {
             bytes = Array(try await exchange.request.body.collect(upTo: EngineLimits.manifestBytes).readableBytesView)
         } catch is NIOTooManyBytesError {
-            var error = RegistryError(
+            var error = RegistryErrorResponse(
                 .manifestInvalid, "a manifest has at most \(EngineLimits.manifestBytes >> 20) MiB")
             error.status = .contentTooLarge
             throw error
         }
         let digest = try BlobDigest(hashing: bytes)
         if case .digest(let expected) = reference, expected != digest {
-            throw RegistryError(.digestInvalid, "the manifest has the digest \(digest), not \(expected)")
+            throw RegistryErrorResponse(.digestInvalid, "the manifest has the digest \(digest), not \(expected)")
         }
         let manifest = try RegistryManifest(decoding: bytes, contentType: exchange.request.headers[.contentType])
         try await registry.addManifest(
@@ -106,11 +106,11 @@ extension EngineAPI {
     }
 
     /// The manifest's tags: the reference if it is a tag, otherwise the `tag` parameters.
-    private static func tags(_ reference: ManifestName, _ query: Query) throws(RegistryError) -> [String] {
+    private static func tags(_ reference: ManifestName, _ query: Query) throws(RegistryErrorResponse) -> [String] {
         let tags = if case .tag(let tag) = reference { [tag] } else { query.all("tag") }
         for tag in tags { try ManifestName.check(tag: tag) }
         guard tags.count <= EngineLimits.manifestTags else {
-            throw RegistryError(.tagInvalid, "at most \(EngineLimits.manifestTags) tags in one request")
+            throw RegistryErrorResponse(.tagInvalid, "at most \(EngineLimits.manifestTags) tags in one request")
         }
         return tags
     }
@@ -124,13 +124,13 @@ extension EngineAPI {
             case part.size?: found.append(digest)
             case let size?:
                 // Nodes that copy the blob would wait for the missing bytes.
-                throw RegistryError(
+                throw RegistryErrorResponse(
                     .manifestInvalid, "the manifest says that \(digest) has \(part.size) bytes, but it has \(size)")
             case nil: if !isOptional { missing.append(digest.description) }
             }
         }
         guard missing.isEmpty else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .manifestBlobUnknown, "the manifest names what was not pushed to this manager", digests: missing)
         }
         return found
@@ -155,7 +155,7 @@ extension EngineAPI {
 }
 
 extension BlobDigest {
-    init(hashing bytes: [UInt8]) throws(RegistryError) {
+    init(hashing bytes: [UInt8]) throws(RegistryErrorResponse) {
         let digits = SHA256.hash(data: bytes).map { byte in
             (byte < 16 ? "0" : "") + String(byte, radix: 16)
         }
@@ -164,5 +164,5 @@ extension BlobDigest {
 }
 
 extension Platform {
-    init(_ platform: ImagePlatform) { self.init(architecture: platform.architecture, os: platform.os) }
+    init(_ platform: APIImagePlatform) { self.init(architecture: platform.architecture, os: platform.os) }
 }

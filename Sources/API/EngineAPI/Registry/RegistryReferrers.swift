@@ -29,7 +29,7 @@ extension EngineAPI {
             let (_, stored) = try await storedManifest(.tag(image.tag), in: name, registry)
             let manifest = try RegistryManifest(decoding: stored.bytes, contentType: stored.mediaType)
             return (manifest.document.manifests ?? [], image)
-        } catch let error as RegistryError where error.code == .manifestUnknown {
+        } catch let error as RegistryErrorResponse where error.code == .manifestUnknown {
             // The list was lost with the managers that stored it. New referrers start a new one.
             return ([], image)
         }

@@ -15,7 +15,7 @@ extension EngineAPI {
         switch reference {
         case .tag(let tag):
             guard let image = images.first(where: { $0.tag == tag }) else {
-                throw RegistryError(.manifestUnknown, "\(name):\(tag) was not pushed to the cluster")
+                throw RegistryErrorResponse(.manifestUnknown, "\(name):\(tag) was not pushed to the cluster")
             }
             // If another tag has the same digest, services keep their image.
             if !images.contains(where: { $0 != image && $0.digest == image.digest }) {
@@ -29,7 +29,7 @@ extension EngineAPI {
                 let list = try await registry.manifest(image.digest, of: name.description, isListed: false)
                 let manifest = try? list.map { try RegistryManifest(decoding: $0.bytes, contentType: $0.mediaType) }
                 if manifest?.document.manifests?.contains(where: { $0.digest == digest.description }) == true {
-                    throw RegistryError(
+                    throw RegistryErrorResponse(
                         .unsupported, "\(name):\(image.tag) is a list with \(digest) in it: delete that first")
                 }
             }
@@ -46,7 +46,7 @@ extension EngineAPI {
 
     private static func check(
         _ digest: String, of name: RepositoryName, isUnusedIn tables: ClusterTables
-    ) throws(RegistryError) {
+    ) throws(RegistryErrorResponse) {
         var users: [String] = []
         tables.services.forEachUnordered { service in
             let isUser = service.spec.task.container.imageNames.contains { image in
@@ -55,17 +55,17 @@ extension EngineAPI {
             if isUser { users.append(service.spec.name) }
         }
         guard users.isEmpty else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .unsupported, "\(name)@\(digest) is in use by services: \(users.sorted().joined(separator: ", "))")
         }
     }
 
     func deleteBlob(_ digest: BlobDigest, _ registry: any RegistryPort) async throws -> Response {
         guard try await registry.size(ofBlob: digest.description) != nil else {
-            throw RegistryError(.blobUnknown, "this manager has no blob \(digest)")
+            throw RegistryErrorResponse(.blobUnknown, "this manager has no blob \(digest)")
         }
         guard try await registry.removeBlob(digest.description) else {
-            throw RegistryError(.unsupported, "an image has \(digest): delete its manifest, and the blob goes with it")
+            throw RegistryErrorResponse(.unsupported, "an image has \(digest): delete its manifest, and the blob goes with it")
         }
         return Response(status: .accepted)
     }

@@ -32,7 +32,7 @@ actor RegistryUploads {
     ) async throws -> UploadTable.Upload {
         try table.claim(id, in: repository, part.range, at: Clock.now)
         defer { table.release(id, at: Clock.now) }
-        guard let receiver = receivers[id] else { throw RegistryError(.blobUploadUnknown, "the upload has ended") }
+        guard let receiver = receivers[id] else { throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended") }
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { [self] in
                 var count: Int64 = 0
@@ -56,11 +56,11 @@ actor RegistryUploads {
     func finish(_ id: String, in repository: RepositoryName, as digest: BlobDigest) async throws {
         // The upload ends whatever the outcome: a retry cannot fix a digest mismatch.
         try table.claim(id, in: repository, nil, at: Clock.now)
-        guard let receiver = receivers[id] else { throw RegistryError(.blobUploadUnknown, "the upload has ended") }
+        guard let receiver = receivers[id] else { throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended") }
         end(id)
         do { try await receiver.finish(expecting: digest.description) } catch let failure as Failure
             where failure.code == .dataLoss
-        { throw RegistryError(.digestInvalid, failure.message) }
+        { throw RegistryErrorResponse(.digestInvalid, failure.message) }
     }
 
     func cancel(_ id: String, in repository: RepositoryName) throws {
@@ -83,7 +83,7 @@ actor RegistryUploads {
             try await Task.sleep(for: rest)
         }
         end(id)
-        throw RegistryError(.blobUploadInvalid, "nothing more of the blob has come")
+        throw RegistryErrorResponse(.blobUploadInvalid, "nothing more of the blob has come")
     }
 
     private func expireLater() {
@@ -110,14 +110,14 @@ struct UploadPart: Hashable, Sendable {
     var range: ClosedRange<Int64>?
     var length: Int64?
 
-    init(_ request: Request) throws(RegistryError) {
+    init(_ request: Request) throws(RegistryErrorResponse) {
         range = try ByteRange.sent(request.headers[.contentRange])
         length = request.headers[.contentLength].flatMap { Int64($0) }
     }
 
-    func check(received count: Int64) throws(RegistryError) {
+    func check(received count: Int64) throws(RegistryErrorResponse) {
         let promised = range.map { $0.upperBound - $0.lowerBound + 1 } ?? length
         guard let promised, promised != count else { return }
-        throw RegistryError(.sizeInvalid, "\(count) bytes of \(promised) have come")
+        throw RegistryErrorResponse(.sizeInvalid, "\(count) bytes of \(promised) have come")
     }
 }

@@ -13,18 +13,18 @@ struct UploadTable: Sendable {
 
     private(set) var uploads: [String: Upload] = [:]
 
-    mutating func begin(_ id: String, to repository: RepositoryName, at now: Instant) throws(RegistryError) {
+    mutating func begin(_ id: String, to repository: RepositoryName, at now: Instant) throws(RegistryErrorResponse) {
         guard uploads.count < EngineLimits.registryUploads else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .tooManyRequests,
                 "\(EngineLimits.registryUploads) blobs are being uploaded here already: try again later")
         }
         uploads[id] = Upload(repository: repository, lastUse: now)
     }
 
-    func find(_ id: String, in repository: RepositoryName) throws(RegistryError) -> Upload {
+    func find(_ id: String, in repository: RepositoryName) throws(RegistryErrorResponse) -> Upload {
         guard let upload = uploads[id], upload.repository == repository else {
-            throw RegistryError(
+            throw RegistryErrorResponse(
                 .blobUploadUnknown,
                 "there is no such upload: it has ended, had a pause of \(EngineLimits.registryUploadIdleTimeout.components.seconds) s, or "
                     + "began at another manager")
@@ -37,15 +37,15 @@ struct UploadTable: Sendable {
     /// - Parameter range: the chunk's declared range; nil appends at the current offset.
     mutating func claim(
         _ id: String, in repository: RepositoryName, _ range: ClosedRange<Int64>?, at now: Instant
-    ) throws(RegistryError) {
+    ) throws(RegistryErrorResponse) {
         let upload = try find(id, in: repository)
         guard !upload.isBusy else {
-            var error = RegistryError(.blobUploadInvalid, "another request still sends a part of this blob")
+            var error = RegistryErrorResponse(.blobUploadInvalid, "another request still sends a part of this blob")
             error.status = .conflict
             throw error
         }
         if let range, range.lowerBound != upload.receivedBytes {
-            var error = RegistryError(
+            var error = RegistryErrorResponse(
                 .rangeInvalid, "the next part begins at \(upload.receivedBytes), not at \(range.lowerBound)")
             error.headers = upload.fields(id)
             throw error

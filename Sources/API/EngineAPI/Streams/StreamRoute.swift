@@ -166,7 +166,7 @@ extension EngineAPI {
             if failure.code == .conflict, try await !containers.exec(id).wasStarted { throw failure }
             return .failed(failure, hasFrames: hasFrames)
         }
-        if request.hasTerminal, let size = TerminalSize(options.ConsoleSize), size != request.size {
+        if request.hasTerminal, let size = APITerminalSize(options.ConsoleSize), size != request.size {
             // The resize fails if the program has already exited, which is harmless.
             try? await containers.resizeExec(id, columns: size.columns, rows: size.rows)
         }

@@ -57,7 +57,7 @@ struct BuildView {
 
     /// Truncates to the terminal's width, because a wrapped status line could not be erased.
     private static func cut(_ text: String) -> String {
-        let room = max(20, (Terminal.size.map { Int($0.columns) } ?? 80) - 12)
+        let room = max(20, (LocalTerminal.size.map { Int($0.columns) } ?? 80) - 12)
         let line = text.prefix { !$0.isNewline }
         return line.count > room ? line.prefix(room - 1) + "…" : String(line)
     }

@@ -84,7 +84,7 @@ struct PrefacedArchive: AsyncSequence, Sendable {
 
         private mutating func add(_ item: Entry, to buffer: inout ByteBuffer) throws {
             var status = stat()
-            guard lstat(item.path, &status) == 0 else { throw TreeArchive.failure("read", item.path) }
+            guard lstat(item.path, &status) == 0 else { throw LocalArchive.failure("read", item.path) }
             var isFolder = status.st_mode & S_IFMT == S_IFDIR
             if item.place.isEmpty, !isFolder {
                 // The context itself may be a symbolic link.
@@ -114,7 +114,7 @@ struct PrefacedArchive: AsyncSequence, Sendable {
             case S_IFLNK: entry.kind = .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: item.path))
             case S_IFREG:
                 entry.sizeBytes = Int64(status.st_size)
-                entry.attributes = try TreeArchive.attributes(of: item.path)
+                entry.attributes = try LocalArchive.attributes(of: item.path)
             case S_IFIFO: entry.kind = .pipe
             // Skip devices, and sockets, which tar cannot hold.
             default: return
@@ -132,7 +132,7 @@ struct PrefacedArchive: AsyncSequence, Sendable {
         /// Appends a small file to the current buffer. Most files in a context are small.
         private func addContent(of path: String, _ size: Int, to buffer: inout ByteBuffer) throws {
             let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-            guard file != -1 else { throw TreeArchive.failure("read", path) }
+            guard file != -1 else { throw LocalArchive.failure("read", path) }
             defer { close(file) }
             var missing = size
             while missing > 0 {

@@ -38,7 +38,7 @@ struct DashboardCommand: EngineCommand {
     var key: String?
 
     func run(_ engine: EngineClient) async throws {
-        guard let place = ListenAddress(listen) else {
+        guard let place = DashboardAddress(listen) else {
             throw CommandFailure("--listen \"\(listen)\" is not ADDRESS:PORT")
         }
         if let name = hostNames.first(where: { !DashboardGuard.isName($0) }) {
@@ -89,7 +89,7 @@ struct DashboardCommand: EngineCommand {
 }
 
 /// The address that the dashboard listens on.
-struct ListenAddress: Hashable {
+struct DashboardAddress: Hashable {
     var host: String
     var port: Int
 
@@ -105,7 +105,7 @@ struct ListenAddress: Hashable {
         self.port = Int(port)
     }
 
-    var isLocal: Bool { ListenAddress.isLocal(host) }
+    var isLocal: Bool { DashboardAddress.isLocal(host) }
     /// Whether it is the wildcard address.
     var isAny: Bool { ["0.0.0.0", "::"].contains(host) }
     /// An address that a browser on this machine can open.

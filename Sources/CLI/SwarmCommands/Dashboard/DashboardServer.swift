@@ -181,7 +181,7 @@ extension DashboardCaller {
         self.wish = wish
         address = request.address
         // A reverse proxy on this machine appends the address of its own client last.
-        if ListenAddress.isLocal(address), let client = head.headers[canonicalForm: "x-forwarded-for"].last,
+        if DashboardAddress.isLocal(address), let client = head.headers[canonicalForm: "x-forwarded-for"].last,
             AddressText.isValid(String(client))
         {
             address = String(client)

@@ -74,7 +74,7 @@ extension EngineClient {
         let names = try await logNames(ofService: service.ID)
         let body = try await stream("GET", ["services", service.ID, "logs"], query)
         return EngineClient.converted(body) {
-            var frames = LogFrames(isRaw: false)
+            var frames = LogDemultiplexer(isRaw: false)
             // A terminal's lines come without headers.
             var plain = JSONLines()
             var printer = LogPrinter(
@@ -85,7 +85,7 @@ extension EngineClient {
                 var lines: [UInt8] = []
                 let new =
                     isTerminal
-                    ? plain.add(bytes).map { LogFrames.Frame(stream: 1, bytes: $0 + [UInt8(ascii: "\n")]) }
+                    ? plain.add(bytes).map { LogDemultiplexer.Frame(stream: 1, bytes: $0 + [UInt8(ascii: "\n")]) }
                     : frames.add(bytes)
                 for frame in new {
                     // A task that was created after the names were fetched.

@@ -25,7 +25,7 @@ struct DialCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         try await engine.connect { connection in
-            let copying = ProgramStreams(hasFrames: false, input: true, output: true)
+            let copying = ClientStreams(hasFrames: false, input: true, output: true)
             _ = try await copying.copy(&connection)
         }
     }

@@ -15,12 +15,12 @@ enum ExplorerScreen {
         let input = try InputReader()
         let signals = await ProcessSignals([SIGWINCH, SIGTERM, SIGHUP, SIGINT])
         let (events, source) = AsyncStream.makeStream(of: Event.self)
-        try Terminal.makeRaw()
+        try LocalTerminal.makeRaw()
         // Switch to the alternate screen, hide the cursor, and disable line wrapping.
         Console.write(bytes: "\u{1b}[?1049h\u{1b}[?25l\u{1b}[?7l".utf8)
         defer {
             Console.write(bytes: "\u{1b}[?7h\u{1b}[?25h\u{1b}[?1049l".utf8)
-            Terminal.restore()
+            LocalTerminal.restore()
         }
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
@@ -47,7 +47,7 @@ enum ExplorerScreen {
     private static let hasColours = ProcessInfo.processInfo.environment["NO_COLOR"]?.isEmpty ?? true
 
     private static func draw(_ explorer: inout Explorer) {
-        let size = Terminal.size ?? Terminal.Size(columns: 80, rows: 24)
+        let size = LocalTerminal.size ?? LocalTerminal.Size(columns: 80, rows: 24)
         explorer.resize(rows: Int(size.rows))
         let lines = explorer.screen(columns: Int(size.columns), rows: Int(size.rows))
         let text = lines.map { line in "\r\u{1b}[K" + line.spans.map(styled).joined() }.joined(separator: "\r\n")

@@ -43,7 +43,7 @@ struct ImageExplore: EngineCommand {
         if json { Console.line(try DockerJSON.text(ImageReport(image, figures), pretty: true)) }
         if checks { return try check(figures) }
         if json { return }
-        guard Console.isTerminal, Terminal.isInput else {
+        guard Console.isTerminal, LocalTerminal.isInput else {
             for line in ImageReport.lines(image, figures) { Console.line(line) }
             return
         }

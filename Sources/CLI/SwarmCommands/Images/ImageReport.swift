@@ -43,7 +43,7 @@ struct ImageReport: Encodable {
     /// The plain-text report, for output that is not a terminal.
     static func lines(_ image: ImageContents, _ figures: ImageEfficiency) -> [String] {
         let rows = image.layers.map { [PrintableText(bytes: $0.sizeBytes).text, $0.command.text] }
-        return Table(rows: [["SIZE", "LAYER"]] + rows).lines(width: nil) + [""] + figureLines(figures)
+        return TextTable(rows: [["SIZE", "LAYER"]] + rows).lines(width: nil) + [""] + figureLines(figures)
             + wasteLines(figures)
     }
 
@@ -62,6 +62,6 @@ struct ImageReport: Encodable {
         let rows = figures.waste.prefix(wastedPaths).map {
             [PrintableText(bytes: $0.wastedBytes).text, "\($0.layers)", $0.path.text]
         }
-        return [""] + Table(rows: [["WASTED", "LAYERS", "PATH"]] + rows).lines(width: nil)
+        return [""] + TextTable(rows: [["WASTED", "LAYERS", "PATH"]] + rows).lines(width: nil)
     }
 }

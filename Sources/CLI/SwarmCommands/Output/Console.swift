@@ -28,7 +28,7 @@ enum Console {
     static func replaceScreen(with lines: [String]) {
         var lines = lines
         // Leave the last row for the cursor.
-        if let rows = Terminal.size.map({ Int($0.rows) - 1 }), rows > 1, lines.count > rows {
+        if let rows = LocalTerminal.size.map({ Int($0.rows) - 1 }), rows > 1, lines.count > rows {
             lines = lines.prefix(rows - 1) + ["… \(lines.count - rows + 1) more"]
         }
         let (home, endOfLine, rest) = ("\u{1b}[H", "\u{1b}[K\n", "\u{1b}[J")

@@ -66,7 +66,7 @@ struct Listing {
         let cells = ([heading] + body).map { line in
             line.split(separator: "\t", omittingEmptySubsequences: false).map(String.init)
         }
-        return Table(rows: cells).lines(width: width)
+        return TextTable(rows: cells).lines(width: width)
     }
 }
 
@@ -78,10 +78,10 @@ extension Listing {
 
     private func tableLines(width: Int?) -> [String] {
         func lines(_ columns: [(title: String, field: String)], width: Int?) -> [String] {
-            func table(_ columns: [(title: String, field: String)]) -> Table {
+            func table(_ columns: [(title: String, field: String)]) -> TextTable {
                 let body = rows.map { row in columns.map { row[$0.field] ?? "" } }
                 let important = columns.indices.filter { Listing.important.contains(columns[$0].field) }
-                return Table(rows: [columns.map(\.title)] + body, important: Set(important))
+                return TextTable(rows: [columns.map(\.title)] + body, important: Set(important))
             }
             guard let width else { return table(columns).lines(width: nil) }
             var columns = columns

@@ -63,6 +63,6 @@ enum PrettyInspection {
     private static func print(_ title: String, _ lines: [(String, String)]) {
         Console.line(title)
         let rows = lines.filter { !$0.1.isEmpty }.map { ["  " + $0.0, $0.1] }
-        for line in Table(rows: rows).lines(width: nil) { Console.line(line) }
+        for line in TextTable(rows: rows).lines(width: nil) { Console.line(line) }
     }
 }

@@ -68,7 +68,7 @@ struct LoginCommand: EngineCommand {
             return try account(username, text)
         }
         if let password = environment["SWARM_REGISTRY_PASSWORD"] { return try account(username, password) }
-        guard Terminal.isInput else {
+        guard LocalTerminal.isInput else {
             throw CommandFailure(
                 "cannot ask for the password, as standard input is not a terminal: use --password-stdin")
         }
@@ -81,7 +81,7 @@ struct LoginCommand: EngineCommand {
     }
 
     private func asked(_ prompt: String) throws -> String? {
-        guard Terminal.isInput, !passwordStdin else { return nil }
+        guard LocalTerminal.isInput, !passwordStdin else { return nil }
         Console.status(prompt, toError: true)
         return readLine()?.trimmingCharacters(in: .whitespaces)
     }

@@ -39,7 +39,7 @@ struct ServiceLogs: EngineCommand {
         var printer = LogPrinter(
             names: isRaw || noResolve ? [:] : try await names(engine), isWhole: isWhole, showsTaskIDs: !noTaskIds,
             hasTime: timestamps, isRaw: isRaw)
-        var frames = LogFrames(isRaw: isTerminal)
+        var frames = LogDemultiplexer(isRaw: isTerminal)
         var asked: Set<String> = []
         do {
             for try await piece in body {
@@ -89,7 +89,7 @@ struct ServiceLogs: EngineCommand {
 
 /// Demultiplexes Docker's log stream. A frame has an 8-byte header: the first byte is the stream, the last four are the
 /// length.
-struct LogFrames {
+struct LogDemultiplexer {
     struct Frame: Hashable {
         var stream: UInt8
         var bytes: [UInt8]
@@ -136,14 +136,14 @@ struct LogPrinter {
     }
 
     /// Returns the ID of the frame's task if its name is unknown.
-    func unknownTask(of frame: LogFrames.Frame) -> String? {
+    func unknownTask(of frame: LogDemultiplexer.Frame) -> String? {
         guard let task = fields(of: frame)?.task, names[task] == nil else { return nil }
         return task
     }
 
     /// Returns nil for a line without details. Stream 3 carries the daemon's own messages.
     private func fields(
-        of frame: LogFrames.Frame
+        of frame: LogDemultiplexer.Frame
     ) -> (time: ArraySlice<UInt8>, task: String, node: String, text: ArraySlice<UInt8>)? {
         guard !isRaw, frame.stream != 3 else { return nil }
         let fields = frame.bytes.split(
@@ -158,7 +158,7 @@ struct LogPrinter {
         )
     }
 
-    mutating func text(of frame: LogFrames.Frame) -> [UInt8] {
+    mutating func text(of frame: LogDemultiplexer.Frame) -> [UInt8] {
         guard let (time, task, node, text) = fields(of: frame) else { return frame.bytes }
         var name = names[task] ?? task
         if showsTaskIDs, names[task] != nil { name += "." + task.shortID(isWhole) }

@@ -6,7 +6,7 @@ struct StackCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
         subcommands: [
-            StackDeploy.self, StackDiff.self, StackHistory.self, StackRollback.self, StackList.self,
+            StackDeploy.self, StackDiff.self, StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackRemove.self, StackConfig.self,
         ])
 }

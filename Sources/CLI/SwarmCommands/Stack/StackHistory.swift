@@ -43,7 +43,7 @@ struct ServiceHistory: EngineCommand {
     }
 }
 
-struct StackRollback: EngineCommand {
+struct StackRollbackCommand: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "rollback", abstract: "Return a whole stack to an earlier revision",
         discussion: """

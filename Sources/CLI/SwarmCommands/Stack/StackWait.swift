@@ -85,6 +85,6 @@ struct StackWait {
             service.progress.places(of: service.name, on: names)
                 + (service.progress.end.map { [["  " + service.name, $0]] } ?? [])
         }
-        for line in Table(rows: rows).lines(width: Console.width) { Console.line(line) }
+        for line in TextTable(rows: rows).lines(width: Console.width) { Console.line(line) }
     }
 }

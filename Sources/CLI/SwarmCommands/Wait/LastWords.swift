@@ -7,7 +7,7 @@ extension EngineClient {
     /// - Parameter path: the API path of a service or task.
     func lastLines(_ path: [String], _ count: Int, isRaw: Bool = false) async throws -> [String] {
         let query = [("stdout", "1"), ("stderr", "1"), ("tail", String(count))]
-        var frames = LogFrames(isRaw: isRaw)
+        var frames = LogDemultiplexer(isRaw: isRaw)
         var bytes: [UInt8] = []
         for try await piece in try await answer("GET", path + ["logs"], query, within: CommandLimits.nodeAnswerSeconds)
             .body

@@ -17,18 +17,18 @@ import Synchronization
 struct ClusterAdapter: ClusterPort {
     let daemon: Daemon
 
-    func membership() async -> Membership {
+    func membership() async -> SwarmMembership {
         let runtime: NodeRuntime
         switch daemon.state {
-        case .outside: return Membership(state: .inactive)
+        case .outside: return SwarmMembership(state: .inactive)
         case .locked(let node, _):
-            return Membership(
+            return SwarmMembership(
                 nodeID: node.identity.node, address: node.membership.host, state: .locked,
                 error: "this manager is locked after a restart: run `swarmctl unlock`")
         case .member(let held, _, _): runtime = held
         }
         let failure = daemon.failure ?? runtime.manager?.failure ?? runtime.keeper.problem
-        var membership = Membership(
+        var membership = SwarmMembership(
             nodeID: runtime.id, address: runtime.membership.host, state: failure == nil ? .active : .error,
             isManager: runtime.manager != nil, error: failure?.description ?? "")
         membership.isExpired = runtime.keeper.isExpired

@@ -39,7 +39,7 @@ final class BuildAdapter: BuildPort {
     func prepare(_ order: BuildOrder, _ body: UploadBody) async throws -> any ReadyBuild {
         let builder = try builder()
         var request = BuildRequest(options: order.options)
-        let preface = Preface()
+        let preface = UploadPreface()
         var source = try await builder.receive(order.hasPreface ? PrefacedBody(body: body, preface: preface) : body)
         var given = GivenCredentials()
         given.accounts = BuildAdapter.accounts(order.accounts)

@@ -20,7 +20,7 @@ struct BuildContainers: CommandRunner {
     let host: Docker.HostConfig
     let log: Logger
 
-    func run(_ command: BuildCommand, said: @escaping @Sendable (String) -> Void) async throws -> EndedCommand {
+    func run(_ command: BuildStepCommand, said: @escaping @Sendable (String) -> Void) async throws -> EndedCommand {
         var random = SystemRandomNumberGenerator()
         let id = ContainerID(
             high: UInt128(random.next()) << 64 | UInt128(random.next()),
@@ -41,7 +41,7 @@ struct BuildContainers: CommandRunner {
     }
 
     /// The container for a command, with Docker's defaults for all unspecified settings.
-    private func container(_ id: ContainerID, _ command: BuildCommand) throws -> StoredContainer {
+    private func container(_ id: ContainerID, _ command: BuildStepCommand) throws -> StoredContainer {
         var definition = Docker.ContainerCreate(config: Docker.ContainerConfig(), HostConfig: host)
         definition.config.Image = "a build's step"
         definition.config.Cmd = Docker.Words(command.arguments)
@@ -63,7 +63,7 @@ struct BuildContainers: CommandRunner {
     }
 
     private func run(
-        _ kept: StoredContainer, _ command: BuildCommand, _ said: @escaping @Sendable (String) -> Void
+        _ kept: StoredContainer, _ command: BuildStepCommand, _ said: @escaping @Sendable (String) -> Void
     ) async throws -> (exitCode: Int32, reason: String) {
         do {
             let made = try await maker.make(kept, [:], layers: command.layers) { configuration in
@@ -91,7 +91,7 @@ struct BuildContainers: CommandRunner {
 
     /// Passes on log lines until the container has exited and all its output is read.
     private static func read(_ log: ContainerLog, _ said: @Sendable (String) -> Void) async {
-        var pieces: [LogEntry.Stream: [UInt8]] = [:]
+        var pieces: [ContainerLogEntry.Stream: [UInt8]] = [:]
         var entries = log.entries(follow: true).makeAsyncIterator()
         while let entry = try? await entries.next() {
             pieces[entry.stream, default: []] += entry.text

@@ -5,7 +5,7 @@ import Primitives
 import Synchronization
 
 /// The line that precedes the archive in an upload. It is never written to disk.
-final class Preface: Sendable {
+final class UploadPreface: Sendable {
     private let bytes = Mutex<[UInt8]>([])
 
     static let maximumBytes = 8 << 20
@@ -22,8 +22,8 @@ final class Preface: Sendable {
             bytes += view[..<(end ?? view.endIndex)]
             return bytes.count
         }
-        guard count <= Preface.maximumBytes else {
-            throw Failure(.invalidArgument, "what stands before the archive is above \(Preface.maximumBytes) bytes")
+        guard count <= UploadPreface.maximumBytes else {
+            throw Failure(.invalidArgument, "what stands before the archive is above \(UploadPreface.maximumBytes) bytes")
         }
         guard let end else { return nil }
         return piece.getSlice(at: end + 1, length: view.endIndex - end - 1)
@@ -36,7 +36,7 @@ struct PrefacedBody: AsyncSequence, Sendable {
     typealias Failure = any Error
 
     let body: UploadBody
-    let preface: Preface
+    let preface: UploadPreface
 
     func makeAsyncIterator() -> Iterator { Iterator(PrefacedBody.iterator(of: body), preface) }
 
@@ -47,9 +47,9 @@ struct PrefacedBody: AsyncSequence, Sendable {
     struct Iterator: AsyncIteratorProtocol {
         private var body: any AsyncIteratorProtocol<ByteBuffer, any Error>
         /// Nil once the preface has been read.
-        private var preface: Preface?
+        private var preface: UploadPreface?
 
-        fileprivate init(_ body: any AsyncIteratorProtocol<ByteBuffer, any Error>, _ preface: Preface) {
+        fileprivate init(_ body: any AsyncIteratorProtocol<ByteBuffer, any Error>, _ preface: UploadPreface) {
             self.body = body
             self.preface = preface
         }

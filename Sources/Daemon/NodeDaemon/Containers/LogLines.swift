@@ -32,7 +32,7 @@ actor LogLines {
 }
 
 extension LogQuery {
-    init(_ options: APILogOptions) {
+    init(_ options: LogOptions) {
         self.init(
             stdout: options.stdout, stderr: options.stderr, follow: options.follow, tail: options.tail,
             since: options.since, until: options.until)

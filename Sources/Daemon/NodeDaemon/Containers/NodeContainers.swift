@@ -87,7 +87,7 @@ struct NodeContainers: ContainerPort {
     }
 
     func logs(
-        of name: String, _ options: APILogOptions
+        of name: String, _ options: LogOptions
     ) async throws -> AsyncThrowingStream<ContainerLogLine, any Error> {
         var query = LogQuery(options)
         switch try await find(name) {

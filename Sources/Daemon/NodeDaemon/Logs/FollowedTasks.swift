@@ -47,7 +47,7 @@ struct FollowedTasks: Sendable {
 
     /// Schedules a retry after the node's stream broke, because the tasks may have more output.
     mutating func onBreak(of tasks: [TaskID], now: Instant) {
-        for id in tasks { parts[id] = .waiting(until: now + LogLimits.retryPause) }
+        for id in tasks { parts[id] = .waiting(until: now + TaskLogLimits.retryPause) }
     }
 
     /// Whether no more output will come. For a service this is only decided after a delay, because a new task may
@@ -62,6 +62,6 @@ struct FollowedTasks: Sendable {
         }
         let since = restsSince ?? now
         restsSince = since
-        return since + LogLimits.followIdleTimeout <= now
+        return since + TaskLogLimits.followIdleTimeout <= now
     }
 }

@@ -63,7 +63,7 @@ struct LineMerge: Sendable {
     /// - Returns: whether the source has to wait until some of its lines are taken.
     func isFull(_ id: Int) -> Bool {
         guard let source = sources[id] else { return false }
-        return source.past.count - source.position + source.live.count >= LogLimits.linesWaiting
+        return source.past.count - source.position + source.live.count >= TaskLogLimits.linesWaiting
     }
 
     /// - Returns: the lines that are ready for output.

@@ -67,7 +67,7 @@ struct TaskLogReader: Sendable {
     }
 
     private func pause() async -> Event {
-        try? await Task.sleep(for: LogLimits.look)
+        try? await Task.sleep(for: TaskLogLimits.look)
         return .look
     }
 

@@ -212,12 +212,12 @@ final class Machine: NodePort {
             engineVersion: Machine.engineVersion, engineLabels: settings.labels)
     }
 
-    func facts() async -> APINodeFacts {
+    func facts() async -> NodeFacts {
         var name = utsname()
         uname(&name)
         let release = (try? File.readText("/etc/os-release")) ?? ""
         let system = release.split(separator: "\n").first { $0.hasPrefix("PRETTY_NAME=") }
-        var facts = APINodeFacts(
+        var facts = NodeFacts(
             hostname: text(of: name.nodename), cpus: Machine.cpus, memoryBytes: Machine.memoryBytes,
             kernelVersion: text(of: name.release),
             operatingSystem: system.map { $0.dropFirst("PRETTY_NAME=".count).filter { $0 != "\"" } } ?? "Linux",

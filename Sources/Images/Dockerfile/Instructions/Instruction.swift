@@ -15,7 +15,7 @@ public struct Instruction: Hashable, Sendable {
         case user(Word)
         case workingDirectory(Word)
         case stopSignal(Word)
-        case healthcheck(Healthcheck)
+        case healthcheck(HealthcheckInstruction)
         /// The text of the trigger instruction, which runs in builds based on this image.
         case onBuild(String)
         case maintainer(String)
@@ -90,7 +90,7 @@ public struct CopyInstruction: Hashable, Sendable {
 }
 
 /// A HEALTHCHECK instruction. A nil field falls back to the base image, then to the engine's default.
-public struct Healthcheck: Hashable, Sendable {
+public struct HealthcheckInstruction: Hashable, Sendable {
     /// `["CMD", …]`, `["CMD-SHELL", line]` or `["NONE"]`.
     public var test: [String]
     public var interval: Duration?

@@ -176,7 +176,7 @@ extension InstructionParser {
 
     // MARK: HEALTHCHECK, ONBUILD
 
-    private func healthcheck() throws(DockerfileError) -> Healthcheck {
+    private func healthcheck() throws(DockerfileError) -> HealthcheckInstruction {
         try checkOptions(["interval", "timeout", "start-period", "start-interval", "retries"])
         let keyword = rest.prefix { !$0.isBlank }
         let command = rest[keyword.endIndex...].trimmed
@@ -184,12 +184,12 @@ extension InstructionParser {
         case "NONE":
             // Docker accepts options here, and ignores them.
             guard command.isEmpty else { throw error("HEALTHCHECK NONE takes no arguments") }
-            return Healthcheck(test: ["NONE"])
+            return HealthcheckInstruction(test: ["NONE"])
         case "CMD":
             guard !command.isEmpty else { throw error("missing command after HEALTHCHECK CMD") }
             let words = try texts(in: command)
             guard words?.isEmpty != true else { throw error("missing command after HEALTHCHECK CMD") }
-            var check = Healthcheck(test: words.map { ["CMD"] + $0 } ?? ["CMD-SHELL", String(command)])
+            var check = HealthcheckInstruction(test: words.map { ["CMD"] + $0 } ?? ["CMD-SHELL", String(command)])
             check.interval = try duration("interval")
             check.timeout = try duration("timeout")
             check.startPeriod = try duration("start-period")

@@ -33,7 +33,7 @@ public enum ImageChange: Hashable, Sendable {
     case expose([String])
     case volumes([String])
     case stopSignal(String)
-    case healthcheck(Healthcheck)
+    case healthcheck(HealthcheckInstruction)
     case onBuild(String)
     case author(String)
 }

@@ -104,9 +104,9 @@ final class ErofsWriter {
         let bytes = inode.count + rest.count
         var places = inodePlaces
         var place = places.take(bytes)
-        if inodes.bytes.isEmpty || places.end > Limits.inodeBatchBytes {
+        if inodes.bytes.isEmpty || places.end > ImageStoreLimits.inodeBatchBytes {
             try writeInodes()
-            let blocks = max(blocks(Limits.inodeBatchBytes), blocks(bytes))
+            let blocks = max(blocks(ImageStoreLimits.inodeBatchBytes), blocks(bytes))
             inodes.offset = Int(try takeBlocks(blocks)) * Erofs.blockBytes
             places = Places()
             place = places.take(bytes)
@@ -129,13 +129,13 @@ final class ErofsWriter {
     /// Coalesces small adjacent writes.
     private func write(_ bytes: UnsafeRawBufferPointer, at offset: Int) throws {
         let gap = offset - content.end
-        if !(0..<Erofs.blockBytes).contains(gap) || bytes.count >= Limits.largePieceBytes
-            || content.bytes.count + gap + bytes.count > Limits.fileChunkBytes
+        if !(0..<Erofs.blockBytes).contains(gap) || bytes.count >= ImageStoreLimits.largePieceBytes
+            || content.bytes.count + gap + bytes.count > ImageStoreLimits.fileChunkBytes
         {
             try flush(&content)
             content.offset = offset
         }
-        if bytes.count >= Limits.largePieceBytes {
+        if bytes.count >= ImageStoreLimits.largePieceBytes {
             try space.take(bytes.count, for: file, path: path)
             try file.write(bytes, at: Int64(offset), path: path)
             content.offset = offset + bytes.count
@@ -220,7 +220,7 @@ extension ErofsWriter {
         let plans = try plan(folders)
         for (folder, plan) in zip(folders, plans).dropFirst() {
             let inode = try write(folder, plan, plans)
-            if inodes.bytes.count > Limits.fileChunkBytes { try flush(&inodes) }
+            if inodes.bytes.count > ImageStoreLimits.fileChunkBytes { try flush(&inodes) }
             inodes.fill(upTo: plan.place)
             inodes.bytes += inode
         }

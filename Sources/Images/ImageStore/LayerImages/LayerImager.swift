@@ -24,7 +24,7 @@ struct LayerImager {
     ) throws -> (diffID: ContentDigest, bytes: Int64) {
         var imager = LayerImager(ErofsWriter(file, path: path))
         do {
-            let tar = try TarReader(source)
+            let tar = try LayerReader(source)
             while let entry = try tar.next() { try imager.add(entry, from: tar) }
         }
         let diffID = try source.finish().diffID
@@ -32,7 +32,7 @@ struct LayerImager {
         return (diffID, imager.bytes)
     }
 
-    private mutating func add(_ entry: TarEntry, from tar: TarReader) throws {
+    private mutating func add(_ entry: LayerEntry, from tar: LayerReader) throws {
         let path = try TreeWriter.components(of: entry.path)
         // Id -1 is invalid: the kernel would not allow such a file to be modified.
         guard entry.owner != .max, entry.group != .max else { throw Unsuitable() }
@@ -51,7 +51,7 @@ struct LayerImager {
         case .directory: try describe(tree.makeFolder(in: folder, name), as: entry)
         case .file: try addFile(entry, in: folder, name, from: tar)
         case .symbolicLink(let target):
-            guard (1..<Limits.maximumPathBytes).contains(target.count) else { throw Unsuitable() }
+            guard (1..<ImageStoreLimits.maximumPathBytes).contains(target.count) else { throw Unsuitable() }
             let inode = try writer.addLink(attributes(of: entry, type: S_IFLNK, mode: 0o777), target: target)
             try tree.put(.link(inode, target: target), in: folder, name)
             bytes += Int64(target.count)
@@ -69,7 +69,7 @@ struct LayerImager {
     }
 
     private func attributes(
-        of entry: TarEntry, type: mode_t, mode: mode_t? = nil, xattrs: [UInt8] = []
+        of entry: LayerEntry, type: mode_t, mode: mode_t? = nil, xattrs: [UInt8] = []
     ) -> Erofs.Attributes {
         Erofs.Attributes(
             mode: type | (mode ?? entry.mode), owner: entry.owner, group: entry.group, modified: entry.modified,
@@ -78,7 +78,7 @@ struct LayerImager {
 
     /// Attributes that the kernel would validate when they are set make the layer unsuitable, so that the kernel does
     /// validate them.
-    private static func xattrs(of entry: TarEntry) throws(Unsuitable) -> [(name: String, value: [UInt8])] {
+    private static func xattrs(of entry: LayerEntry) throws(Unsuitable) -> [(name: String, value: [UInt8])] {
         var result: [(name: String, value: [UInt8])] = []
         for (name, value) in entry.xattrs {
             let name = text(name)
@@ -99,12 +99,12 @@ struct LayerImager {
         }
     }
 
-    private mutating func describe(_ folder: Int, as entry: TarEntry) throws(Unsuitable) {
+    private mutating func describe(_ folder: Int, as entry: LayerEntry) throws(Unsuitable) {
         try tree.describe(folder, attributes(of: entry, type: S_IFDIR), try Self.xattrs(of: entry))
     }
 
-    private mutating func addFile(_ entry: TarEntry, in folder: Int, _ name: [UInt8], from tar: TarReader) throws {
-        guard (0...Limits.maximumLayerBytes).contains(entry.size) else {
+    private mutating func addFile(_ entry: LayerEntry, in folder: Int, _ name: [UInt8], from tar: LayerReader) throws {
+        guard (0...ImageStoreLimits.maximumLayerBytes).contains(entry.size) else {
             throw Failure(.resourceExhausted, "\(TreeWriter.name(entry.path)): a file of \(entry.size) bytes")
         }
         guard let xattrs = Erofs.xattrs(try Self.xattrs(of: entry)) else { throw Unsuitable() }
@@ -115,7 +115,7 @@ struct LayerImager {
     }
 
     private mutating func addDevice(
-        _ entry: TarEntry, _ kind: Erofs.FileType, type: mode_t, _ number: UInt32, in folder: Int, _ name: [UInt8]
+        _ entry: LayerEntry, _ kind: Erofs.FileType, type: mode_t, _ number: UInt32, in folder: Int, _ name: [UInt8]
     ) throws {
         try tree.put(
             .file(writer.addDevice(attributes(of: entry, type: type), number), kind), in: folder, name)

@@ -45,7 +45,7 @@ struct LayerTree {
         case .folder(let inner): return inner
         case .link(_, let target):
             hops += 1
-            guard hops <= Limits.maximumPathLinkHops else { throw LayerImager.Unsuitable() }
+            guard hops <= ImageStoreLimits.maximumPathLinkHops else { throw LayerImager.Unsuitable() }
             var place = target.first == UInt8(ascii: "/") ? 0 : folder
             for part in target.split(separator: UInt8(ascii: "/")).map(Array.init) where part != Array(".".utf8) {
                 place = part == Array("..".utf8) ? folders[place].parent : try step(place, part, &hops)
@@ -62,7 +62,7 @@ struct LayerTree {
     ///   limit.
     private mutating func count(_ name: [UInt8], _ more: Int = 0) throws(LayerImager.Unsuitable) {
         bytes += name.count + more + Self.nodeBytes
-        guard name.count <= Limits.maximumFileNameBytes, bytes <= Limits.maximumTreeBytes else {
+        guard name.count <= ImageStoreLimits.maximumFileNameBytes, bytes <= ImageStoreLimits.maximumTreeBytes else {
             throw LayerImager.Unsuitable()
         }
     }
@@ -81,7 +81,7 @@ struct LayerTree {
         try count(name, MemoryLayout<Folder>.size)
         var made = Folder(parent: folder, depth: folders[folder].depth + 1)
         // Through symlinks a path can reach a depth greater than its number of components.
-        guard made.depth <= Limits.maximumPathDepthComponents else { throw LayerImager.Unsuitable() }
+        guard made.depth <= ImageStoreLimits.maximumPathDepthComponents else { throw LayerImager.Unsuitable() }
         if case .whiteout = before { made.isOpaque = true }
         folders.append(made)
         folders[folder].nodes[name] = .folder(folders.count - 1)

@@ -13,7 +13,7 @@ public protocol ImagePeers: Sendable {
 
 public enum ImagePeerLimits {
     /// Size of one read from another node.
-    public static let readBytes = Limits.peerReadBytes
+    public static let readBytes = ImageStoreLimits.peerReadBytes
 }
 
 /// The cluster's information about an image.

@@ -43,7 +43,7 @@ final class PeerOrigin: Hashable, Sendable {
 
     fileprivate func read(_ blob: ContentDigest, at offset: Int64) async throws -> ByteBuffer {
         if own.contains(blob) {
-            let bytes = try await OpenBlob.open(own.path(blob), at: offset).next(Limits.peerReadBytes)
+            let bytes = try await OpenBlob.open(own.path(blob), at: offset).next(ImageStoreLimits.peerReadBytes)
             return ByteBuffer(bytes: bytes)
         }
         var problems: [String] = []
@@ -94,7 +94,7 @@ private struct PeerBytes: AsyncSequence, Sendable {
                 part = try await source.origin.read(source.digest, at: offset)
             }
             offset += Int64(part.readableBytes)
-            isAtEnd = part.readableBytes < Limits.peerReadBytes
+            isAtEnd = part.readableBytes < ImageStoreLimits.peerReadBytes
             return part.readableBytes == 0 ? nil : part
         }
     }

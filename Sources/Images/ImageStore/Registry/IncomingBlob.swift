@@ -10,8 +10,8 @@ public final class IncomingBlob: Sendable {
 
     /// Does not use the store's own threads, which may all be busy unpacking. Calls must not overlap.
     public func append(_ bytes: ByteBuffer) async throws {
-        guard writer.count + Int64(bytes.readableBytes) <= Limits.maximumBlobBytes else {
-            throw Failure(.resourceExhausted, "a blob has at most \(Limits.maximumBlobBytes >> 30) GiB")
+        guard writer.count + Int64(bytes.readableBytes) <= ImageStoreLimits.maximumBlobBytes else {
+            throw Failure(.resourceExhausted, "a blob has at most \(ImageStoreLimits.maximumBlobBytes >> 30) GiB")
         }
         do { try await NIOThreadPool.singleton.runIfActive { [writer] in try writer.write([bytes]) } } catch {
             throw Failure(

@@ -92,8 +92,8 @@ extension LocalImages {
             known.repositories.insert(repository)
             return index.keep(known)
         }
-        guard depth < Limits.maximumIndexDepth else {
-            throw Failure(.resourceExhausted, "its index has indexes in more than \(Limits.maximumIndexDepth) levels")
+        guard depth < ImageStoreLimits.maximumIndexDepth else {
+            throw Failure(.resourceExhausted, "its index has indexes in more than \(ImageStoreLimits.maximumIndexDepth) levels")
         }
         let bytes = try await manifest(digest, target)
         let links = try ManifestLinks(decoding: bytes)

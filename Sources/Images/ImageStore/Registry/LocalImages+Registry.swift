@@ -59,7 +59,7 @@ extension LocalImages {
         guard isListed || kept?.repositories.contains(repository.shortRepository) == true,
             let type = (kept?.manifest ?? index.images[digest]?.manifest)?.mediaType
         else { return nil }
-        let bytes = try await blocking { [blobs] in try blobs.read(digest, limit: Limits.maximumManifestBytes) }
+        let bytes = try await blocking { [blobs] in try blobs.read(digest, limit: ImageStoreLimits.maximumManifestBytes) }
         return (bytes, type)
     }
 
@@ -117,7 +117,7 @@ extension LocalImages {
     public func keepManifests(below roots: Set<ContentDigest>, atOnce: Bool) async throws -> Int64 {
         let now = Clock.now
         let reached = index.manifests(below: roots)
-        var gone = Set(awaited.filter { now - $0.value > Limits.pushGracePeriod }.keys)
+        var gone = Set(awaited.filter { now - $0.value > ImageStoreLimits.pushGracePeriod }.keys)
         for digest in index.manifests.keys where !reached.contains(digest) && awaited[digest] == nil {
             if atOnce { gone.insert(digest) } else { awaited[digest] = now }
         }

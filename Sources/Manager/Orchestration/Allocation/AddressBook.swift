@@ -64,7 +64,7 @@ struct AddressBook {
     ///   - expected: a network without an allocation, treated as if it had its requested subnet.
     init(_ tables: ClusterTables, cursors: [NetworkID: UInt32], expecting expected: Network? = nil) {
         if let expected, let subnet = expected.spec.subnet, subnet.prefixLength <= 30 {
-            let gateway = NetworkPlan.gateway(of: expected.spec, in: subnet)
+            let gateway = NetworkAllocator.gateway(of: expected.spec, in: subnet)
             pools[expected.id] = Pool(expected.spec, subnet, taken: [gateway], next: nil)
         }
         tables.networks.forEachUnordered { network in

@@ -86,12 +86,12 @@ public struct AllocationLoop: ControlLoop {
 
     private func allocateNetworks(_ tables: ClusterTables, _ batch: inout ChangeBatch) -> [NetworkID: Failure] {
         var failures: [NetworkID: Failure] = [:]
-        var plan: NetworkPlan?
+        var plan: NetworkAllocator?
         let missing = tables.networks.sorted.filter { $0.allocation == nil && !$0.isRemoved }
             .sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
         for var network in missing {
             guard let mtu = network.spec.mtu ?? mtu else { continue }
-            var current = plan ?? NetworkPlan(tables, hostRoutes: hostRoutes)
+            var current = plan ?? NetworkAllocator(tables, hostRoutes: hostRoutes)
             do throws(Failure) {
                 network.allocation = try current.allocate(network.spec, mtu: mtu)
                 batch.add(.update(.network(network), bySpec: false))

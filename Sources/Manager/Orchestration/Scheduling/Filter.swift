@@ -26,7 +26,7 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
 struct Demand: Sendable {
     let reservations: Resources
     let placement: Placement
-    let hostPorts: [HostPort]
+    let hostPorts: [OccupiedPort]
     /// The oldest acceptable version of swarmd; nil for any.
     let oldestVersion: EngineVersion?
 
@@ -37,7 +37,7 @@ struct Demand: Sendable {
     init(_ spec: TaskSpec, ports: [PortConfig]) {
         reservations = spec.reservations
         placement = spec.placement
-        hostPorts = HostPort.all(of: ports)
+        hostPorts = OccupiedPort.all(of: ports)
         oldestVersion = spec.oldestVersion
     }
 

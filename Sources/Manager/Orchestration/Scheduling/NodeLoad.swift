@@ -31,7 +31,7 @@ struct NodeLoad: Sendable {
     private var leaving: [ServiceID: Int] = [:]
     /// Failures of tasks that are still in the store.
     private var failures: [Failure] = []
-    private var hostPorts: [HostPort] = []
+    private var hostPorts: [OccupiedPort] = []
     private var generic: GenericPool
     /// The estimated usage of the active tasks, including those without reservations.
     private var estimate = Resources()
@@ -78,7 +78,7 @@ struct NodeLoad: Sendable {
             load.reserved.nanoCPUs -= task.spec.reservations.nanoCPUs
             load.reserved.memoryBytes -= task.spec.reservations.memoryBytes
             load.generic.giveBack(task.genericResources)
-            for port in HostPort.all(of: task.ports) {
+            for port in OccupiedPort.all(of: task.ports) {
                 if let index = load.hostPorts.firstIndex(of: port) { load.hostPorts.remove(at: index) }
             }
         }
@@ -116,7 +116,7 @@ struct NodeLoad: Sendable {
             tasks[task.serviceID, default: 0] += 1
             estimate.add(task.spec)
         }
-        hostPorts += HostPort.all(of: task.ports)
+        hostPorts += OccupiedPort.all(of: task.ports)
     }
 
     /// The higher of CPU and memory usage, in whole percent, so that smaller differences compare as equal.
@@ -147,7 +147,7 @@ struct NodeLoad: Sendable {
     /// The generic resources to assign to a task with these reservations.
     func share(for wanted: [GenericResource]) -> [GenericResource] { generic.choice(for: wanted) }
 
-    func isFree(_ port: HostPort) -> Bool { hostPorts.allSatisfy { !$0.collides(with: port) } }
+    func isFree(_ port: OccupiedPort) -> Bool { hostPorts.allSatisfy { !$0.collides(with: port) } }
 }
 
 extension Resources {
@@ -179,19 +179,19 @@ extension Resources {
 }
 
 /// A port of a node's own addresses that a task binds.
-struct HostPort: Hashable, Sendable {
+struct OccupiedPort: Hashable, Sendable {
     var port: UInt16
     var `protocol`: PortProtocol
     var binding: HostBinding
 
-    static func all(of ports: [PortConfig]) -> [HostPort] {
+    static func all(of ports: [PortConfig]) -> [OccupiedPort] {
         ports.compactMap { port in
             guard port.mode == .host, port.publishedPort != 0 else { return nil }
-            return HostPort(port: port.publishedPort, protocol: port.protocol, binding: port.binding ?? .everywhere)
+            return OccupiedPort(port: port.publishedPort, protocol: port.protocol, binding: port.binding ?? .everywhere)
         }
     }
 
-    func collides(with other: HostPort) -> Bool {
+    func collides(with other: OccupiedPort) -> Bool {
         port == other.port && `protocol` == other.protocol && binding.overlaps(other.binding)
     }
 }

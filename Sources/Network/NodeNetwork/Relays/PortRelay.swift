@@ -42,7 +42,7 @@ struct PortRelay: Hashable, Sendable, LosslessStringConvertible {
     }
 }
 
-extension PublishedPort {
+extension PortTranslation {
     /// Nil if the port has no IPv6 binding, or is SCTP, which is not relayed.
     var relay: PortRelay? {
         guard let transport = PortRelay.Transport(rawValue: `protocol`.word) else { return nil }

@@ -128,8 +128,8 @@ public struct NetlinkSocket: ~Copyable {
     }
 
     /// The IPv4 routes of the main table.
-    public mutating func routes() throws(Errno) -> [NetworkRoute] {
-        try dump(.dumpRoutes()).compactMap { NetworkRoute($0) }
+    public mutating func routes() throws(Errno) -> [IPv4Route] {
+        try dump(.dumpRoutes()).compactMap { IPv4Route($0) }
     }
 }
 
@@ -209,7 +209,7 @@ public struct LinkAddress: Hashable, Sendable {
 }
 
 /// An IPv4 route.
-public struct NetworkRoute: Hashable, Sendable {
+public struct IPv4Route: Hashable, Sendable {
     public var destination: IPv4Network
     public var gateway: IPv4Address?
     public var link: Int32

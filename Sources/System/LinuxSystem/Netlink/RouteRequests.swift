@@ -271,7 +271,7 @@ extension NetlinkRequest {
         return payload
     }
 
-    private static func route(_ route: NetworkRoute) -> NetlinkBytes {
+    private static func route(_ route: IPv4Route) -> NetlinkBytes {
         let destination = route.destination
         return self.route(
             RouteMessage.ipv4, to: destination.prefixLength > 0 ? destination.address.bytes : nil,
@@ -280,12 +280,12 @@ extension NetlinkRequest {
     }
 
     /// Adds a route, or replaces the one with the same destination.
-    public static func setRoute(_ added: NetworkRoute) -> NetlinkRequest {
+    public static func setRoute(_ added: IPv4Route) -> NetlinkRequest {
         NetlinkRequest(
             type: Kind.newRoute, flags: Flags.acknowledge | Flags.create | Flags.replace, payload: route(added))
     }
 
-    public static func removeRoute(_ removed: NetworkRoute) -> NetlinkRequest {
+    public static func removeRoute(_ removed: IPv4Route) -> NetlinkRequest {
         NetlinkRequest(type: Kind.deleteRoute, flags: Flags.acknowledge, payload: route(removed))
     }
 

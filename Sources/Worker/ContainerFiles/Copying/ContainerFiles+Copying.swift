@@ -75,7 +75,7 @@ extension ContainerFiles {
             try reporting("copy to \(destination.path)") {
                 try view.enter()
                 let owner = try destination.owner.map { try ContainerFiles.owner($0, in: view) }
-                let place = try CopyPlace(destination, selection, owner, in: view)
+                let place = try CopyTargetDirectory(destination, selection, owner, in: view)
                 let rules = SelectionArchive.Rules(owner: owner, mode: destination.mode, name: place.name)
                 let archive = PieceSource(SelectionArchive(selection, rules))
                 var unpacking = ArchiveUnpacking(
@@ -101,7 +101,7 @@ extension ContainerFiles {
                 let owner = try destination.owner.map { try ContainerFiles.owner($0, in: view) }
                 var wanted = destination
                 wanted.isFolder = true
-                let place = try CopyPlace(wanted, FileSelection(source), owner, in: view)
+                let place = try CopyTargetDirectory(wanted, FileSelection(source), owner, in: view)
                 // Conflicting entries of any type are replaced; Docker does this only for archives.
                 var unpacking = ArchiveUnpacking(into: place.folder, of: view, .init(owner: owner))
                 try unpacking.unpack(DecompressedBytes(pieces: try ContainerFiles.pieces(of: path, in: source)))
@@ -120,7 +120,7 @@ extension ContainerFiles {
     /// Whether the file starts like a non-empty tar archive, compressed or not.
     private static func isArchive(_ path: String, in view: TreeView) -> Bool {
         do {
-            let tar = try TarReader(try DecompressedBytes(pieces: try pieces(of: path, in: view)))
+            let tar = try LayerReader(try DecompressedBytes(pieces: try pieces(of: path, in: view)))
             return try tar.next() != nil
         } catch { return false }
     }
@@ -128,7 +128,7 @@ extension ContainerFiles {
     private static func pieces(of path: String, in view: TreeView) throws(Errno) -> () throws -> ByteBuffer? {
         let file = SharedDescriptor(try view.root.open(path, O_RDONLY | O_NONBLOCK))
         return {
-            let bytes = try file.descriptor.read(upTo: Limits.pieceBytes)
+            let bytes = try file.descriptor.read(upTo: ContainerFileLimits.pieceBytes)
             return bytes.isEmpty ? nil : ByteBuffer(bytes: bytes)
         }
     }

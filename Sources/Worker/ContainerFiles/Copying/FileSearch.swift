@@ -143,7 +143,7 @@ struct FileSearch {
     private mutating func add(
         _ folder: SharedDescriptor, _ parent: FileSelection.File, _ path: String, _ walk: Walk, depth: Int
     ) throws {
-        guard depth < Limits.depthFolders else { throw Errno.nameTooLong }
+        guard depth < ContainerFileLimits.depthFolders else { throw Errno.nameTooLong }
         for name in try folder.descriptor.names() {
             let terminated = nullTerminated(name)
             guard let status = try folder.descriptor.status(of: terminated) else { continue }
@@ -171,8 +171,8 @@ struct FileSearch {
 
     private mutating func add(_ file: FileSelection.File) throws(Failure) {
         found.add(file)
-        guard found.files.count <= Limits.copiedFiles else {
-            throw Failure(.resourceExhausted, "more than \(Limits.copiedFiles) files would be copied")
+        guard found.files.count <= ContainerFileLimits.copiedFiles else {
+            throw Failure(.resourceExhausted, "more than \(ContainerFileLimits.copiedFiles) files would be copied")
         }
     }
 }

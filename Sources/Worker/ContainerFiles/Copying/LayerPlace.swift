@@ -22,7 +22,7 @@ struct LayerPlace {
     init?(folder path: String, owner: (user: UInt32, group: UInt32), onto below: TreeView) throws {
         rules = SelectionArchive.Rules(owner: owner)
         let path = try below.resolve(ContainerPath(path))
-        if CopyPlace.isFolder(path, in: below) { return nil }
+        if CopyTargetDirectory.isFolder(path, in: below) { return nil }
         var folder = ""
         for name in ContainerPath(path).names {
             folder += "/" + name
@@ -33,8 +33,8 @@ struct LayerPlace {
 
     private static func folder(
         _ path: String, _ owner: (user: UInt32, group: UInt32)?, _ seconds: Int
-    ) -> TarEntry {
-        TarEntry(
+    ) -> LayerEntry {
+        LayerEntry(
             path: member(path), kind: .directory, mode: 0o755, owner: owner?.user ?? 0, group: owner?.group ?? 0,
             modified: timespec(tv_sec: seconds, tv_nsec: 0))
     }
@@ -48,7 +48,7 @@ struct LayerPlace {
         let path = try below.resolve(ContainerPath(destination.path))
         var names = ContainerPath(path).names
         // The same choice as CopyPlace makes.
-        let isThere = CopyPlace.isFolder(path, in: below)
+        let isThere = CopyTargetDirectory.isFolder(path, in: below)
         if !isThere, !destination.isFolder, !selection.needsFolder {
             rules.name = names.popLast().map { Array($0.utf8) }
         }
@@ -73,11 +73,11 @@ struct LayerPlace {
     private static func member(_ path: String) -> [UInt8] { Array(path.utf8.dropFirst()) + [slash] }
 
     /// An entry that preserves an existing directory's metadata; nil if the path does not exist.
-    private static func existing(_ path: String, in below: TreeView) throws -> TarEntry? {
+    private static func existing(_ path: String, in below: TreeView) throws -> LayerEntry? {
         do throws(Errno) {
             let folder = try below.root.open(path, O_RDONLY | O_DIRECTORY)
             let status = try folder.status()
-            return TarEntry(
+            return LayerEntry(
                 path: member(path), kind: .directory, mode: status.st_mode & 0o7777, owner: status.st_uid,
                 group: status.st_gid, modified: timespec(tv_sec: status.st_mtim.tv_sec, tv_nsec: 0),
                 xattrs: try FileAttributes.read(folder, capabilitiesOnly: false))
@@ -112,7 +112,7 @@ struct LayerPlace {
             let isFolder = status.st_mode & S_IFMT == S_IFDIR
             if case .folder = file.kind {
                 // With many existing directories, an ordinary copy is just as good.
-                guard isFolder, there.count < Limits.mergedFolders else { return false }
+                guard isFolder, there.count < ContainerFileLimits.mergedFolders else { return false }
                 there[path] = SharedDescriptor(try place.descriptor.open(last, O_RDONLY | O_DIRECTORY))
             } else if isFolder {
                 return false

@@ -52,10 +52,10 @@ struct SelectionArchive: ArchiveMaking {
     mutating func next() throws(FileProblem) -> ByteBuffer? {
         guard !isAtEnd else { return nil }
         var piece = ByteBuffer()
-        piece.reserveCapacity(Limits.pieceBytes + TarFormat.blockBytes)
+        piece.reserveCapacity(ContainerFileLimits.pieceBytes + TarFormat.blockBytes)
         piece.writeBytes(first)
         first = []
-        while piece.readableBytes < Limits.pieceBytes {
+        while piece.readableBytes < ContainerFileLimits.pieceBytes {
             if let open = content {
                 do throws(Errno) {
                     content = try SelectionArchive.copy(open, to: &piece)
@@ -102,19 +102,19 @@ struct SelectionArchive: ArchiveMaking {
         case .link(let target): piece.writeBytes(TarFormat.header(of: entry(file, name, .symbolicLink(target: target))))
         case .pipe: piece.writeBytes(TarFormat.header(of: entry(file, name, .fifo)))
         case .device(let isBlock, let major, let minor):
-            let kind = TarEntry.Kind.device(isBlock ? S_IFBLK : S_IFCHR, major: major, minor: minor)
+            let kind = LayerEntry.Kind.device(isBlock ? S_IFBLK : S_IFCHR, major: major, minor: minor)
             piece.writeBytes(TarFormat.header(of: entry(file, name, kind)))
         }
     }
 
-    private func entry(_ file: FileSelection.File, _ name: [UInt8], _ kind: TarEntry.Kind) -> TarEntry {
+    private func entry(_ file: FileSelection.File, _ name: [UInt8], _ kind: LayerEntry.Kind) -> LayerEntry {
         var mode = file.mode
         switch kind {
         case .symbolicLink: break
         case .directory: mode = rules.mode?.applied(to: mode, isFolder: true) ?? mode
         default: mode = rules.mode?.applied(to: mode, isFolder: false) ?? mode
         }
-        return TarEntry(
+        return LayerEntry(
             path: name, kind: kind, mode: mode, owner: rules.owner?.user ?? file.user,
             group: rules.owner?.group ?? file.group,
             modified: timespec(tv_sec: rules.leavesOutTimes ? 0 : file.modifiedSeconds, tv_nsec: 0))
@@ -123,7 +123,7 @@ struct SelectionArchive: ArchiveMaking {
     /// Returns what is left to copy.
     private static func copy(_ content: Content, to piece: inout ByteBuffer) throws(Errno) -> Content? {
         var content = content
-        let wanted = Int(min(content.bytesLeft, Int64(Limits.pieceBytes)))
+        let wanted = Int(min(content.bytesLeft, Int64(ContainerFileLimits.pieceBytes)))
         var failure: Errno?
         let count = piece.writeWithUnsafeMutableBytes(minimumWritableBytes: wanted) { bytes in
             do throws(Errno) {

@@ -20,7 +20,7 @@ public struct TaskLog: AsyncSequence, Sendable {
         /// Opens the log now, so that it can be read completely even if the container is removed meanwhile.
         public mutating func open() async throws { try await lines.open() }
 
-        public mutating func next() async throws -> LogEntry? {
+        public mutating func next() async throws -> ContainerLogEntry? {
             while let entry = try await lines.next() {
                 if isWanted(entry) { return entry }
             }
@@ -29,14 +29,14 @@ public struct TaskLog: AsyncSequence, Sendable {
 
         /// The next line that existed when the log was opened. When following, ``next()`` continues after the last of
         /// these.
-        mutating func nextOfPast() async throws -> LogEntry? {
+        mutating func nextOfPast() async throws -> ContainerLogEntry? {
             while let entry = try await lines.nextOfPast() {
                 if isWanted(entry) { return entry }
             }
             return nil
         }
 
-        private func isWanted(_ entry: LogEntry) -> Bool {
+        private func isWanted(_ entry: ContainerLogEntry) -> Bool {
             entry.stream == .stderr ? query.stderr : query.stdout
         }
     }

@@ -59,12 +59,12 @@ extension ClusterModel.HostSettings {
     }
 
     private mutating func readProcessors(_ docker: Docker.HostConfig) throws(Failure) {
-        realtimePeriod = try Field.notNegative(docker.CpuRealtimePeriod, "CpuRealtimePeriod")
-        realtimeRuntime = try Field.notNegative(docker.CpuRealtimeRuntime, "CpuRealtimeRuntime")
+        realtimePeriod = try FieldCheck.notNegative(docker.CpuRealtimePeriod, "CpuRealtimePeriod")
+        realtimeRuntime = try FieldCheck.notNegative(docker.CpuRealtimeRuntime, "CpuRealtimeRuntime")
         guard realtimePeriod == 0 || realtimeRuntime <= realtimePeriod else {
             throw Failure(.invalidArgument, "cpu real-time runtime cannot be higher than cpu real-time period")
         }
-        cpuShares = try Field.notNegative(docker.CpuShares, "CpuShares")
+        cpuShares = try FieldCheck.notNegative(docker.CpuShares, "CpuShares")
         cpuPeriod = docker.CpuPeriod ?? 0
         guard cpuPeriod == 0 || (1000...1_000_000).contains(cpuPeriod) else {
             throw Failure(

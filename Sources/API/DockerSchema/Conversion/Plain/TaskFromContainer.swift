@@ -30,7 +30,7 @@ extension ClusterModel.TaskSpec {
         container.host.systemCalls = security.systemCalls
         container.noNewPrivileges = security.noNewPrivileges
         limits = try ResourceLimits(host)
-        reservations.memoryBytes = try Field.notNegative(host.MemoryReservation, "MemoryReservation")
+        reservations.memoryBytes = try FieldCheck.notNegative(host.MemoryReservation, "MemoryReservation")
         logDriver = LogDriver(docker)
         try checkProcessorTime()
     }
@@ -66,7 +66,7 @@ extension References {
 extension ClusterModel.ResourceLimits {
     /// Validates the limits as Docker does.
     fileprivate init(_ host: Docker.HostConfig) throws(Failure) {
-        let memory = try Field.notNegative(host.Memory, "Memory")
+        let memory = try FieldCheck.notNegative(host.Memory, "Memory")
         guard memory == 0 || memory >= Docker.minimumMemoryBytes else {
             throw Failure(.invalidArgument, "Minimum memory limit allowed is 6MB")
         }
@@ -85,7 +85,7 @@ extension ClusterModel.ResourceLimits {
                 .invalidArgument,
                 "Minimum memory limit can not be less than memory reservation limit, see usage")
         }
-        let cpus = try Field.notNegative(host.NanoCpus, "NanoCpus")
+        let cpus = try FieldCheck.notNegative(host.NanoCpus, "NanoCpus")
         if let pids = host.PidsLimit, pids > Docker.maximumPids {
             throw Failure(.invalidArgument, "PidsLimit: no machine has more than \(Docker.maximumPids) processes")
         }

@@ -27,19 +27,19 @@ struct CopyCommand: EngineCommand {
     @Argument(help: "CONTAINER:PATH, PATH or -") var destination: String
 
     func run(_ engine: EngineClient) async throws {
-        switch (CopyPlace(source), CopyPlace(destination)) {
+        switch (CopyEndpoint(source), CopyEndpoint(destination)) {
         case (.container(let name, let path), .here(let target)):
-            try await copyOut(ContainerFiles(engine: engine, name: name), path, to: target)
+            try await copyOut(ContainerArchiveClient(engine: engine, name: name), path, to: target)
         case (.container(let name, let path), .stream):
             guard !Console.isTerminal else {
                 throw CommandFailure("refusing to write a tar archive to the terminal: use a file or a pipe")
             }
-            let answer = try await ContainerFiles(engine: engine, name: name).archive(of: path)
+            let answer = try await ContainerArchiveClient(engine: engine, name: name).archive(of: path)
             try await Download.write(answer.body, to: nil)
         case (.here(let path), .container(let name, let target)):
-            try await copyIn(path, to: ContainerFiles(engine: engine, name: name), target)
+            try await copyIn(path, to: ContainerArchiveClient(engine: engine, name: name), target)
         case (.stream, .container(let name, let target)):
-            let files = ContainerFiles(engine: engine, name: name)
+            let files = ContainerArchiveClient(engine: engine, name: name)
             let place = try await files.destination(target)
             guard place.status?.isFolder == true else {
                 throw CommandFailure("cannot unpack an archive to \(name.text):\(target): it is not a folder")
@@ -51,7 +51,7 @@ struct CopyCommand: EngineCommand {
         }
     }
 
-    private func copyOut(_ files: ContainerFiles, _ path: String, to target: String) async throws {
+    private func copyOut(_ files: ContainerArchiveClient, _ path: String, to target: String) async throws {
         var path = path
         let asked = path
         if followLink, let status = try await files.status(of: path), status.isLink { path = status.linkTarget }
@@ -73,10 +73,10 @@ struct CopyCommand: EngineCommand {
         report(extraction.writtenBytes, to: target)
     }
 
-    private func copyIn(_ path: String, to files: ContainerFiles, _ target: String) async throws {
+    private func copyIn(_ path: String, to files: ContainerArchiveClient, _ target: String) async throws {
         var status = stat()
         guard (followLink ? stat(path, &status) : lstat(path, &status)) == 0 else {
-            throw TreeArchive.failure("read", path)
+            throw LocalArchive.failure("read", path)
         }
         let isFolder = status.st_mode & S_IFMT == S_IFDIR
         let place = try await files.destination(target)
@@ -84,7 +84,7 @@ struct CopyCommand: EngineCommand {
             source: path, isFolder: isFolder, destination: place.path,
             existing: place.status.map { $0.isFolder ? .folder : .file } ?? .nothing)
         let source = followLink ? URL(fileURLWithPath: path).resolvingSymlinksInPath().path : path
-        let archived = TreeArchive(path: source, name: plan.name)
+        let archived = LocalArchive(path: source, name: plan.name)
         try await files.unpack(.stream(archived, length: .unknown), to: plan.folder, keepsUser: archive)
         report(isFolder ? nil : Int64(status.st_size), to: "\(files.name.text):\(target)")
     }
@@ -96,7 +96,7 @@ struct CopyCommand: EngineCommand {
 }
 
 /// The files of a container, as the daemon reads and writes them.
-struct ContainerFiles {
+struct ContainerArchiveClient {
     var engine: EngineClient
     var name: ContainerName
 
@@ -133,7 +133,7 @@ struct ContainerFiles {
 
     /// Decodes the path's status from the response header.
     func status(in answer: HTTPClientResponse, of path: String) throws -> Docker.PathStatus {
-        let text = answer.headers.first(name: ContainerFiles.statusHeader)
+        let text = answer.headers.first(name: ContainerArchiveClient.statusHeader)
         guard let bytes = text.flatMap(DockerJSON.bytes(base64:)) else {
             throw CommandFailure("the daemon's answer about \(name.text):\(path) is incomplete")
         }

@@ -1,5 +1,5 @@
 /// One side of `cp`.
-enum CopyPlace: Hashable {
+enum CopyEndpoint: Hashable {
     case container(ContainerName, String)
     case here(String)
     /// A tar archive on standard input or output.

@@ -10,7 +10,7 @@ struct TarContent {
     private let padding: Int
 
     init(of entry: TarEntry, at path: String) throws {
-        guard let handle = FileHandle(forReadingAtPath: path) else { throw TreeArchive.failure("read", path) }
+        guard let handle = FileHandle(forReadingAtPath: path) else { throw LocalArchive.failure("read", path) }
         self.handle = handle
         self.path = path
         missingBytes = entry.sizeBytes

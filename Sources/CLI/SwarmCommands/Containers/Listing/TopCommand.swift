@@ -45,9 +45,9 @@ struct TopCommand: ProgramCommand {
     private func watch(_ engine: EngineClient) async throws {
         let watch = UsageWatch(engine: engine, view: TopView(by ?? .task), output: try .with(format: format))
         let isRepeated = !noStream && Console.isTerminal
-        guard isRepeated, format == nil, Terminal.isInput else { return try await watch.run(isRepeated: isRepeated) }
-        try Terminal.makeRaw(keepsOutput: true)
-        defer { Terminal.restore() }
+        guard isRepeated, format == nil, LocalTerminal.isInput else { return try await watch.run(isRepeated: isRepeated) }
+        try LocalTerminal.makeRaw(keepsOutput: true)
+        defer { LocalTerminal.restore() }
         try await watch.run(isRepeated: true, keys: try InputReader())
     }
 
@@ -56,7 +56,7 @@ struct TopCommand: ProgramCommand {
     ) async throws -> String {
         let answer = try await engine.answer("GET", container.path("top"), query, within: seconds)
         let top = try await engine.decoded(answer, as: Docker.ContainerTop.self)
-        return Table(rows: [top.Titles] + top.Processes).lines(width: nil).joined(separator: "\n")
+        return TextTable(rows: [top.Titles] + top.Processes).lines(width: nil).joined(separator: "\n")
     }
 
     /// A table for each task, with its name and node above it.

@@ -30,7 +30,7 @@ struct AttachCommand: EngineCommand {
         }
         let hasTerminal = found.Config.Tty == true
         let input = !noStdin && found.Config.OpenStdin == true
-        try Terminal.check(input: input, hasTerminal: hasTerminal)
+        try LocalTerminal.check(input: input, hasTerminal: hasTerminal)
         let joined = AttachedContainer(
             engine: engine, name: ContainerName(found.Id), hasTerminal: hasTerminal,
             streams: Set(["stdout", "stderr"] + (input ? ["stdin"] : [])), detachKeys: keys,
@@ -68,7 +68,7 @@ struct StartCommand: EngineCommand {
         let found = try await engine.container(containers[0])
         let hasTerminal = found.Config.Tty == true
         let input = interactive && found.Config.OpenStdin == true
-        try Terminal.check(input: input, hasTerminal: hasTerminal)
+        try LocalTerminal.check(input: input, hasTerminal: hasTerminal)
         let name = ContainerName(found.Id)
         let joined = AttachedContainer(
             engine: engine, name: name, hasTerminal: hasTerminal,

@@ -18,7 +18,7 @@ struct AttachedContainer {
     func run(until condition: String, start: () async throws -> Void) async throws -> Int32? {
         let target = SignalForwarder.Target(
             engine: engine, resizing: name.path("resize"), signalling: passesSignals ? name.path("kill") : nil)
-        let signals = await SignalForwarder(target, hasTerminal: hasTerminal && Terminal.isInput)
+        let signals = await SignalForwarder(target, hasTerminal: hasTerminal && LocalTerminal.isInput)
         defer { withExtendedLifetime(signals) {} }
         let query = [("stream", "1")] + streams.sorted().map { ($0, "1") }
         return try await engine.hijack("POST", name.path("attach"), query) { connection in
@@ -27,7 +27,7 @@ struct AttachedContainer {
             try await start()
             if hasTerminal { await SignalForwarder.resize(target) }
             let output = streams.contains("stdout") || streams.contains("stderr")
-            let copying = ProgramStreams(
+            let copying = ClientStreams(
                 hasFrames: !hasTerminal, input: streams.contains("stdin"), output: output,
                 detachKeys: hasTerminal ? detachKeys : nil)
             guard try await copying.copy(&connection) == .ended, output else { return nil }
@@ -43,7 +43,7 @@ extension ExitCode {
     }
 }
 
-extension Terminal {
+extension LocalTerminal {
     /// - Throws: ``CommandFailure`` if the program needs terminal input, but standard input is not a terminal.
     static func check(input: Bool, hasTerminal: Bool) throws {
         guard !input || !hasTerminal || isInput else {

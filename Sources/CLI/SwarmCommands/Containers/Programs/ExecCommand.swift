@@ -37,7 +37,7 @@ struct ExecCommand: ProgramCommand {
         let keys = try DetachKeys(option: detachKeys)
         let request = try request(Surroundings.current)
         // Check first: an exec that is created but never started would be left behind.
-        if !detach { try Terminal.check(input: interactive, hasTerminal: tty) }
+        if !detach { try LocalTerminal.check(input: interactive, hasTerminal: tty) }
         let id = try await create(request, in: name, engine)
         var start = Docker.ExecStart(Detach: detach, Tty: tty)
         start.ConsoleSize = request.ConsoleSize
@@ -46,9 +46,9 @@ struct ExecCommand: ProgramCommand {
             return
         }
         let target = SignalForwarder.Target(engine: engine, resizing: ["exec", id, "resize"], signalling: nil)
-        let signals = await SignalForwarder(target, hasTerminal: tty && Terminal.isInput)
+        let signals = await SignalForwarder(target, hasTerminal: tty && LocalTerminal.isInput)
         defer { withExtendedLifetime(signals) {} }
-        let copying = ProgramStreams(
+        let copying = ClientStreams(
             hasFrames: !tty, input: interactive, output: true, detachKeys: tty ? keys : nil)
         let ending = try await engine.hijack("POST", ["exec", id, "start"], [], start) { connection in
             try await copying.copy(&connection)
@@ -92,7 +92,7 @@ struct ExecCommand: ProgramCommand {
         request.Env = try EnvironmentOption.values(env, files: envFile, surroundings).nonEmptyList
         request.User = user
         request.WorkingDir = workdir
-        request.ConsoleSize = tty ? Terminal.size.map { [$0.rows, $0.columns] } : nil
+        request.ConsoleSize = tty ? LocalTerminal.size.map { [$0.rows, $0.columns] } : nil
         return request
     }
 }

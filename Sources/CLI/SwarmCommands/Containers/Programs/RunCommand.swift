@@ -45,7 +45,7 @@ struct RunCommand: ProgramCommand {
         let config = definition.config
         let isAttached = !detach
         if isAttached {
-            try Terminal.check(input: config.AttachStdin == true, hasTerminal: config.Tty == true)
+            try LocalTerminal.check(input: config.AttachStdin == true, hasTerminal: config.Tty == true)
         } else {
             guard options.program.attach.isEmpty else { throw CommandFailure("-a and -d cannot be used together") }
             definition.config.AttachStdin = false

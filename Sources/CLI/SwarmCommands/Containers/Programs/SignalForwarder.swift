@@ -25,7 +25,7 @@ final class SignalForwarder: Sendable {
                 case SIGCONT:
                     // The shell changed the terminal mode while this process was stopped. Errors are ignored: a closed
                     // terminal has no more input.
-                    try? Terminal.renewRaw()
+                    try? LocalTerminal.renewRaw()
                     await SignalForwarder.resize(target)
                 default:
                     interrupts += [SIGINT, SIGTERM].contains(number) ? 1 : 0
@@ -39,18 +39,18 @@ final class SignalForwarder: Sendable {
 
     /// Sends the terminal's size to the program.
     static func resize(_ target: Target) async {
-        guard let size = Terminal.size else { return }
+        guard let size = LocalTerminal.size else { return }
         // Errors are ignored: the program already has its initial size, and may be exiting.
         _ = try? await target.engine.send("POST", target.resizing, [("h", "\(size.rows)"), ("w", "\(size.columns)")])
     }
 
     private static func pass(_ number: Int32, to target: Target, _ interrupts: Int) async {
         guard let path = target.signalling else {
-            Terminal.restore()
+            LocalTerminal.restore()
             exit(128 + number)
         }
         guard interrupts < CommandLimits.interruptsMax else {
-            Terminal.restore()
+            LocalTerminal.restore()
             Console.error(
                 "swarmctl: detached after \(interrupts) signals; the container is still running: `swarmctl kill` stops it"
             )

@@ -90,7 +90,7 @@ struct UsageWatch: Sendable {
     }
 
     private func show(_ usage: ClusterUsage, _ view: TopView, isReplacing: Bool, hasKeys: Bool) throws {
-        let size = Terminal.size
+        let size = LocalTerminal.size
         if hasKeys {
             return Console.replaceScreen(
                 with: try view.screen(of: usage, width: Console.width, height: size.map { Int($0.rows) }))

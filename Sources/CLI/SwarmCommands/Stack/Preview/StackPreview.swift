@@ -115,7 +115,7 @@ extension StackPreview.Service {
             default: [change.field, "- \(change.old ?? "")"]
             }
         }
-        let details = Table(rows: rows).lines(width: nil) + notes + (trial?.lines ?? [])
+        let details = TextTable(rows: rows).lines(width: nil) + notes + (trial?.lines ?? [])
         return [heading] + details.map { "    " + $0 }
     }
 }

@@ -4,7 +4,7 @@ import LinuxSystem
 import NIOCore
 
 /// A local file or directory as a tar archive, generated on demand.
-struct TreeArchive: AsyncSequence, Sendable {
+struct LocalArchive: AsyncSequence, Sendable {
     var path: String
     /// The name in the archive. If empty, only the directory's content is archived.
     var name: String
@@ -39,12 +39,12 @@ struct TreeArchive: AsyncSequence, Sendable {
 
         private func entry(_ path: String, _ name: String) throws -> TarEntry {
             var status = stat()
-            guard lstat(path, &status) == 0 else { throw TreeArchive.failure("read", path) }
+            guard lstat(path, &status) == 0 else { throw LocalArchive.failure("read", path) }
             var entry = TarEntry(path: name, kind: .file)
             switch status.st_mode & S_IFMT {
             case S_IFREG:
                 entry.sizeBytes = Int64(status.st_size)
-                entry.attributes = try TreeArchive.attributes(of: path)
+                entry.attributes = try LocalArchive.attributes(of: path)
             case S_IFDIR: entry.kind = .folder
             case S_IFLNK:
                 entry.kind = .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: path))

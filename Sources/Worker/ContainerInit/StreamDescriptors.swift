@@ -2,7 +2,7 @@ import Glibc
 import LinuxSystem
 
 /// Maps the supervisor's descriptors to a program's standard streams 0, 1 and 2.
-struct ProgramStreams {
+struct StreamDescriptors {
     /// Descriptor numbers in the supervisor; nil stands for the container's /dev/null or its terminal.
     var input: Int32?
     var output: Int32?
@@ -15,19 +15,19 @@ struct ProgramStreams {
     /// Moves the streams to 0 to 2 and the channel to 3, and closes all other descriptors.
     func take(channel: borrowing MessageSocket) throws(Errno) {
         let wanted = [
-            (input, Int32(0)), (output, 1), (error, 2), (channel.descriptor.number, ProgramStreams.channel),
+            (input, Int32(0)), (output, 1), (error, 2), (channel.descriptor.number, StreamDescriptors.channel),
         ]
         // Copies first, so that no source is overwritten before its turn.
         var copies: [(from: Int32, to: Int32)] = []
         for (source, target) in wanted {
             guard let source else { continue }
-            let copy = fcntl(source, F_DUPFD_CLOEXEC, ProgramStreams.firstFree)
+            let copy = fcntl(source, F_DUPFD_CLOEXEC, StreamDescriptors.firstFree)
             if copy == -1 { throw Errno.current }
             copies.append((copy, target))
         }
         for copy in copies where dup2(copy.from, copy.to) == -1 { throw Errno.current }
-        try CurrentProcess.closeDescriptors(from: UInt32(ProgramStreams.channel) + 1)
-        try CurrentProcess.closeDescriptorsOnExec(from: UInt32(ProgramStreams.channel))
+        try CurrentProcess.closeDescriptors(from: UInt32(StreamDescriptors.channel) + 1)
+        try CurrentProcess.closeDescriptorsOnExec(from: UInt32(StreamDescriptors.channel))
         CurrentProcess.resetSignals()
     }
 
@@ -46,8 +46,8 @@ struct ProgramPipes {
     var output: SharedDescriptor?
     var error: SharedDescriptor?
 
-    var streams: ProgramStreams {
-        ProgramStreams(
+    var streams: StreamDescriptors {
+        StreamDescriptors(
             input: input?.descriptor.number, output: output?.descriptor.number, error: error?.descriptor.number)
     }
 }

@@ -1,7 +1,7 @@
 public import Primitives
 
 /// One line, or a piece of a long one, that a container wrote.
-public struct LogEntry: Hashable, Sendable {
+public struct ContainerLogEntry: Hashable, Sendable {
     public enum Stream: String, Hashable, Sendable {
         case stdout
         case stderr
@@ -19,7 +19,7 @@ public struct LogEntry: Hashable, Sendable {
     }
 }
 
-extension LogEntry {
+extension ContainerLogEntry {
     /// Reads `{"log":"…","stream":"…","time":"…"}`; nil for anything else.
     init?(jsonLine line: ArraySlice<UInt8>) {
         var scanner = JSONScanner(line)

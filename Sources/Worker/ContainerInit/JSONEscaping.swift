@@ -2,7 +2,7 @@
 ///
 /// Programs may write large amounts of binary data, such as a tar file, so bytes go into a preallocated buffer instead
 /// of being appended one by one.
-enum JSONText {
+enum JSONEscaping {
     /// The longest encoding of one byte: `\u001b`, `\ufffd`.
     private static let longest = 6
     private static let hexDigits = Array("0123456789abcdef".utf8)

@@ -5,7 +5,7 @@ import OverlayProtocol
 import Primitives
 
 /// The loop of one data path thread, which reads its TAP queues and its socket. Only that thread accesses this state.
-struct Worker: ~Copyable {
+struct DataplaneWorker: ~Copyable {
     private enum Token {
         static let wakeup: UInt64 = 0
         static let socket: UInt64 = 1
@@ -155,7 +155,7 @@ struct Worker: ~Copyable {
         overlay_close(network.tap)
     }
 
-    private mutating func lose(_ network: NetworkAttachment) {
+    private mutating func lose(_ network: NetworkTAP) {
         // Count it once, although every thread loses its queue.
         if isFirst { path.figures.tapsLost += 1 }
         remove(network.vni)
@@ -163,7 +163,7 @@ struct Worker: ~Copyable {
 
     // MARK: Descriptors
 
-    private mutating func readTAP(_ network: NetworkAttachment, now: Instant) {
+    private mutating func readTAP(_ network: NetworkTAP, now: Instant) {
         for _ in 0..<DataplaneLimits.tapReadsPerTurn {
             let count = overlay_tap_read(network.tap, readBuffer.baseAddress, readBuffer.count)
             switch Int32(truncatingIfNeeded: -count) {

@@ -2,7 +2,7 @@ import Foundation
 import Synchronization
 
 /// The terminal that this process was started on.
-enum Terminal {
+enum LocalTerminal {
     private static let settings = Mutex<termios?>(nil)
 
     struct Size: Hashable, Sendable {
@@ -35,7 +35,7 @@ enum Terminal {
             return isFirst
         }
         // Restore on any exit: a shell whose terminal stays raw echoes nothing.
-        if isFirst { atexit { Terminal.restore() } }
+        if isFirst { atexit { LocalTerminal.restore() } }
     }
 
     /// Switches to raw mode again after another process has changed it.

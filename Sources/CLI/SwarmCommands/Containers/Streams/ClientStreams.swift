@@ -3,7 +3,7 @@ import Foundation
 import NIOCore
 
 /// Connects this process's standard streams to those of a remote program.
-struct ProgramStreams {
+struct ClientStreams {
     enum Ending: Hashable, Sendable {
         /// The program closed its output.
         case ended
@@ -21,9 +21,9 @@ struct ProgramStreams {
     var detachKeys: DetachKeys?
 
     func copy(_ connection: inout EngineConnection) async throws -> Ending {
-        let isRaw = detachKeys != nil && input && Terminal.isInput
-        if isRaw { try Terminal.makeRaw() }
-        defer { if isRaw { Terminal.restore() } }
+        let isRaw = detachKeys != nil && input && LocalTerminal.isInput
+        if isRaw { try LocalTerminal.makeRaw() }
+        defer { if isRaw { LocalTerminal.restore() } }
         let sender = connection.sender
         return try await withThrowingTaskGroup(of: Ending.self) { group in
             group.addTask { try await sendInput(to: sender, isRaw: isRaw) }

@@ -4,7 +4,7 @@ import ImageStore
 import Primitives
 
 /// How a build's result is exported.
-struct BuildOutput: Hashable {
+struct BuildExport: Hashable {
     enum Kind: Hashable {
         /// Stored on the node under its names.
         case image
@@ -60,7 +60,7 @@ struct BuildOutput: Hashable {
         latestTime = attributes["source-date-epoch"].flatMap { $0.isEmpty ? nil : $0 }
         names = (attributes["name"] ?? "").split(separator: ",").map(String.init)
         // `push=` means `push=true`.
-        isPushed = kind == .image && ["true", ""].contains(BuildOutput.bool(attributes["push"] ?? "false"))
+        isPushed = kind == .image && ["true", ""].contains(BuildExport.bool(attributes["push"] ?? "false"))
         for (key, value) in attributes.sorted(by: { $0.key < $1.key }) { try take(key, value) }
         for name in names { _ = try ImageReference(parsing: name) }
         guard !isPushed || !names.isEmpty else {
@@ -73,14 +73,14 @@ struct BuildOutput: Hashable {
     private mutating func take(_ key: String, _ value: String) throws(Failure) {
         // The client itself removes its directory's previous content.
         if key == "mode", kind == .folder { return }
-        let value = BuildOutput.bool(value)
-        if let refused = BuildOutput.refused[key] {
+        let value = BuildExport.bool(value)
+        if let refused = BuildExport.refused[key] {
             guard value != refused.value, !value.isEmpty || refused.value != "true" else {
                 throw Failure(.unimplemented, "the output option \(key)=\(value) is not supported: \(refused.remedy)")
             }
             return
         }
-        if let values = BuildOutput.harmless[key], values.isEmpty || values.contains(value) { return }
+        if let values = BuildExport.harmless[key], values.isEmpty || values.contains(value) { return }
         let isAnnotation = key.hasPrefix("annotation")
         warnings.append(
             isAnnotation
@@ -105,7 +105,7 @@ struct BuildOutput: Hashable {
     }
 
     /// The exporter response for the client.
-    func response(_ image: BuiltImage) throws(Failure) -> [String: String] {
+    func response(_ image: ExportedBuild) throws(Failure) -> [String: String] {
         guard kind == .image || kind == .archive else { return [:] }
         var response = ["containerimage.config.digest": image.id, "containerimage.digest": image.digest]
         var whole: [String] = []
@@ -115,7 +115,7 @@ struct BuildOutput: Hashable {
     }
 }
 
-struct BuiltImage: Hashable {
+struct ExportedBuild: Hashable {
     var id: String
     /// The manifest digest if the image was pushed, otherwise its id.
     var digest: String

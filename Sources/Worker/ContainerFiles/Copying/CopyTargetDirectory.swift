@@ -4,7 +4,7 @@ import LinuxSystem
 import Primitives
 
 /// The destination directory of a copy, created if missing.
-struct CopyPlace {
+struct CopyTargetDirectory {
     /// With symlinks resolved.
     let folder: String
     /// The new name of a single copied file; nil keeps its name.
@@ -16,17 +16,17 @@ struct CopyPlace {
         in view: TreeView
     ) throws {
         let path = try view.resolve(ContainerPath(destination.path))
-        let isFolder = CopyPlace.isFolder(path, in: view)
+        let isFolder = CopyTargetDirectory.isFolder(path, in: view)
         guard isFolder || destination.isFolder || selection.needsFolder else {
             let place = ContainerPath(path)
             let parent = "/" + place.names.dropLast().joined(separator: "/")
-            try CopyPlace.makeFolders(parent, owner ?? (0, 0), in: view)
+            try CopyTargetDirectory.makeFolders(parent, owner ?? (0, 0), in: view)
             folder = parent
             name = place.names.last.map { Array($0.utf8) }
             return
         }
         if !isFolder {
-            try CopyPlace.makeFolders(path, owner ?? (0, 0), in: view)
+            try CopyTargetDirectory.makeFolders(path, owner ?? (0, 0), in: view)
             if let root = selection.root {
                 // A new directory takes the owner and mode of the source directory.
                 let made = try view.root.open(path, O_RDONLY | O_DIRECTORY)

@@ -1,5 +1,5 @@
 /// Limits for reading task logs on a manager.
-enum LogLimits {
+enum TaskLogLimits {
     /// Lines buffered per node. Beyond that, a slow client blocks the node's stream.
     static let linesWaiting = 1_000
     /// Polling interval for new tasks of a followed service.

@@ -6,32 +6,32 @@ import Primitives
 import SwiftProtobuf
 
 /// Builds and the build cache (`moby.buildkit.v1.Control`).
-struct ControlService: RegistrableRPCService {
+struct BuildControlService: RegistrableRPCService {
     let server: BuildKitServer
 
     private static let name = "moby.buildkit.v1.Control"
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
-        router.answer(ControlService.name, "Solve") { [server] request, _ in try await server.solve(request) }
-        router.stream(ControlService.name, "Status") { [server] request, writer in
+        router.answer(BuildControlService.name, "Solve") { [server] request, _ in try await server.solve(request) }
+        router.stream(BuildControlService.name, "Status") { [server] request, writer in
             try await server.tell(of: request, to: writer)
         }
-        router.exchange(ControlService.name, "Session") { [server] pieces, notes, writer in
+        router.exchange(BuildControlService.name, "Session") { [server] pieces, notes, writer in
             try await server.carry(notes.session ?? "", pieces, to: writer)
         }
-        router.answer(ControlService.name, "ListWorkers") { [server] (_: BuildKitNothing, _) in
+        router.answer(BuildControlService.name, "ListWorkers") { [server] (_: BuildKitNothing, _) in
             let worker = await server.worker()
             return BuildKitWorkersResponse.with { $0.records = [worker] }
         }
-        router.answer(ControlService.name, "Info") { (_: BuildKitNothing, _) in
+        router.answer(BuildControlService.name, "Info") { (_: BuildKitNothing, _) in
             BuildKitInfoResponse.with { $0.version = .own }
         }
-        router.answer(ControlService.name, "DiskUsage") { [server] (request: BuildKitUsageRequest, _) in
+        router.answer(BuildControlService.name, "DiskUsage") { [server] (request: BuildKitUsageRequest, _) in
             let isWanted = try UsageFilter.taking(request.filters)
             let records = try await server.builds.cacheRecords().filter(isWanted)
             return BuildKitUsageResponse.with { $0.records = records.map(BuildKitUsageRecord.init) }
         }
-        router.stream(ControlService.name, "Prune") { [server] (request: BuildKitPruneRequest, writer) in
+        router.stream(BuildControlService.name, "Prune") { [server] (request: BuildKitPruneRequest, writer) in
             for record in try await server.prune(request) { try await writer.write(record) }
         }
     }

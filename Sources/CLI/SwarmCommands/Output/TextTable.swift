@@ -1,5 +1,5 @@
 /// Text in columns.
-struct Table {
+struct TextTable {
     var rows: [[String]]
     /// Indexes of the columns that are truncated last.
     var important: Set<Int> = []
@@ -19,7 +19,7 @@ struct Table {
                 let cut = cell.count > width ? cell.prefix(max(0, width - 1)) + "…" : cell[...]
                 return cut + String(repeating: " ", count: width - cut.count)
             }
-            var line = cells.joined(separator: Table.gap)
+            var line = cells.joined(separator: TextTable.gap)
             while line.last == " " { line.removeLast() }
             return line
         }
@@ -30,7 +30,7 @@ struct Table {
     private func fitted(_ widths: [Int], width: Int) -> [Int] {
         var widths = widths
         for columns in [widths.indices.filter { !important.contains($0) }, Array(widths.indices)] {
-            while widths.reduce(0, +) + (widths.count - 1) * Table.gap.count > width {
+            while widths.reduce(0, +) + (widths.count - 1) * TextTable.gap.count > width {
                 guard let widest = columns.max(by: { widths[$0] < widths[$1] }),
                     widths[widest] > CommandLimits.columnCharacters
                 else { break }

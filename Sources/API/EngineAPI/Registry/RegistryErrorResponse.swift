@@ -5,7 +5,7 @@ import NIOCore
 import Primitives
 
 /// An error response of the registry (OCI distribution spec, "Error Codes").
-struct RegistryError: Error, Hashable {
+struct RegistryErrorResponse: Error, Hashable {
     enum Code: String {
         case blobUnknown = "BLOB_UNKNOWN"
         case blobUploadInvalid = "BLOB_UPLOAD_INVALID"

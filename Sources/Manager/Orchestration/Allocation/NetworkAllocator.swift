@@ -3,7 +3,7 @@ public import ClusterState
 public import Primitives
 
 /// Allocates VNIs and subnets to networks.
-public struct NetworkPlan: Sendable {
+public struct NetworkAllocator: Sendable {
     private let pools: [IPv4Network]
     private let prefixLength: UInt8
     private let hostRoutes: [IPv4Network]
@@ -52,7 +52,7 @@ public struct NetworkPlan: Sendable {
         } else {
             subnet = try next(spec.name)
         }
-        let gateway = NetworkPlan.gateway(of: spec, in: subnet)
+        let gateway = NetworkAllocator.gateway(of: spec, in: subnet)
         guard subnet.contains(gateway), gateway != subnet.address, gateway != subnet.broadcast else {
             throw Failure(
                 .invalidArgument, "network \"\(spec.name)\": gateway \(gateway) is not a host address of \(subnet)")

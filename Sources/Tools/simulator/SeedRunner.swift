@@ -2,7 +2,7 @@ import Glibc
 import Simulation
 
 /// Runs seeds and prints a line before and after each, so that a crash can be attributed to the seed begun last.
-enum Worker {
+enum SeedRunner {
     enum Line {
         case begun(seed: UInt64)
         case passed(simulated: Microseconds, counts: [Int])
