@@ -22,26 +22,26 @@ let language: [SwiftSetting] = [
 ]
 let settings = language + [.treatAllWarnings(as: .error)]
 
-/// Which targets stand in which folder of Sources: it says what they are about. Who may depend on whom says the order below.
+/// The folders of Sources, with their targets. A folder depends only on those above it: `Tests/scripts/layers.sh` checks that.
 let subjects: KeyValuePairs<String, [String]> = [
-    "Model": ["Primitives", "ClusterModel", "ClusterMessages"],
-    "Manager": [
-        "Consensus", "DurableLog", "ClusterState", "Orchestration", "Assignments", "ManagerCore", "ManagerNode",
+    "Base": [
+        "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
+        "CArchive", "CIsal", "CNftables",
     ],
-    "Worker": [
-        "AgentCore", "WorkerNode", "LaunchProtocol", "ContainerInit", "ContainerRuntime", "SeccompProfiles",
-        "ContainerFiles",
-        "LogForwarding",
-        "NodeVolumes",
-        "container-init",
+    "Cluster": [
+        "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "Assignments",
+        "ManagerCore",
     ],
-    "Images": ["Archives", "ImageContents", "Dockerfile", "ImageStore", "ImageBuild"],
-    "Network": ["OverlayProtocol", "OverlayDataplane", "NameService", "NodeNetwork", "Nftables"],
-    "Security": ["ClusterIdentity", "ClusterWire", "Sealing"],
-    "API": ["DockerSchema", "EngineAPI", "BuildKitAPI", "Telemetry"],
-    "CLI": ["Compose", "HostCheck", "SwarmCommands", "Lab", "swarmctl"],
-    "Daemon": ["swarmd", "NodeDaemon"],
-    "System": ["LinuxSystem", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp", "CArchive", "CIsal", "CNftables"],
+    "Wire": ["ClusterIdentity", "ClusterWire", "DockerSchema"],
+    "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
+    "Network": ["OverlayProtocol", "NameService", "OverlayDataplane", "Nftables", "NodeNetwork"],
+    "Node": [
+        "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "SeccompProfiles", "ContainerRuntime",
+        "ContainerFiles", "ImageBuild", "LogForwarding", "NodeVolumes", "WorkerNode",
+    ],
+    "API": ["EngineAPI", "BuildKitAPI"],
+    "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
+    "CLI": ["Compose", "HostCheck", "Lab", "SwarmCommands", "swarmctl"],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
         "network-node", "names-bench", "control-bench",

@@ -39,7 +39,7 @@ for name in pages:
 
 keys = (root / "Sources/CLI/Compose/KnownKeys.swift").read_text()
 keys = re.findall(r'"(\w+)"', re.search(r"let otherSettings = \[(.*?)\]", keys, flags=re.S).group(1))
-settings = (root / "Sources/API/DockerSchema/Conversion/ContainerSettings.swift").read_text()
+settings = (root / "Sources/Wire/DockerSchema/Conversion/ContainerSettings.swift").read_text()
 keys += re.findall(r'\.init\("(\w+)"', settings)
 compose = (root / "docs/compose.md").read_text()
 faults += [f"docs/compose.md: the key {key} is missing" for key in keys if not re.search(rf"`{key}\b", compose)]

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Fails when a pure module imports more than it may: no clock, no socket, no global randomness can get in that way.
+# Also checks that the folders of Sources depend on each other in one direction.
 set -u
 cd "$(dirname "$0")/../.."
 pure="Primitives HostCheck ImageContents Dockerfile ClusterModel ClusterMessages Consensus Sealing DurableLog ClusterState Orchestration Assignments ManagerCore AgentCore Simulation OverlayProtocol NameService"
@@ -25,9 +26,18 @@ for module in $pure; do
         esac
     done < <(grep -rnE "$import" "$folder" --include '*.swift' | grep -v /Generated/)
 done
+# A folder of Sources imports only from itself and from those above it in Package.swift.
+later=
+for subject in $(sed -nE 's/^    "([A-Za-z]+)": \[.*/\1/p' Package.swift | tac); do
+    if [ -n "$later" ] && grep -rnE "$import(${later#|})\$" "Sources/$subject" --include '*.swift' >&2; then
+        echo "Sources/$subject must not import from a folder that follows it in Package.swift" >&2
+        failed=1
+    fi
+    for module in "Sources/$subject"/*; do later="$later|${module##*/}"; done
+done
 # The two shells meet in NodeDaemon alone.
-if grep -rnE 'import (ManagerNode)' Sources/Worker/WorkerNode || grep -rnE 'import (WorkerNode)' Sources/Manager/ManagerNode; then
-    echo "ManagerNode and WorkerNode must not import each other" >&2
+if grep -rnE "${import}WorkerNode" Sources/Daemon/ManagerNode >&2; then
+    echo "ManagerNode must not import WorkerNode" >&2
     failed=1
 fi
 exit $failed
