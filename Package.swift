@@ -29,19 +29,18 @@ let subjects: KeyValuePairs<String, [String]> = [
         "CArchive", "CIsal", "CNftables",
     ],
     "Cluster": [
-        "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "Assignments",
-        "ManagerCore",
+        "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
     ],
-    "Wire": ["ClusterIdentity", "ClusterWire", "DockerSchema"],
+    "Wire": ["ClusterWire", "DockerSchema"],
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
-    "Network": ["OverlayProtocol", "NameService", "OverlayDataplane", "Nftables", "NodeNetwork"],
+    "Network": ["OverlayProtocol", "NameService", "NodeNetwork"],
     "Node": [
-        "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "SeccompProfiles", "ContainerRuntime",
-        "ContainerFiles", "ImageBuild", "LogForwarding", "NodeVolumes", "WorkerNode",
+        "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
+        "ContainerFiles", "ImageBuild", "WorkerNode",
     ],
     "API": ["EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
-    "CLI": ["Compose", "HostCheck", "Lab", "SwarmCommands", "swarmctl"],
+    "CLI": ["Compose", "HostCheck", "SwarmCommands", "swarmctl"],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
         "network-node", "names-bench", "control-bench",
@@ -127,22 +126,20 @@ let core: [Target] = [
     tests("ClusterState", ["Primitives", "ClusterModel"]),
     module("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", heaps]),
     tests("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState"]),
-    module("Assignments", ["Primitives", "ClusterModel", "ClusterState"]),
-    tests("Assignments", ["Primitives", "ClusterModel", "ClusterMessages", "ClusterState"]),
     module(
         "ManagerCore",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "Assignments", deques,
+            deques,
         ]),
-    tests("ManagerCore", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "Assignments"]),
+    tests("ManagerCore", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "ClusterMessages"]),
     module("AgentCore", ["Primitives", "ClusterModel"]),
     tests("AgentCore", ["Primitives", "ClusterModel"]),
     module(
         "Simulation",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "Assignments", "ManagerCore", "AgentCore", heaps,
+            "ManagerCore", "AgentCore", heaps,
         ]),
     program("simulator", ["Simulation"]),
     tests(
@@ -171,10 +168,8 @@ let drivers: [Target] = [
     module("ContainerInit", ["Primitives", "LinuxSystem", "LaunchProtocol"]),
     tests("ContainerInit", ["Primitives", "LaunchProtocol"]),
     systemLibrary("CSeccomp", pkgConfig: "libseccomp", providers: [.apt(["libseccomp-dev"])]),
-    module("SeccompProfiles", ["CSeccomp", "LinuxSystem", "Primitives"]),
-    tests("SeccompProfiles", ["LinuxSystem"]),
-    module("ContainerRuntime", ["Primitives", "LinuxSystem", "Telemetry", "LaunchProtocol"]),
-    tests("ContainerRuntime", ["Primitives", "LinuxSystem", "LaunchProtocol", "SeccompProfiles"]),
+    module("ContainerRuntime", ["Primitives", "LinuxSystem", "Telemetry", "LaunchProtocol", "CSeccomp"]),
+    tests("ContainerRuntime", ["Primitives", "LinuxSystem", "LaunchProtocol"]),
     systemLibrary("CArchive", pkgConfig: "libarchive", providers: [.apt(["libarchive-dev"])]),
     systemLibrary("CIsal", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
     module(
@@ -184,13 +179,6 @@ let drivers: [Target] = [
             asyncHTTPClient, crypto, nioCore, nioPosix, nioHTTP1, nioSSL,
         ]),
     tests("ImageStore", ["Primitives", "ImageContents", "LinuxSystem", "TestSupport", crypto, nioCore]),
-    module(
-        "LogForwarding",
-        [
-            "Primitives", "ClusterModel", "CLinux", "LinuxSystem", "ConnectionFaults", "ContainerRuntime", "CArchive",
-            logging, nioCore, nioPosix, nioSSL,
-        ]),
-    tests("LogForwarding", ["Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", logging]),
     module(
         "ContainerFiles",
         [
@@ -210,55 +198,40 @@ let drivers: [Target] = [
             "Primitives", "LinuxSystem", "LaunchProtocol", "Dockerfile", "ImageStore", "ContainerFiles", logging,
             nioCore, nioHTTP1, nioPosix,
         ]),
-    // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
-    module("OverlayDataplane", ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "CLinux", crypto]),
-    program(
-        "overlay-bench", ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "OverlayDataplane", "CLinux"]),
-    tests(
-        "OverlayDataplane",
-        ["Primitives", "ClusterModel", "OverlayProtocol", "CLinux", "TestSupport", "overlay-bench"],
-        resources: [.copy("pair.sh")]),
     systemLibrary("CNftables", pkgConfig: "libnftables", providers: [.apt(["libnftables-dev"])]),
-    // Not in LinuxSystem, which container-init links statically: there is no static libnftables.
-    module("Nftables", ["CNftables", "LinuxSystem"]),
+    // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
+    // CNftables is not part of LinuxSystem, which container-init links statically: there is no static libnftables.
     module(
         "NodeNetwork",
         [
-            "Primitives", "ClusterModel", "LinuxSystem", "Telemetry", "Nftables", "NameService", "OverlayProtocol",
-            "OverlayDataplane",
+            "Primitives", "ClusterModel", "LinuxSystem", "Telemetry", "NameService", "OverlayProtocol", "CNftables",
+            "CLinux", crypto,
         ]),
+    program(
+        "overlay-bench", ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "NodeNetwork", "CLinux"]),
     program("names-bench", ["Primitives", "LinuxSystem"]),
     program("network-node", ["Primitives", "ClusterModel", "LinuxSystem", "NodeNetwork", "OverlayProtocol"]),
     tests(
         "NodeNetwork",
-        ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "TestSupport", "network-node"],
-        resources: [.copy("two-nodes.py"), .copy("one-node.py")]),
-    module("ClusterIdentity", ["Primitives", "ClusterModel", "Sealing", asn1, crypto, x509, nioCore, nioSSL]),
-    tests("ClusterIdentity", ["Primitives", "ClusterModel", asn1, crypto, x509]),
+        [
+            "Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "TestSupport", "network-node", "CLinux",
+            "overlay-bench",
+        ], resources: [.copy("two-nodes.py"), .copy("one-node.py"), .copy("Dataplane/pair.sh")]),
     module(
         "ClusterWire",
         [
-            "Primitives", "ClusterModel", "Consensus", "ClusterMessages", "ClusterIdentity", "ConnectionFaults", grpc,
-            grpcTransport, nioCore, nioPosix, nioReloading, nioSSL, nioTLS, x509,
+            "Primitives", "ClusterModel", "Consensus", "ClusterMessages", "ConnectionFaults", "Sealing", grpc,
+            grpcTransport, nioCore, nioPosix, nioReloading, nioSSL, nioTLS, x509, asn1, crypto,
         ]),
     tests(
         "ClusterWire",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterIdentity", "LinuxSystem", grpc,
-            grpcTransport, nioCore, nioEmbedded, nioPosix, x509,
+            "Primitives", "ClusterModel", "ClusterMessages", "LinuxSystem", grpc, grpcTransport, nioCore, nioEmbedded,
+            nioPosix, x509, asn1, crypto,
         ]),
     module("DockerSchema", ["Primitives", "ClusterModel"]),
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", yams]),
     tests("Compose", ["Primitives", "ClusterModel"]),
-    module(
-        "NodeVolumes",
-        [
-            "Primitives", "ClusterModel", "LinuxSystem", "DockerSchema", asyncHTTPClient, logging, nioCore, nioHTTP1,
-            nioPosix, nioSSL,
-        ]),
-    tests(
-        "NodeVolumes", ["Primitives", "ClusterModel", "LinuxSystem", "DockerSchema", logging],
-        resources: [.copy("plugin.py")]),
     module(
         "EngineAPI",
         [
@@ -299,30 +272,30 @@ let shells: [Target] = [
     module(
         "ManagerNode",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog",
-            "Orchestration", "Assignments", "ManagerCore", "ClusterIdentity", "ClusterWire", "LinuxSystem", "Telemetry",
-            deques, heaps, grpc, logging, x509,
+            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
+            "ManagerCore", "ClusterWire", "LinuxSystem", "Telemetry", deques, heaps, grpc, logging, x509,
         ]),
     tests(
         "ManagerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "ManagerCore",
-            "LinuxSystem", "Orchestration", grpc,
+            "LinuxSystem", "Orchestration", "ClusterWire", grpc,
         ]),
-    module("Lab", ["Primitives", "LinuxSystem", argumentParser]),
     module(
         "WorkerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
-            "LaunchProtocol", "SeccompProfiles", "ContainerRuntime", "LogForwarding", "DockerSchema", "NodeVolumes",
-            "ImageStore", "NodeNetwork", grpc, logging,
+            "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
+            "ConnectionFaults", "CArchive", grpc, logging, nioCore, nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
         ]),
+    tests(
+        "WorkerNode", ["Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "DockerSchema", logging],
+        resources: [.copy("Volumes/plugin.py")]),
     module(
         "SwarmCommands",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
-            "HostCheck",
-            "ImageContents", "Lab", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
+            "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
         ]),
     program("swarmctl", ["SwarmCommands"]),
     tests(
@@ -335,19 +308,17 @@ let shells: [Target] = [
     module(
         "NodeDaemon",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog",
-            "Orchestration", "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "SeccompProfiles",
-            "ContainerRuntime", "ContainerFiles", "LogForwarding", "Dockerfile", "ImageStore", "ImageBuild",
-            "ClusterIdentity", "ClusterWire", "DockerSchema", "EngineAPI", "BuildKitAPI", "ManagerNode", "NodeNetwork",
-            "NodeVolumes", "OverlayProtocol", "WorkerNode",
-            grpc, logging, nioCore, nioPosix, x509,
+            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
+            "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
+            "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
+            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", grpc, logging, nioCore, nioPosix, x509,
         ]),
     tests(
         "NodeDaemon",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "LaunchProtocol",
-            "ContainerRuntime", "ImageStore", "NodeNetwork", "ClusterIdentity", "OverlayProtocol",
-            "DockerSchema", "EngineAPI", logging, x509,
+            "ContainerRuntime", "ImageStore", "NodeNetwork", "ClusterWire", "OverlayProtocol", "DockerSchema",
+            "EngineAPI", "AgentCore", "WorkerNode", logging, x509,
         ]),
     program(
         "swarmd",
@@ -363,19 +334,18 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "ClusterState", "Consensus", "DurableLog", "LinuxSystem", "ManagerNode",
             argumentParser,
         ]),
-    program("runtime-bench", ["Primitives", "LinuxSystem", "LaunchProtocol", "ContainerRuntime", "SeccompProfiles"]),
+    program("runtime-bench", ["Primitives", "LinuxSystem", "LaunchProtocol", "ContainerRuntime"]),
     program(
         "control-bench",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ClusterIdentity",
-            "ClusterWire",
-            grpc, argumentParser,
+            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ClusterWire", grpc,
+            argumentParser,
         ]),
     program("raft-bench", [argumentParser, nioCore, nioHPACK, nioPosix, nioSSL]),
 ]
 
 let labTests: [Target] = [
-    // Of the built programs, seen from outside: of the modules they know the simulator's checkers alone.
+    // Tests the built programs from outside. They use no module except for the simulator's checkers.
     // The benchmarks' programs are named so that each build of the tests compiles them.
     .testTarget(
         name: "LabTests",
@@ -384,7 +354,7 @@ let labTests: [Target] = [
 ]
 
 let coreDependencies: [Package.Dependency] = [
-    .package(url: "https://github.com/apple/swift-collections", exact: "1.6.0"),
+    .package(url: "https://github.com/apple/swift-collections", exact: "1.6.0")
 ]
 
 let shellDependencies: [Package.Dependency] = [

@@ -1,4 +1,3 @@
-import ClusterIdentity
 import ClusterModel
 import Primitives
 import Testing

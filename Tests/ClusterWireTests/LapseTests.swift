@@ -1,4 +1,3 @@
-import ClusterIdentity
 import ClusterMessages
 import ClusterModel
 import GRPCCore

@@ -2,7 +2,6 @@ import ContainerRuntime
 import Glibc
 import LaunchProtocol
 import LinuxSystem
-import SeccompProfiles
 import Testing
 
 /// A runtime of its own below the lane's folder, and an image made of busybox.

@@ -1,4 +1,3 @@
-import Assignments
 import ClusterModel
 import ClusterState
 import Primitives

@@ -1,4 +1,4 @@
-import Assignments
+import ManagerCore
 import ClusterModel
 import ClusterState
 import LinuxSystem

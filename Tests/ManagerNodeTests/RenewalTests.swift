@@ -1,7 +1,6 @@
-import ClusterIdentity
+import ClusterWire
 import ClusterModel
 import ClusterState
-import ClusterWire
 import Primitives
 import Testing
 

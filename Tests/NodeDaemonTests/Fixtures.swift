@@ -1,4 +1,4 @@
-import ClusterIdentity
+import ClusterWire
 import ClusterModel
 import Glibc
 import LinuxSystem

@@ -1,5 +1,5 @@
 import Primitives
-import SeccompProfiles
+import ContainerRuntime
 import Testing
 import WorkerNode
 

@@ -1,6 +1,6 @@
 import Glibc
 import LinuxSystem
-import Nftables
+import NodeNetwork
 import Testing
 
 @Suite struct FirewallTests {

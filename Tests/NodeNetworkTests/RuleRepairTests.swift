@@ -1,7 +1,6 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
-import Nftables
 import Primitives
 import Testing
 

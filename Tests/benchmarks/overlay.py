@@ -20,7 +20,7 @@ from cluster import median, setting, table
 
 ROUNDS = setting("ROUNDS", 3, 1)
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAIR = os.path.join(HERE, "../OverlayDataplaneTests/pair.sh")
+PAIR = os.path.join(HERE, "../NodeNetworkTests/Dataplane/pair.sh")
 INSIDE = os.path.join(HERE, "../scripts/inside.sh")
 KINDS = ["tcp", "udp"]
 

@@ -3,7 +3,7 @@
 # Also checks that the folders of Sources depend on each other in one direction.
 set -u
 cd "$(dirname "$0")/../.."
-pure="Primitives HostCheck ImageContents Dockerfile ClusterModel ClusterMessages Consensus Sealing DurableLog ClusterState Orchestration Assignments ManagerCore AgentCore Simulation OverlayProtocol NameService"
+pure="Primitives HostCheck ImageContents Dockerfile ClusterModel ClusterMessages Consensus Sealing DurableLog ClusterState Orchestration ManagerCore AgentCore Simulation OverlayProtocol NameService"
 allowed="$pure DequeModule HashTreeCollections HeapModule OrderedCollections CSodium"
 # With attributes and access levels.
 import='^ *(@[A-Za-z_]+(\([^)]*\))? +)*([a-z]+ +)?import +'

@@ -1,6 +1,5 @@
 public import ArgumentParser
 import Foundation
-import Lab
 
 /// `swarmctl`: every subcommand is named here.
 public struct Swarmctl: AsyncParsableCommand {

@@ -1,6 +1,5 @@
-public import ClusterIdentity
-public import ClusterModel
 public import ClusterWire
+public import ClusterModel
 public import GRPCCore
 import Synchronization
 

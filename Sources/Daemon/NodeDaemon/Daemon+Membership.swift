@@ -1,8 +1,7 @@
-import ClusterIdentity
+import ClusterWire
 import ClusterMessages
 import ClusterModel
 import ClusterState
-import ClusterWire
 import DurableLog
 import EngineAPI
 import Logging

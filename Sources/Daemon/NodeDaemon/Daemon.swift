@@ -1,8 +1,7 @@
 import BuildKitAPI
-import ClusterIdentity
+import ClusterWire
 import ClusterModel
 import ClusterState
-import ClusterWire
 import EngineAPI
 import Glibc
 import LinuxSystem

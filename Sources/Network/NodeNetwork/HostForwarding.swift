@@ -1,5 +1,4 @@
 import LinuxSystem
-import Nftables
 import Primitives
 
 /// The host's IPv4 forwarding policy. Containers need forwarding, but that must not turn the machine into a router.

@@ -1,6 +1,5 @@
 public import ClusterModel
 import LinuxSystem
-import Nftables
 import Primitives
 import Synchronization
 

@@ -1,8 +1,6 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
-import Nftables
-import OverlayDataplane
 import Primitives
 import Synchronization
 

@@ -1,7 +1,6 @@
 public import ClusterModel
 public import LinuxSystem
 import NameService
-import OverlayDataplane
 public import Primitives
 
 /// Manages a machine's container networking: the kernel's links and rules, DNS and, in a cluster, the overlay.

@@ -1,5 +1,5 @@
 import ArgumentParser
-import ClusterIdentity
+import ClusterWire
 import Glibc
 import LinuxSystem
 import Primitives

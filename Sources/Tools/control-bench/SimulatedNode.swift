@@ -1,8 +1,7 @@
 import AgentCore
-import ClusterIdentity
+import ClusterWire
 import ClusterMessages
 import ClusterModel
-import ClusterWire
 import GRPCCore
 import LinuxSystem
 import Primitives

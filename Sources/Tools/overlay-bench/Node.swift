@@ -1,6 +1,6 @@
 import CLinux
 import Glibc
-import OverlayDataplane
+import NodeNetwork
 import OverlayProtocol
 import Primitives
 

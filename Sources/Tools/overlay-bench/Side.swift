@@ -1,7 +1,7 @@
 import CLinux
 import Glibc
 import LinuxSystem
-import OverlayDataplane
+import NodeNetwork
 import OverlayProtocol
 import Primitives
 import Synchronization

@@ -5,7 +5,6 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 import Primitives
-import SeccompProfiles
 
 let arguments = Array(CommandLine.arguments.dropFirst())
 guard arguments.count == 4 else {

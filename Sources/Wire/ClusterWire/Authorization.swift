@@ -1,4 +1,3 @@
-public import ClusterIdentity
 public import ClusterModel
 public import GRPCCore
 internal import GRPCNIOTransportHTTP2Posix

@@ -1,4 +1,3 @@
-import ClusterIdentity
 import ClusterModel
 import GRPCCore
 import Primitives

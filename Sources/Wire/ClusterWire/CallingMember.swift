@@ -1,4 +1,3 @@
-internal import ClusterIdentity
 internal import GRPCCore
 internal import Primitives
 internal import X509

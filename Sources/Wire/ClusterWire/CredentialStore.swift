@@ -1,4 +1,3 @@
-public import ClusterIdentity
 internal import NIOSSL
 public import Primitives
 internal import Synchronization

@@ -1,4 +1,3 @@
-public import ClusterIdentity
 public import ClusterModel
 
 /// Membership as known to a node without the cluster state, from the managers' messages in its sessions.

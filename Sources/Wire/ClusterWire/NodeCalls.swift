@@ -1,4 +1,3 @@
-public import ClusterIdentity
 public import ClusterMessages
 public import ClusterModel
 public import Consensus

@@ -1,4 +1,3 @@
-public import ClusterIdentity
 public import GRPCCore
 public import GRPCNIOTransportHTTP2Posix
 internal import NIOCore

@@ -1,4 +1,3 @@
-internal import ClusterIdentity
 internal import NIOCertificateReloading
 internal import NIOSSL
 

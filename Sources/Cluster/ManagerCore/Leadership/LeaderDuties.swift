@@ -1,4 +1,3 @@
-public import Assignments
 public import ClusterModel
 public import ClusterState
 public import Orchestration

@@ -1,9 +1,8 @@
-import Assignments
+import ManagerCore
 import ClusterModel
 import ClusterState
 import LinuxSystem
 import Logging
-import ManagerCore
 import Orchestration
 import Primitives
 

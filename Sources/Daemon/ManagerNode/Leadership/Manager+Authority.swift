@@ -1,4 +1,4 @@
-public import ClusterIdentity
+public import ClusterWire
 import ClusterModel
 import ClusterState
 import LinuxSystem

@@ -1,9 +1,8 @@
-import Assignments
-import ClusterIdentity
+import ManagerCore
+import ClusterWire
 import ClusterMessages
 import ClusterModel
 import ClusterState
-import ClusterWire
 import GRPCCore
 import Primitives
 

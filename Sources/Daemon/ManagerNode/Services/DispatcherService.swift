@@ -1,8 +1,7 @@
-import Assignments
-import ClusterIdentity
+import ManagerCore
+import ClusterWire
 import ClusterMessages
 import ClusterModel
-import ClusterWire
 import GRPCCore
 import Primitives
 

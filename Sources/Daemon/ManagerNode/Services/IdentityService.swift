@@ -1,8 +1,7 @@
-import ClusterIdentity
+import ClusterWire
 import ClusterMessages
 import ClusterModel
 import ClusterState
-import ClusterWire
 import Consensus
 import GRPCCore
 import LinuxSystem

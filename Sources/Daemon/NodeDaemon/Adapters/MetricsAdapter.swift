@@ -1,6 +1,5 @@
-import ClusterIdentity
-import ClusterModel
 import ClusterWire
+import ClusterModel
 import ContainerRuntime
 import EngineAPI
 import Glibc

@@ -2,7 +2,7 @@ import ClusterModel
 import ContainerFiles
 import EngineAPI
 import LinuxSystem
-import NodeVolumes
+import WorkerNode
 import Primitives
 
 /// The API's view of the node's volumes.

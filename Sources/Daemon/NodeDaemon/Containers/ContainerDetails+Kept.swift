@@ -6,9 +6,8 @@ import EngineAPI
 import LaunchProtocol
 import LinuxSystem
 import NodeNetwork
-import NodeVolumes
-import Primitives
 import WorkerNode
+import Primitives
 
 extension PlainContainers {
     /// All plain containers, newest first.

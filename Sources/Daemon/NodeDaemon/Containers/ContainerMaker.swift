@@ -6,9 +6,8 @@ import ImageStore
 import LaunchProtocol
 import LinuxSystem
 import NodeNetwork
-import NodeVolumes
-import Primitives
 import WorkerNode
+import Primitives
 
 /// A container whose namespaces another one shares.
 struct Neighbour: Sendable {

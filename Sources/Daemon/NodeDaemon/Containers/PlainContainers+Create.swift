@@ -8,9 +8,8 @@ import LaunchProtocol
 import LinuxSystem
 import Logging
 import NodeNetwork
-import NodeVolumes
-import Primitives
 import WorkerNode
+import Primitives
 
 extension PlainContainers {
     /// Validates as much as is possible without a process, and records the container.

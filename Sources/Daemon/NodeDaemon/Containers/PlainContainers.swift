@@ -7,9 +7,8 @@ import ImageStore
 import LinuxSystem
 import Logging
 import NodeNetwork
-import NodeVolumes
-import Primitives
 import WorkerNode
+import Primitives
 
 /// Manages this node's plain containers: owns their ``Engine`` and carries out its directives.
 actor PlainContainers {

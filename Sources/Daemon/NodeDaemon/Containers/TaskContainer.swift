@@ -7,9 +7,8 @@ import ImageStore
 import LaunchProtocol
 import LinuxSystem
 import NodeNetwork
-import NodeVolumes
-import Primitives
 import WorkerNode
+import Primitives
 
 /// A task's container on this node. The cluster manages it, so operations that the cluster would undo at once are
 /// rejected.

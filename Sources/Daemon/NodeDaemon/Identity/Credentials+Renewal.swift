@@ -1,4 +1,4 @@
-import ClusterIdentity
+import ClusterWire
 import ClusterMessages
 import Primitives
 

@@ -1,4 +1,3 @@
-import ClusterIdentity
 import ClusterWire
 import Glibc
 import LinuxSystem

@@ -1,4 +1,4 @@
-import ClusterIdentity
+import ClusterWire
 import Primitives
 
 /// The node's identity as loaded from disk.

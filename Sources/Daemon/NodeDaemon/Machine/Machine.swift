@@ -1,7 +1,6 @@
 import AgentCore
-import ClusterIdentity
-import ClusterModel
 import ClusterWire
+import ClusterModel
 import ContainerFiles
 import ContainerRuntime
 import DockerSchema
@@ -12,11 +11,10 @@ import ImageStore
 import LinuxSystem
 import Logging
 import NodeNetwork
-import NodeVolumes
+import WorkerNode
 import OverlayProtocol
 import Primitives
 import Synchronization
-import WorkerNode
 
 /// This machine's images, volumes, containers and host information.
 final class Machine: NodePort {

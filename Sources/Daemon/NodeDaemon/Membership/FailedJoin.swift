@@ -1,6 +1,5 @@
-import ClusterIdentity
-import ClusterMessages
 import ClusterWire
+import ClusterMessages
 import LinuxSystem
 import Logging
 import Primitives

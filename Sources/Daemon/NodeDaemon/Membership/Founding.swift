@@ -1,4 +1,4 @@
-import ClusterIdentity
+import ClusterWire
 import ClusterModel
 import ClusterState
 import EngineAPI

@@ -1,7 +1,6 @@
-import ClusterIdentity
+import ClusterWire
 import ClusterMessages
 import ClusterModel
-import ClusterWire
 import EngineAPI
 import GRPCCore
 import LinuxSystem

@@ -1,9 +1,8 @@
 import AgentCore
-import ClusterIdentity
+import ClusterWire
 import ClusterMessages
 import ClusterModel
 import ClusterState
-import ClusterWire
 import LinuxSystem
 import Logging
 import ManagerNode

@@ -1,7 +1,6 @@
 import AgentCore
-import ClusterIdentity
-import ClusterModel
 import ClusterWire
+import ClusterModel
 import LinuxSystem
 import Logging
 import ManagerNode

@@ -1,5 +1,4 @@
 import LinuxSystem
-import Nftables
 import Primitives
 import Synchronization
 

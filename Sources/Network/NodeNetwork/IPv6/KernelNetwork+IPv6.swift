@@ -1,6 +1,5 @@
 import ClusterModel
 import LinuxSystem
-import Nftables
 import Primitives
 import Synchronization
 

@@ -1,7 +1,6 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
-import OverlayDataplane
 import OverlayProtocol
 import Primitives
 import Synchronization

@@ -1,4 +1,3 @@
-import OverlayDataplane
 import OverlayProtocol
 
 /// The data path's counters since its process started, by metric name.

@@ -1,6 +1,5 @@
 import Glibc
 import LinuxSystem
-import OverlayDataplane
 import Primitives
 
 /// The entry point of the network process. `swarmd` runs its own executable under another name, so the versions always

@@ -1,6 +1,5 @@
 import ClusterModel
 import LinuxSystem
-import Nftables
 import Primitives
 
 /// Repairs rules that a container's program has removed from its own namespace. Many firewall scripts start with `nft

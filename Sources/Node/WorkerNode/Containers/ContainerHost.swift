@@ -2,12 +2,9 @@ public import ClusterModel
 public import ContainerRuntime
 public import LaunchProtocol
 public import LinuxSystem
-import LogForwarding
 public import Logging
 public import NodeNetwork
-public import NodeVolumes
 public import Primitives
-import SeccompProfiles
 
 /// The networks for one kind of container: the cluster's for tasks, this machine's for plain containers.
 public protocol ContainerNetworks: Sendable {

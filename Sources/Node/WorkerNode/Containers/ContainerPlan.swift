@@ -3,7 +3,6 @@ import ContainerRuntime
 public import ImageStore
 import LaunchProtocol
 import LinuxSystem
-import NodeVolumes
 import Primitives
 
 /// Builds a container's configuration from a task's spec, with defaults from its image. A plain container is a task

@@ -1,6 +1,5 @@
 public import ClusterModel
 import ImageStore
-public import NodeVolumes
 public import Primitives
 
 /// Maps the mounts in task specs to volumes. A plain container is a task without a service.

@@ -2,7 +2,7 @@ import DockerSchema
 import Glibc
 import LinuxSystem
 public import Primitives
-public import SeccompProfiles
+public import ContainerRuntime
 
 /// A seccomp profile in Docker's JSON format.
 struct SeccompFile: Codable, Sendable {

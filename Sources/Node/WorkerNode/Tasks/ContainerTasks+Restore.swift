@@ -6,7 +6,6 @@ public import LaunchProtocol
 import LinuxSystem
 import Logging
 import NodeNetwork
-import NodeVolumes
 import Primitives
 import Synchronization
 

@@ -7,7 +7,6 @@ public import LaunchProtocol
 import LinuxSystem
 public import Logging
 public import NodeNetwork
-public import NodeVolumes
 public import Primitives
 import Synchronization
 

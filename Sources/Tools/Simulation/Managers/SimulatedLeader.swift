@@ -1,10 +1,9 @@
 import AgentCore
-import Assignments
+import ManagerCore
 import ClusterMessages
 import ClusterModel
 import ClusterState
 import Consensus
-import ManagerCore
 import Orchestration
 import Primitives
 

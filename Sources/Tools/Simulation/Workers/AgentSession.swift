@@ -1,4 +1,4 @@
-import Assignments
+import ManagerCore
 import ClusterModel
 
 /// An agent's connection to the leader. Messages arrive in order; losing one breaks the connection.

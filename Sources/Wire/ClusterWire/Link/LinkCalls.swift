@@ -1,4 +1,3 @@
-internal import ClusterIdentity
 public import ClusterMessages
 public import ClusterModel
 internal import ConnectionFaults

@@ -1,4 +1,3 @@
-public import ClusterIdentity
 public import ClusterMessages
 internal import NIOCore
 internal import NIOSSL

@@ -1,0 +1,776 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import ManagerCore
+
+@Suite struct DispatcherTests {
+    private var dispatcher = Dispatcher()
+    private var tables = ClusterTables()
+    private var random = SeededRandom(seed: 5)
+    private var index: UInt64 = 0
+    private let start = Instant(nanoseconds: 0)
+    private var lookedAt = Instant(nanoseconds: 0)
+    private let clock = Timestamp(nanoseconds: 1)
+    private let description = NodeDescription(hostname: "n1", resources: Resources())
+
+    @discardableResult
+    private mutating func apply(_ changes: [Change]) throws -> [Dispatcher.Directive] {
+        index += 1
+        let applied = try tables.apply(Transaction(changes, time: clock), at: index).get()
+        return dispatcher.onChanges(applied, tables: tables)
+    }
+
+    private mutating func node() throws -> NodeID {
+        let node = Node(id: NodeID(using: &random), spec: NodeSpec(role: .worker))
+        try apply([.create(.node(node))])
+        return node.id
+    }
+
+    @discardableResult
+    private mutating func task(
+        on node: NodeID, change: (inout ClusterTask) -> Void = { _ in }
+    ) throws -> ClusterTask {
+        var task = ClusterTask(
+            id: TaskID(using: &random), serviceID: ServiceID(using: &random), slot: 1, nodeID: node, name: "web.1",
+            serviceName: "web", serviceVersion: 1, spec: TaskSpec(container: ContainerSpec(image: "busybox")),
+            status: TaskStatus(state: .assigned))
+        change(&task)
+        try apply([.create(.task(task))])
+        return task
+    }
+
+    private mutating func register(_ node: NodeID, session: UInt64, at now: Instant) -> [Dispatcher.Directive] {
+        dispatcher.onRegister(
+            SessionID(value: session), node: node, description: description, address: "10.0.0.1", tables: tables,
+            now: now, wallClock: clock)
+    }
+
+    private func messages(_ directives: [Dispatcher.Directive]) -> [AssignmentMessage] {
+        directives.compactMap { if case .send(_, let message) = $0 { message } else { nil } }
+    }
+
+    @Test mutating func aRegistrationGetsEverythingAndMakesTheNodeReady() throws {
+        let node = try node()
+        let task = try task(on: node)
+        let directives = register(node, session: 1, at: start)
+        guard case .write(let changes) = directives.first, case .observeNode(_, let status, _) = changes.first else {
+            Issue.record("no write of the node's status")
+            return
+        }
+        #expect(status.state == .ready)
+        let message = try #require(messages(directives).first)
+        #expect(message.kind == .complete)
+        #expect(message.updates.map(\.key) == [.task(task.id)])
+    }
+
+    /// Any node may be asked for images, and by managers for logs: it has to know who asks.
+    @Test mutating func everybodyIsToldWhoTheManagersAreAndWhoWasRemoved() throws {
+        try apply([.create(.cluster(Cluster(id: ClusterID(using: &random), addressPools: [])))])
+        let (before, other, removed) = (try node(), try node(), try node())
+        try apply([.delete(.node(before), version: nil)])
+        var manager = Node(id: NodeID(using: &random), spec: NodeSpec(role: .manager))
+        manager.manager = ManagerStatus(raftID: 7, address: "10.0.0.9:2377")
+        try apply([.create(.node(manager))])
+        let first = try #require(messages(register(other, session: 1, at: start)).first)
+        #expect(first.managerNodes == [manager.id] && first.removedNodes == [before])
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.removedNodes) == [])
+        try apply([.delete(.node(removed), version: nil)])
+        let next = messages(dispatcher.flush(tables: tables))
+        #expect(next.map(\.removedNodes) == [[removed]] && next.map(\.managerNodes) == [[manager.id]])
+    }
+
+    /// A task that serves in the ingress network, on the first of two nodes that are ready: their sessions are 0 and 1.
+    private mutating func serve(on nodes: [NodeID]) throws -> ClusterTask {
+        let network = Network(
+            id: NetworkID(using: &random), spec: NetworkSpec(name: "ingress", isIngress: true),
+            allocation: NetworkAllocation(
+                vni: 4096, subnet: try #require(IPv4Network("10.0.0.0/24")), gateway: IPv4Address(10, 0, 0, 1),
+                mtu: 1400))
+        try apply([.create(.network(network))])
+        let task = try task(on: nodes[0]) {
+            $0.networks = [NetworkAttachment(network: network.id, address: IPv4Address(10, 0, 0, 2))]
+        }
+        try apply([.observeTask(task.id, TaskStatus(state: .running, isServing: true))])
+        for (number, node) in nodes.enumerated() {
+            _ = register(node, session: UInt64(number), at: start)
+            try apply([.observeNode(node, NodeStatus(state: .ready), description)])
+        }
+        _ = dispatcher.flush(tables: tables)
+        return task
+    }
+
+    /// Without a look of the control loops: the other nodes are told with the message that follows.
+    @Test mutating func aLostNodesTasksAnswerNoMoreFromThenOn() throws {
+        let nodes = [try node(), try node()]
+        let task = try serve(on: nodes)
+        dispatcher.onHeartbeat(SessionID(value: 1), now: start + .seconds(14))
+        let down = dispatcher.onTick(tables: tables, now: start + .seconds(15), wallClock: clock)
+        guard case .write(let writes) = down.last else {
+            Issue.record("the node was not declared down: \(down)")
+            return
+        }
+        try apply(writes)
+        let told = dispatcher.flush(tables: tables)
+        guard case .endpoint(let endpoint) = messages(told).first?.updates.first else {
+            Issue.record("the other node was not told: \(told)")
+            return
+        }
+        #expect(endpoint.task == task.id && !endpoint.isServing && endpoint.ownNames.isEmpty && endpoint.isLost)
+    }
+
+    /// Somebody may know sooner than the managers that it is lost. Nor do the other nodes wait for the control loops here.
+    @Test mutating func aRemovedNodesTasksAreNowhereFromThenOn() throws {
+        let nodes = [try node(), try node()]
+        let task = try serve(on: nodes)
+        try apply([.delete(.node(nodes[0]), version: nil)])
+        let told = messages(dispatcher.flush(tables: tables))
+        let gone = task.networks.map { AssignmentKey.endpoint($0.network, task.id) }
+        #expect(told.map(\.removals) == [gone] && told.allSatisfy(\.updates.isEmpty))
+        // They are given up a moment later, which is no news.
+        var orphan = try #require(tables.tasks[task.id])
+        orphan.desiredState = .shutdown
+        orphan.status = TaskStatus(state: .orphaned)
+        try apply([.update(.task(orphan), bySpec: false)])
+        #expect(dispatcher.flush(tables: tables).isEmpty)
+    }
+
+    @Test mutating func nodesAreToldHowLongTasksRunWithoutManagers() throws {
+        let (node, other) = (try node(), try node())
+        var service = Service(
+            id: ServiceID(using: &random),
+            spec: ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "busybox"))))
+        try apply([.create(.service(service))])
+        try task(on: node) { $0.serviceID = service.id }
+        for (number, node) in [node, other].enumerated() { _ = register(node, session: UInt64(number), at: start) }
+        _ = dispatcher.flush(tables: tables)
+        service = try #require(tables.services[service.id])
+        service.spec.labels = [Disconnect.stopAfter.label: "2m"]
+        try apply([.update(.service(service), bySpec: true)])
+        let told = messages(dispatcher.flush(tables: tables))
+        guard told.count == 1, case .task(let assigned) = told[0].updates.first else {
+            Issue.record("the node was not told: \(told)")
+            return
+        }
+        #expect(assigned.stopsAfter == .seconds(120))
+    }
+
+    /// The node keeps the volumes of a service that is scaled down.
+    @Test mutating func onlyARemovedServicesTasksGoForGood() throws {
+        let node = try node()
+        let service = Service(
+            id: ServiceID(using: &random),
+            spec: ServiceSpec(name: "db", task: TaskSpec(container: ContainerSpec(image: "busybox"))))
+        try apply([.create(.service(service))])
+        for serviceID in [service.id, ServiceID(using: &random)] {
+            try task(on: node) { ($0.serviceID, $0.desiredState) = (serviceID, .remove) }
+        }
+        let items = messages(register(node, session: 1, at: start)).flatMap(\.updates)
+        let told = items.compactMap { item -> Bool? in
+            guard case .task(let task) = item else { return nil }
+            return task.desiredState == (task.serviceID == service.id ? .shutdown : .remove)
+        }
+        #expect(told == [true, true])
+    }
+
+    @Test mutating func changesAreSentOnceAndOnlyToTheirNode() throws {
+        let first = try node()
+        let second = try node()
+        _ = register(first, session: 1, at: start)
+        _ = register(second, session: 2, at: start)
+        _ = dispatcher.flush(tables: tables)
+        let task = try task(on: first)
+        let sent = dispatcher.flush(tables: tables)
+        #expect(sent.count == 1)
+        #expect(messages(sent).first?.updates.map(\.key) == [.task(task.id)])
+        try apply([.observeTask(task.id, TaskStatus(state: .running))])
+        #expect(dispatcher.flush(tables: tables).isEmpty)
+        try apply([.delete(.task(task.id), version: nil)])
+        #expect(messages(dispatcher.flush(tables: tables)).first?.removals == [.task(task.id)])
+    }
+
+    /// An agent that lost its records would start such a task again. While a session lasts, it knows that by itself.
+    @Test mutating func aSessionBeginsWithWhatHasBeenStarted() throws {
+        func states(_ directives: [Dispatcher.Directive]) -> [TaskState] {
+            messages(directives).flatMap(\.updates).compactMap { item in
+                if case .task(let task) = item { task.status.state } else { nil }
+            }
+        }
+        let node = try node()
+        let task = try task(on: node)
+        try apply([.observeTask(task.id, TaskStatus(state: .ready))])
+        #expect(states(register(node, session: 1, at: start)) == [.assigned])
+        try apply([.observeTask(task.id, TaskStatus(state: .running))])
+        #expect(dispatcher.flush(tables: tables).isEmpty)
+        #expect(states(register(node, session: 2, at: start)) == [.running])
+        // It is no change, then or later.
+        #expect(dispatcher.flush(tables: tables).isEmpty)
+        var stored = try #require(tables.tasks[task.id])
+        stored.desiredState = .shutdown
+        try apply([.update(.task(stored), bySpec: true)])
+        #expect(states(dispatcher.flush(tables: tables)) == [.assigned])
+    }
+
+    /// Kafka, Spark and RabbitMQ tell others the name that their machine has: it has to lead there from everywhere.
+    @Test mutating func othersLearnWhatARunningContainerCallsItself() throws {
+        let (node, network) = (try node(), NetworkID(using: &random))
+        _ = register(node, session: 1, at: start)
+        guard case .write(let changes) = register(node, session: 1, at: start).first else { return }
+        try apply(changes)
+        let task = try task(on: node) { task in
+            task.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
+            task.spec.container.hostname = "{{.Service.Name}}-{{.Task.Slot}}.{{ .Node.Hostname }}"
+            task.spec.container.labels = [ClusterTask.stackLabel: "shop"]
+        }
+        #expect(tables.endpoints(of: task.id).map(\.ownNames) == [[]])
+        #expect(tables.endpoints(of: task.id).map(\.stack) == ["shop"])
+        _ = dispatcher.flush(tables: tables)
+        let container = ContainerStatus(containerID: String(repeating: "0123456789abcdef", count: 4))
+        try apply([.observeTask(task.id, TaskStatus(state: .running, container: container))])
+        let names = messages(dispatcher.flush(tables: tables)).flatMap(\.updates).compactMap { item in
+            if case .endpoint(let endpoint) = item { endpoint.ownNames } else { nil }
+        }
+        #expect(names == [["0123456789ab", "web-1.n1"]])
+    }
+
+    /// Members of a cluster look for each other there, and are ready once they have found enough.
+    @Test mutating func aTaskThatIsNotReadyIsFoundAmongItsServicesTasks() throws {
+        let (node, network) = (try node(), NetworkID(using: &random))
+        let task = try task(on: node) {
+            $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
+        }
+        for isReady in [false, true] {
+            let container = ContainerStatus(containerID: "c0ffee", isReady: isReady)
+            try apply([.observeTask(task.id, TaskStatus(state: .running, container: container, isServing: isReady))])
+            let endpoint = try #require(tables.endpoints(of: task.id).first)
+            #expect(endpoint.isServing == isReady)
+            #expect(endpoint.ownNames == ["c0ffee"] + (isReady ? [] : ["tasks.web"]))
+        }
+    }
+
+    /// Who calls it is refused at once, for as long as it is there.
+    @Test mutating func nodesKnowAVirtualIPWithoutAnyTask() throws {
+        let (node, network) = (try node(), NetworkID(using: &random))
+        _ = register(node, session: 1, at: start)
+        _ = try task(on: node) {
+            $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
+        }
+        _ = dispatcher.flush(tables: tables)
+        var spec = ServiceSpec(name: "idle", task: TaskSpec(container: ContainerSpec(image: "web")), endpointMode: .vip)
+        spec.task.networks = [NetworkAttachmentSpec(network: network, aliases: ["www"])]
+        spec.task.container.labels = [ClusterTask.stackLabel: "shop"]
+        let address = IPv4Address(10, 0, 1, 9)
+        let service = Service(
+            id: ServiceID(value: 9), spec: spec, virtualIPs: [VirtualIP(network: network, address: address)])
+        try apply([.create(.service(service))])
+        let expected = ServiceEndpoint(
+            network: network, service: service.id, virtualIPs: [address], name: "idle", aliases: ["www"], stack: "shop")
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.updates) == [.service(expected)])
+        try apply([.delete(.service(service.id), version: nil)])
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.removals) == [.service(network, service.id)])
+    }
+
+    /// Its name is its own as long as it is there, and nobody else's meanwhile.
+    @Test mutating func nodesKnowANameWithoutAnyTask() throws {
+        let (node, network) = (try node(), NetworkID(using: &random))
+        _ = register(node, session: 1, at: start)
+        _ = try task(on: node) {
+            $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
+        }
+        _ = dispatcher.flush(tables: tables)
+        var spec = ServiceSpec(name: "shop_web", task: TaskSpec(container: ContainerSpec(image: "web")))
+        spec.endpointMode = .dnsrr
+        spec.task.networks = [NetworkAttachmentSpec(network: network, aliases: ["web"])]
+        spec.task.container.labels = [ClusterTask.stackLabel: "shop"]
+        var service = Service(id: ServiceID(value: 9), spec: spec)
+        try apply([.create(.service(service))])
+        var expected = ServiceEndpoint(
+            network: network, service: service.id, virtualIPs: [], name: "shop_web", aliases: ["web"], stack: "shop")
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.updates) == [.service(expected)])
+        service = try #require(tables.services[service.id])
+        service.spec.task.networks[0].aliases = ["www"]
+        expected.aliases = ["www"]
+        try apply([.update(.service(service), bySpec: true)])
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.updates) == [.service(expected)])
+        service = try #require(tables.services[service.id])
+        service.spec.task.networks = []
+        try apply([.update(.service(service), bySpec: true)])
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.removals) == [.service(network, service.id)])
+    }
+
+    /// It would give up its session.
+    @Test mutating func anAgentOfTheFirstVersionIsNotToldOfServices() throws {
+        let (node, network) = (try node(), NetworkID(using: &random))
+        _ = try task(on: node) {
+            $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
+        }
+        var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web")))
+        spec.task.networks = [NetworkAttachmentSpec(network: network)]
+        try apply([.create(.service(Service(id: ServiceID(value: 9), spec: spec)))])
+        for (session, version) in [(1, "0.1.0"), (2, "0.2.0")] as [(UInt64, String)] {
+            var machine = description
+            machine.engineVersion = version
+            let sent = dispatcher.onRegister(
+                SessionID(value: session), node: node, description: machine, address: "10.0.0.1", tables: tables,
+                now: start, wallClock: clock)
+            let keys = messages(sent).flatMap(\.updates).map(\.key)
+            #expect(keys.contains(.service(network, ServiceID(value: 9))) == (version != "0.1.0"))
+            try apply([.delete(.service(ServiceID(value: 9)), version: nil)])
+            #expect(messages(dispatcher.flush(tables: tables)).isEmpty == (version == "0.1.0"))
+            try apply([.create(.service(Service(id: ServiceID(value: 9), spec: spec)))])
+            _ = dispatcher.flush(tables: tables)
+        }
+    }
+
+    @Test mutating func manyItemsAreSentInParts() throws {
+        let node = try node()
+        for _ in 0..<450 { _ = try task(on: node) }
+        let sent = messages(register(node, session: 1, at: start))
+        #expect(sent.map(\.updates.count) == [200, 200, 50])
+        #expect(sent.map(\.isLast) == [false, false, true])
+        #expect(sent.map(\.sequence) == [1, 2, 3])
+    }
+
+    @Test mutating func aNodeIsDownAfterThreeMissedHeartbeats() throws {
+        let node = try node()
+        guard case .write(let changes) = register(node, session: 1, at: start).first else {
+            Issue.record("no write")
+            return
+        }
+        try apply(changes)
+        dispatcher.onHeartbeat(SessionID(value: 1), now: start + .seconds(5))
+        #expect(dispatcher.onTick(tables: tables, now: start + .seconds(19), wallClock: clock).isEmpty)
+        let down = dispatcher.onTick(tables: tables, now: start + .seconds(20), wallClock: clock)
+        guard case .write(let writes) = down.last, case .observeNode(_, let status, _) = writes.first else {
+            Issue.record("the node was not declared down")
+            return
+        }
+        #expect(status.state == .down)
+    }
+
+    /// Its managers are at another address, and somebody has to tell it.
+    @Test mutating func aStrandedWorkerIsDownAfterAnHour() throws {
+        let node = try node()
+        try apply([.observeNode(node, NodeStatus(state: .disconnected), nil)])
+        _ = dispatcher.onLeadership(tables, now: start)
+        #expect(looks(until: start + .seconds(3599)).isEmpty)
+        let down = looks(until: start + .seconds(3600))
+        guard case .write(let writes) = down.last, case .observeNode(node, let status, _) = writes.first else {
+            Issue.record("the node was not declared down: \(down)")
+            return
+        }
+        #expect(status.state == .down)
+    }
+
+    @Test mutating func statusesOfOtherNodesTasksAreNotListenedTo() throws {
+        let first = try node()
+        let second = try node()
+        let task = try task(on: first)
+        _ = register(second, session: 2, at: start)
+        let directives = dispatcher.onStatuses(
+            SessionID(value: 2), [(task.id, TaskStatus(state: .failed))], tables: tables, wallClock: clock)
+        #expect(directives.isEmpty)
+    }
+
+    @Test mutating func aNodeIsToldWhatItIsToBe() throws {
+        let node = try node()
+        #expect(messages(register(node, session: 1, at: start)).map(\.role) == [.worker])
+        var stored = try #require(tables.nodes[node])
+        stored.spec.role = .manager
+        try apply([.update(.node(stored), bySpec: true)])
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.role) == [.manager(raftID: 0)])
+        stored = try #require(tables.nodes[node])
+        stored.manager = ManagerStatus(raftID: 7, address: "10.0.0.1:2377")
+        try apply([.update(.node(stored), bySpec: false)])
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.role) == [.manager(raftID: 7)])
+        // It stays one until Raft goes on without it.
+        stored = try #require(tables.nodes[node])
+        stored.spec.role = .worker
+        try apply([.update(.node(stored), bySpec: true)])
+        #expect(messages(dispatcher.flush(tables: tables)).isEmpty)
+        stored = try #require(tables.nodes[node])
+        stored.manager = nil
+        try apply([.update(.node(stored), bySpec: false)])
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.role) == [.worker])
+    }
+
+    @Test mutating func aManagerThatIsToBeAnotherMemberOfRaftIsToldSo() throws {
+        let node = try node()
+        var stored = try #require(tables.nodes[node])
+        stored.spec.role = .manager
+        stored.manager = ManagerStatus(raftID: 7, address: "10.0.0.1:2377")
+        try apply([.update(.node(stored), bySpec: false)])
+        #expect(messages(register(node, session: 1, at: start)).map(\.role) == [.manager(raftID: 7)])
+        // Demoted, taken out and promoted again before the next message is made.
+        stored = try #require(tables.nodes[node])
+        stored.manager = nil
+        try apply([.update(.node(stored), bySpec: false)])
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.role) == [.manager(raftID: 0)])
+    }
+
+    /// Its tasks need not be missed for three heartbeats, and it comes back by itself.
+    @Test mutating func aNodeThatIsShutDownIsDownUntilItRegisters() throws {
+        let node = try node()
+        guard case .write(let changes) = register(node, session: 1, at: start).first else {
+            Issue.record("no write")
+            return
+        }
+        try apply(changes)
+        let known = try #require(dispatcher.node(of: SessionID(value: 1)))
+        let directives = dispatcher.onLeave(known, .shutsDown, tables: tables, wallClock: clock)
+        guard case .write(let writes) = directives.last else {
+            Issue.record("the node was not declared down")
+            return
+        }
+        try apply(writes)
+        #expect(tables.nodes[node]?.status.state == .down)
+        #expect(tables.nodes[node]?.status.message == "the node was shut down with its machine")
+        #expect(dispatcher.node(of: SessionID(value: 1)) == nil)
+        guard case .write(let back) = register(node, session: 2, at: start + .seconds(60)).first else {
+            Issue.record("no write")
+            return
+        }
+        try apply(back)
+        #expect(tables.nodes[node]?.status.state == .ready)
+    }
+
+    @Test mutating func aNodeThatLeavesIsDownAtOnce() throws {
+        let node = try node()
+        guard case .write(let changes) = register(node, session: 1, at: start).first else {
+            Issue.record("no write")
+            return
+        }
+        try apply(changes)
+        let directives = dispatcher.onLeave(node, tables: tables, wallClock: clock)
+        #expect(directives.first == .close(SessionID(value: 1), reason: "node \(node) has left the cluster"))
+        guard case .write(let writes) = directives.last, case .observeNode(_, let status, _) = writes.first else {
+            Issue.record("the node was not declared down")
+            return
+        }
+        #expect(status.state == .down)
+        try apply(writes)
+        #expect(dispatcher.onTick(tables: tables, now: start + .seconds(60), wallClock: clock).isEmpty)
+    }
+
+    @Test mutating func aRemovedNodesSessionIsClosed() throws {
+        let node = try node()
+        _ = register(node, session: 1, at: start)
+        let directives = try apply([.delete(.node(node), version: nil)])
+        #expect(directives == [.close(SessionID(value: 1), reason: "node \(node) was removed from the cluster")])
+        #expect(register(node, session: 2, at: start).count == 1)
+    }
+
+    // MARK: Size and order of messages
+
+    @Test mutating func largeItemsAreSentInSmallerMessages() throws {
+        let node = try node()
+        for _ in 0..<100 {
+            try task(on: node) {
+                $0.spec.container.environment = [String](repeating: String(repeating: "x", count: 1_000), count: 64)
+            }
+        }
+        let sent = messages(register(node, session: 1, at: start))
+        #expect(sent.flatMap(\.updates).count == 100)
+        #expect(sent.count == 7)
+        #expect(
+            sent.allSatisfy { $0.updates.reduce(0) { $0 + $1.estimatedBytes } <= AssignmentLimits.bytesPerMessage })
+        #expect(sent.map(\.isLast) == [false, false, false, false, false, false, true])
+    }
+
+    @Test mutating func whatTasksNeedComesInNoLaterMessage() throws {
+        let node = try node()
+        _ = register(node, session: 1, at: start)
+        for number in 0..<250 {
+            let secret = Secret(id: SecretID(using: &random), name: "s\(number)", data: [1])
+            try apply([.create(.secret(secret))])
+            try task(on: node) { $0.spec.container.secrets = [FileReference(id: secret.id, name: "s", target: "s")] }
+        }
+        var known: Set<SecretID> = []
+        for message in messages(dispatcher.flush(tables: tables)) {
+            for case .secret(let secret) in message.updates { known.insert(secret.id) }
+            for case .task(let task) in message.updates {
+                #expect(task.spec.container.secrets.allSatisfy { known.contains($0.id) })
+            }
+        }
+        #expect(known.count == 250)
+    }
+
+    /// Back-offs and updates compare times of nodes with those of managers.
+    @Test mutating func aTimeOfAClockThatIsWrongIsTheLeaders() throws {
+        let node = try node()
+        let task = try task(on: node) { $0.status.timestamp = Timestamp(nanoseconds: 1_000) }
+        _ = register(node, session: 1, at: start)
+        func written(_ state: TaskState, at time: Int64, now: Int64) throws -> TaskStatus {
+            let directives = dispatcher.onStatuses(
+                SessionID(value: 1), [(task.id, TaskStatus(state: state, timestamp: Timestamp(nanoseconds: time)))],
+                tables: tables, wallClock: Timestamp(nanoseconds: now))
+            guard case .write(let changes) = directives.first, case .observeTask(_, let status) = changes.first else {
+                throw Failure(.internal, "no write")
+            }
+            try apply(changes)
+            return status
+        }
+        #expect(try written(.starting, at: 1_500, now: 2_000).timestamp.nanoseconds == 1_500)
+        #expect(try written(.running, at: 9_000, now: 2_500).timestamp.nanoseconds == 2_500)
+        // Said again by the next session, by the same clock.
+        #expect(try written(.running, at: 9_000, now: 20_000).timestamp.nanoseconds == 2_500)
+        #expect(try written(.complete, at: 100, now: 30_000).timestamp.nanoseconds == 30_000)
+        #expect(try written(.complete, at: 100, now: 40_000).timestamp.nanoseconds == 30_000)
+    }
+
+    /// The end's record may go with a power cut, and the one before it is back: the agent takes the task for lost then.
+    @Test mutating func aTaskThatHasCompletedDoesNotFailLater() throws {
+        let node = try node()
+        let task = try task(on: node) { $0.status.state = .complete }
+        _ = register(node, session: 1, at: start)
+        for (state, count) in [(TaskState.failed, 0), (.running, 0), (.complete, 1)] {
+            let directives = dispatcher.onStatuses(
+                SessionID(value: 1), [(task.id, TaskStatus(state: state, timestamp: clock))], tables: tables,
+                wallClock: clock)
+            #expect(directives.count == count)
+        }
+    }
+
+    @Test mutating func textsOfAStatusAreCut() throws {
+        let node = try node()
+        let task = try task(on: node)
+        _ = register(node, session: 1, at: start)
+        let long = String(repeating: "ü", count: 1 << 20)
+        let status = TaskStatus(
+            state: .failed, message: long, error: long, container: ContainerStatus(containerID: long))
+        let directives = dispatcher.onStatuses(
+            SessionID(value: 1), [(task.id, status)], tables: tables, wallClock: clock)
+        guard case .write(let changes) = directives.first, case .observeTask(_, let written) = changes.first else {
+            Issue.record("no write")
+            return
+        }
+        #expect(written.error.hasPrefix("üü") && written.error.hasSuffix("…"))
+        #expect(written.estimatedBytes < 10_000)
+    }
+
+    // MARK: Heartbeats
+
+    private mutating func setHeartbeat(_ period: Duration) throws {
+        if var cluster = tables.cluster {
+            cluster.spec.heartbeatPeriod = period
+            try apply([.update(.cluster(cluster), bySpec: true)])
+        } else {
+            var cluster = Cluster(id: ClusterID(using: &random), addressPools: [])
+            cluster.spec.heartbeatPeriod = period
+            try apply([.create(.cluster(cluster))])
+        }
+    }
+
+    /// Looks every second since the last time, as a leader that is not held up.
+    private mutating func looks(until now: Instant) -> [Dispatcher.Directive] {
+        var found: [Dispatcher.Directive] = []
+        while lookedAt < now {
+            lookedAt = min(lookedAt + .seconds(1), now)
+            found += dispatcher.onTick(tables: tables, now: lookedAt, wallClock: clock)
+        }
+        return found
+    }
+
+    @Test(arguments: [(60, 5), (5, 60), (5, 1)])
+    mutating func anotherHeartbeatPeriodLetsAgentsEndTheirPause(old: Int, new: Int) throws {
+        let session = SessionID(value: 1)
+        let node = try node()
+        try setHeartbeat(.seconds(old))
+        _ = register(node, session: 1, at: start)
+        for _ in 0..<2 { dispatcher.onHeartbeat(session, now: start) }
+        try setHeartbeat(.seconds(new))
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.heartbeatPeriod) == [.seconds(new)])
+        #expect(dispatcher.flush(tables: tables).isEmpty)
+        // One was under way, the next ends the old pause; the agent may be in a pause of the new length already.
+        dispatcher.onHeartbeat(session, now: start)
+        let next = start + .seconds(max(old, new))
+        #expect(looks(until: next).isEmpty)
+        dispatcher.onHeartbeat(session, now: next)
+        dispatcher.onHeartbeat(session, now: next)
+        #expect(looks(until: next + .seconds(3 * new - 1)).isEmpty)
+        #expect(!looks(until: next + .seconds(3 * new)).isEmpty)
+    }
+
+    @Test mutating func aLateLookFindsNobodyDown() throws {
+        let node = try node()
+        _ = register(node, session: 1, at: start)
+        #expect(dispatcher.onTick(tables: tables, now: start, wallClock: clock).isEmpty)
+        // R23: the only manager stood still. Its agents have the time of three heartbeats to come back.
+        for second in 20..<35 {
+            #expect(dispatcher.onTick(tables: tables, now: start + .seconds(second), wallClock: clock).isEmpty)
+        }
+        #expect(!dispatcher.onTick(tables: tables, now: start + .seconds(35), wallClock: clock).isEmpty)
+    }
+
+    @Test mutating func aNodeWhoseRemovalWasMissedIsSentAway() throws {
+        let node = try node()
+        _ = register(node, session: 1, at: start)
+        index += 1
+        _ = try tables.apply(Transaction([.delete(.node(node), version: nil)], time: clock), at: index).get()
+        let directives = dispatcher.onChanges([StateChange(before: nil, after: nil)], tables: tables)
+        #expect(directives == [.close(SessionID(value: 1), reason: "node \(node) was removed from the cluster")])
+        #expect(looks(until: start + .seconds(60)).isEmpty)
+    }
+
+    // MARK: All of it
+
+    /// What a node has to know, found the slow way.
+    private func everything(for node: NodeID) -> [AssignmentKey: AssignmentItem] {
+        let own = tables.ownAssignments(of: node, ingress: tables.ingressNetworks)
+        var items = own.items
+        if own.networks.isEmpty { return items }
+        let ofTasks = tables.tasks.sorted.flatMap { tables.endpoints(of: $0.id) }
+        for endpoint in ofTasks + tables.nodes.sorted.flatMap(\.endpoints)
+        where own.networks.contains(endpoint.network) {
+            items[.endpoint(endpoint.network, endpoint.task)] = .endpoint(endpoint)
+        }
+        for service in tables.services.sorted.flatMap(\.endpoints) where own.networks.contains(service.network) {
+            items[.service(service.network, service.service)] = .service(service)
+        }
+        for other in tables.nodes.sorted where other.id != node {
+            if let peer = other.overlayPeer { items[.peer(other.id)] = .peer(peer) }
+        }
+        return items
+    }
+
+    private mutating func changeSomething(_ nodes: [NodeID], _ networks: [NetworkID]) throws {
+        let tasks = tables.tasks.sorted
+        let node = nodes[Int.random(in: 0..<nodes.count, using: &random)]
+        switch Int.random(in: 0..<8, using: &random) {
+        case 7 where !tasks.isEmpty:
+            // Its service comes, moves from one network to another, chooses whose address its tasks see, and goes.
+            let task = tasks[Int.random(in: 0..<tasks.count, using: &random)]
+            let virtualIPs = networks.filter { _ in Bool.random(using: &random) }
+                .map { VirtualIP(network: $0, address: IPv4Address(10, 1, 2, 2)) }
+            let named = networks.filter { _ in Bool.random(using: &random) }
+                .map { NetworkAttachmentSpec(network: $0, aliases: ["a\(index)"]) }
+            let labels = Bool.random(using: &random) ? [ClientAddress.label: ClientAddress.keep] : [:]
+            guard var service = tables.services[task.serviceID] else {
+                var spec = ServiceSpec(name: "s\(index)", labels: labels, task: task.spec)
+                spec.task.networks = named
+                let service = Service(id: task.serviceID, spec: spec, virtualIPs: virtualIPs)
+                _ = try apply([.create(.service(service))])
+                return
+            }
+            (service.virtualIPs, service.spec.labels, service.spec.task.networks) = (virtualIPs, labels, named)
+            let isRemoved = Int.random(in: 0..<3, using: &random) == 0
+            try apply([
+                isRemoved ? .delete(.service(service.id), version: nil) : .update(.service(service), bySpec: false)
+            ])
+        case 6:
+            // Its plain containers: two of them come and go.
+            var stored = try #require(tables.nodes[node])
+            stored.attachments = networks.flatMap { network in
+                (1...2).filter { _ in Bool.random(using: &random) }.map { number in
+                    ContainerAttachment(
+                        container: TaskID(value: node.value &+ UInt128(number)), network: network,
+                        names: ["c\(number)"],
+                        outcome: Bool.random(using: &random) ? .waiting : .given(IPv4Address(10, 1, 1, 2)))
+                }
+            }
+            try apply([.update(.node(stored), bySpec: false)])
+        case 0, 1:
+            let joined = networks.filter { _ in Bool.random(using: &random) }
+            let address = try #require(IPv4Address("10.1.0.\(Int.random(in: 2..<250, using: &random))"))
+            try task(on: node) { task in
+                task.networks = joined.map { NetworkAttachment(network: $0, address: address) }
+            }
+        case 2 where !tasks.isEmpty:
+            let task = tasks[Int.random(in: 0..<tasks.count, using: &random)]
+            try apply([.observeTask(task.id, TaskStatus(state: .running, isServing: Bool.random(using: &random)))])
+        case 3 where !tasks.isEmpty:
+            try apply([.delete(.task(tasks[Int.random(in: 0..<tasks.count, using: &random)].id), version: nil)])
+        case 4 where !tasks.isEmpty:
+            try apply([
+                .observeTask(
+                    tasks[Int.random(in: 0..<tasks.count, using: &random)].id, TaskStatus(state: .failed))
+            ])
+        default:
+            var machine = description
+            machine.overlayKey = Bool.random(using: &random) ? [UInt8.random(in: 0...255, using: &random)] : []
+            machine.overlayEndpoint = "10.0.0.1:4789"
+            let state = Bool.random(using: &random) ? NodeState.ready : .down
+            try apply([.observeNode(node, NodeStatus(state: state), machine)])
+        }
+    }
+
+    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    mutating func r2AgentsKnowWhatTheyHaveToWhateverChanges(seed: UInt64) throws {
+        random = SeededRandom(seed: seed)
+        let nodes = try (0..<3).map { _ in try node() }
+        let networks = try (0..<3).map { number in
+            let subnet = try #require(IPv4Network("10.\(number).0.0/24"))
+            let network = Network(
+                id: NetworkID(using: &random),
+                spec: NetworkSpec(name: "n\(number)", isIngress: seed % 4 == 0 && number == 0),
+                allocation: NetworkAllocation(
+                    vni: 4096, subnet: subnet, gateway: subnet.address, mtu: 1400))
+            try apply([.create(.network(network))])
+            return network.id
+        }
+        var held: [SessionID: [AssignmentKey: AssignmentItem]] = [:]
+        func take(_ directives: [Dispatcher.Directive]) {
+            for case .send(let session, let message) in directives {
+                if message.kind == .complete { held[session] = [:] }
+                for var item in message.updates {
+                    // That it was started is said once, and wants nothing of the agent.
+                    if case .task(var task) = item, !task.status.state.isTerminal {
+                        task.status.state = .assigned
+                        item = .task(task)
+                    }
+                    held[session, default: [:]][item.key] = item
+                }
+                for key in message.removals { held[session, default: [:]][key] = nil }
+            }
+        }
+        for step in 0..<200 {
+            try changeSomething(nodes, networks)
+            // A session begins between a change and the message of it.
+            let node = Int.random(in: 0..<3, using: &random)
+            if step < 3 || step % 17 == 0 { take(register(nodes[node], session: UInt64(node), at: start)) }
+            if step % 3 == 0 {
+                if step % 30 == 0 {
+                    let lost = StateChange(before: nil, after: nil)
+                    take(dispatcher.onChanges([lost], tables: tables))
+                }
+                take(dispatcher.flush(tables: tables))
+                for (session, items) in held {
+                    #expect(items == everything(for: nodes[Int(session.value)]))
+                }
+            }
+        }
+        #expect(!held.isEmpty)
+    }
+
+    @Test mutating func aChangeCostsWhatChangedNotWhatThereIs() throws {
+        let network = Network(
+            id: NetworkID(using: &random), spec: NetworkSpec(name: "n"),
+            allocation: NetworkAllocation(
+                vni: 4096, subnet: try #require(IPv4Network("10.0.0.0/8")),
+                gateway: try #require(IPv4Address("10.0.0.1")), mtu: 1400))
+        try apply([.create(.network(network))])
+        let address = try #require(IPv4Address("10.0.0.2"))
+        var last: ClusterTask?
+        let nodes = try (0..<100).map { _ in try node() }
+        for node in nodes {
+            for _ in 0..<10 {
+                last = try task(on: node) {
+                    $0.networks = [NetworkAttachment(network: network.id, address: address)]
+                }
+            }
+        }
+        for (number, node) in nodes.enumerated() { _ = register(node, session: UInt64(number), at: start) }
+        let task = try #require(last)
+        let clock = ContinuousClock()
+        // 100 changes for 100 nodes of 1,000 endpoints: looking at every endpoint for every node would be 10 million.
+        let time = try clock.measure {
+            for number in 0..<100 {
+                try apply([.observeTask(task.id, TaskStatus(state: .running, isServing: number % 2 == 0))])
+                let sent = messages(dispatcher.flush(tables: tables))
+                #expect(sent.count == 100 && sent.allSatisfy { $0.updates.count == 1 })
+            }
+        }
+        #expect(time < .seconds(10))
+    }
+}

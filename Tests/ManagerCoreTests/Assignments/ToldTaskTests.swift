@@ -1,0 +1,95 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import ManagerCore
+
+/// What agents are told of their tasks beside what is stored of these.
+@Suite struct ToldTaskTests {
+    private var tables = ClusterTables()
+    private var index: UInt64 = 0
+    private let node = NodeID(value: 1)
+
+    private mutating func apply(_ changes: [Change]) throws -> [StateChange] {
+        index += 1
+        return try tables.apply(Transaction(changes, time: .zero), at: index).get()
+    }
+
+    private func login(_ registry: String) -> RegistryLogin {
+        RegistryLogin(registry: registry, auth: RegistryAuth(username: "ann", password: registry))
+    }
+
+    private mutating func run(_ image: String, change: (inout ServiceSpec) -> Void = { _ in }) throws -> ClusterTask {
+        var spec = ServiceSpec(name: "s\(index)", task: TaskSpec(container: ContainerSpec(image: image)))
+        change(&spec)
+        let service = Service(id: ServiceID(value: UInt128(100 + index)), spec: spec)
+        let task = ClusterTask(
+            id: TaskID(value: UInt128(200 + index)), serviceID: service.id, slot: 1, nodeID: node, name: "t",
+            serviceName: spec.name, serviceVersion: 0, spec: spec.task, status: TaskStatus(state: .assigned))
+        _ = try apply([.create(.service(service)), .create(.task(task))])
+        return task
+    }
+
+    private func told(_ task: ClusterTask) -> ClusterTask? {
+        guard case .task(let told) = tables.ownAssignments(of: node, ingress: []).items[.task(task.id)] else {
+            return nil
+        }
+        return told
+    }
+
+    private mutating func logins(forImage image: String) throws -> [RegistryLogin]? {
+        let task = try run(image)
+        return told(task)?.logins
+    }
+
+    /// A node gets the accounts that its tasks' images need, and no other.
+    @Test mutating func accountsGoWithTheImagesThatNeedThem() throws {
+        var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
+        for registry in ["docker.io", "one:5000", "two:5000"] { cluster.keep(login(registry)) }
+        _ = try apply([.create(.cluster(cluster)), .create(.node(Node(id: node, spec: NodeSpec(role: .worker))))])
+        #expect(try logins(forImage: "one:5000/web:1") == [login("one:5000")])
+        #expect(try logins(forImage: "web") == [login("docker.io")])
+        #expect(try logins(forImage: "three:5000/web") == [])
+        let mounting = try run("one:5000/web") {
+            $0.task.container.registryAuth = RegistryAuth(username: "own", password: "x")
+            $0.task.container.mounts = [
+                Mount(source: .image("two:5000/data"), target: "/a"), Mount(source: .image("one:5000/d"), target: "/b"),
+            ]
+        }
+        let logins = try #require(told(mounting)?.logins)
+        #expect(logins == [login("two:5000")])
+        let container = mounting.spec.container
+        #expect(container.account(for: "two:5000/data", among: logins)?.username == "ann")
+        #expect(container.account(for: "one:5000/d", among: logins)?.username == "own")
+        #expect(container.account(for: "web", among: logins) == nil)
+        _ = try apply([.observeTask(mounting.id, TaskStatus(state: .failed))])
+        #expect(told(mounting)?.logins == [], "it pulls nothing any more")
+        // R39: a new password reaches every node that has the old one, before its next attempt.
+        var changed = try #require(tables.cluster)
+        changed.keep(RegistryLogin(registry: "one:5000", auth: RegistryAuth(username: "ann", password: "new")))
+        let changes = try apply([.update(.cluster(changed), bySpec: false)])
+        #expect(changes.allSatisfy { tables.nodesAffected(by: $0) == .everybody })
+        #expect(tables.cluster?.logins.map(\.registry) == ["docker.io", "one:5000", "two:5000"])
+    }
+
+    @Test mutating func agentsTellWhatTasksUseWhereSomebodyWantsToKnow() throws {
+        let task = try run("web")
+        #expect(told(task)?.reportsUsage == false)
+        var service = try #require(tables.services[task.serviceID])
+        service.spec.labels = [AutoscaleRule.Label.maximum.name: "3", AutoscaleRule.Label.cpu.name: "0.5"]
+        let changes = try apply([.update(.service(service), bySpec: true)])
+        #expect(changes.allSatisfy { tables.nodesAffected(by: $0) == AffectedNodes.some([node]) })
+        #expect(told(task)?.reportsUsage == true)
+    }
+
+    @Test(arguments: [
+        ("web:1", "docker.io"), ("team/web", "docker.io"), ("docker.io/web", "docker.io"),
+        ("index.docker.io/web", "docker.io"), ("localhost/web", "localhost"), ("reg:5000/a/b@sha256:0", "reg:5000"),
+        ("registry.example/a", "registry.example"),
+    ])
+    func anImageIsAtItsRegistry(image: String, registry: String) {
+        #expect(RegistryLogin.registry(ofImage: image) == registry)
+        #expect(RegistryLogin.registry(ofServer: "https://\(registry)/v1/") == registry)
+    }
+}

@@ -1,0 +1,274 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import ManagerCore
+
+/// A node whose daemon is away leads clients by the last tables that it had: the tasks in them go on for it.
+@Suite struct WithdrawalTests {
+    private var dispatcher = Dispatcher()
+    private var tables = ClusterTables()
+    private var random = SeededRandom(seed: 8)
+    private var index: UInt64 = 0
+    private let start = Instant(nanoseconds: 0)
+    private let clock = Timestamp(nanoseconds: 1)
+    private let network = NetworkID(value: 7)
+    private let service = ServiceID(value: 8)
+    private var nodes: [NodeID] = []
+    private var served = TaskID(value: 9)
+
+    private mutating func apply(_ changes: [Change]) throws {
+        index += 1
+        let applied = try tables.apply(Transaction(changes, time: clock), at: index).get()
+        _ = dispatcher.onChanges(applied, tables: tables)
+    }
+
+    /// A serving task on the first of some nodes; each has one of the network.
+    private mutating func begin(nodes count: Int) throws {
+        var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web")))
+        spec.mode = .replicated(UInt64(count))
+        try apply([.create(.service(Service(id: service, spec: spec)))])
+        for number in 1...count {
+            let node = NodeID(value: UInt128(number))
+            nodes.append(node)
+            let task = ClusterTask(
+                id: TaskID(using: &random), serviceID: service, slot: UInt64(number), nodeID: node, name: "web",
+                serviceName: "web", serviceVersion: 1, spec: spec.task,
+                networks: [NetworkAttachment(network: network, address: IPv4Address(10, 0, 0, UInt8(1 + number)))],
+                status: TaskStatus(state: .running, isServing: true))
+            if number == 1 { served = task.id }
+            try apply([
+                .create(.node(Node(id: node, spec: NodeSpec(role: .worker), status: NodeStatus(state: .ready)))),
+                .create(.task(task)),
+            ])
+        }
+    }
+
+    /// - Returns: what the agent is told.
+    @discardableResult
+    private mutating func register(
+        _ number: Int, session: UInt64? = nil, answers: Bool = true, at now: Instant? = nil
+    ) -> [Dispatcher.Directive] {
+        dispatcher.onRegister(
+            SessionID(value: session ?? UInt64(number)), node: nodes[number], answers: answers,
+            description: NodeDescription(hostname: "n", resources: Resources()), address: "10.0.0.1", tables: tables,
+            now: now ?? start, wallClock: clock)
+    }
+
+    private mutating func answerAll(_ directives: [Dispatcher.Directive], but silent: SessionID? = nil) {
+        for case .send(let session, let message) in directives where message.wantsAnswer && session != silent {
+            dispatcher.onAnswer(session, sequence: message.sequence)
+        }
+    }
+
+    private mutating func desire(_ state: TaskState) throws {
+        var task = try #require(tables.tasks[served])
+        task.desiredState = state
+        try apply([.update(.task(task), bySpec: true)])
+    }
+
+    /// Whether the task's agent hears that it is to stop.
+    private func stops(_ directives: [Dispatcher.Directive]) -> Bool {
+        directives.contains { directive in
+            guard case .send(_, let message) = directive else { return false }
+            return message.updates.contains { item in
+                if case .task(let task) = item { task.id == served && task.desiredState > .running } else { false }
+            }
+        }
+    }
+
+    @Test mutating func aTaskStopsOnceNobodyIsLedThere() throws {
+        try begin(nodes: 3)
+        for number in nodes.indices { answerAll(register(number)) }
+        answerAll(dispatcher.flush(tables: tables))
+        try desire(.shutdown)
+        let told = dispatcher.flush(tables: tables)
+        #expect(!stops(told))
+        let endpoints = told.compactMap { directive -> Bool? in
+            guard case .send(_, let message) = directive, case .endpoint(let endpoint)? = message.updates.first else {
+                return nil
+            }
+            return endpoint.isServing
+        }
+        #expect(endpoints == [false, false, false])
+        #expect(!dispatcher.hasUnsentChanges)
+        answerAll(told, but: SessionID(value: 2))
+        #expect(!stops(dispatcher.flush(tables: tables)))
+        answerAll(told)
+        #expect(dispatcher.hasUnsentChanges)
+        #expect(stops(dispatcher.flush(tables: tables)))
+        #expect(!dispatcher.hasUnsentChanges)
+    }
+
+    /// That the task's node was lost, nobody had to answer: whether all know it shows when the task is to stop.
+    @Test mutating func whoWasToldBeforeIsAskedAllTheSame() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        try apply([.observeNode(nodes[0], NodeStatus(state: .down), nil)])
+        _ = dispatcher.flush(tables: tables)
+        try desire(.shutdown)
+        let told = dispatcher.flush(tables: tables)
+        #expect(!stops(told))
+        answerAll(told)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    /// With hundreds of tasks to stop, as when it is drained, it takes seconds until its own ports lead elsewhere.
+    @Test mutating func itsOwnNodeIsWaitedFor() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        _ = dispatcher.flush(tables: tables)
+        try desire(.shutdown)
+        let told = dispatcher.flush(tables: tables)
+        answerAll(told, but: SessionID(value: 0))
+        #expect(!stops(told) && !stops(dispatcher.flush(tables: tables)))
+        answerAll(told)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    /// Where the last message leads clients that ask for the task.
+    private func leads(_ directives: [Dispatcher.Directive], to task: TaskID) -> Bool? {
+        let items = directives.flatMap { directive -> [AssignmentItem] in
+            if case .send(_, let message) = directive { message.updates } else { [] }
+        }
+        return items.compactMap {
+            if case .endpoint(let endpoint) = $0, endpoint.task == task { endpoint.isServing } else { nil }
+        }.last
+    }
+
+    /// Its clients have nowhere else to go: nobody waits until they have.
+    @Test(arguments: [true, false]) mutating func theLastOneKeepsItsClientsAndStopsAtOnce(isAlone: Bool) throws {
+        try begin(nodes: isAlone ? 1 : 2)
+        if !isAlone {
+            let other = try #require(tables.tasks(on: nodes[1]).first)
+            try apply([.observeTask(other.id, TaskStatus(state: .running))])
+        }
+        for number in nodes.indices { answerAll(register(number)) }
+        _ = dispatcher.flush(tables: tables)
+        try desire(.shutdown)
+        let told = dispatcher.flush(tables: tables)
+        #expect(stops(told) && leads(told, to: served) == true, "clients are led there as before")
+        guard let other = isAlone ? nil : tables.tasks(on: nodes[1]).first else { return }
+        // Now they have somewhere to go, and then not any more.
+        try apply([.observeTask(other.id, TaskStatus(state: .running, isServing: true))])
+        #expect(leads(dispatcher.flush(tables: tables), to: served) == false)
+        try apply([.observeNode(nodes[1], NodeStatus(state: .down), nil)])
+        #expect(leads(dispatcher.flush(tables: tables), to: served) == true)
+    }
+
+    /// An agent may register between a change and the next message to all.
+    @Test mutating func whoRegistersMeanwhileHearsThatOthersServe() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        var task = try #require(tables.tasks[served])
+        task.desiredState = .shutdown
+        // The dispatcher has not heard of it yet.
+        index += 1
+        _ = try tables.apply(Transaction([.update(.task(task), bySpec: true)], time: clock), at: index).get()
+        let complete = register(0, session: 5)
+        #expect(stops(complete) && leads(complete, to: served) == false)
+    }
+
+    @Test mutating func agentsOfBeforeAreToldAndNotWaitedFor() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { register(number, answers: false) }
+        _ = dispatcher.flush(tables: tables)
+        try desire(.shutdown)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    @Test mutating func aNodeWhoseDaemonIsAwayIsWaitedFor() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        dispatcher.onDisconnect(SessionID(value: 1))
+        try desire(.shutdown)
+        let told = dispatcher.flush(tables: tables)
+        answerAll(told)
+        #expect(!stops(told) && !stops(dispatcher.flush(tables: tables)))
+        // It is back: with its first tables it leads clients elsewhere.
+        let complete = register(1, session: 5)
+        #expect(!stops(dispatcher.flush(tables: tables)))
+        answerAll(complete)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    /// Neither one that is lost for good nor one that never answers holds an update up for long.
+    @Test(arguments: [true, false]) mutating func nobodyWaitsForLong(isConnected: Bool) throws {
+        try begin(nodes: 2)
+        // A long period: it is not down before half an hour is over.
+        let spec = ClusterSpec(heartbeatPeriod: .seconds(600))
+        try apply([.create(.cluster(Cluster(id: ClusterID(value: 1), spec: spec, addressPools: [])))])
+        for number in nodes.indices { answerAll(register(number)) }
+        if !isConnected { dispatcher.onDisconnect(SessionID(value: 1)) }
+        try desire(.shutdown)
+        #expect(!stops(dispatcher.flush(tables: tables)))
+        let limit = Duration.seconds(AssignmentLimits.answerSeconds)
+        for time in [.zero, limit - .milliseconds(500)] {
+            _ = dispatcher.onTick(tables: tables, now: start + time, wallClock: clock)
+            _ = dispatcher.onTick(tables: tables, now: start + time, wallClock: clock)
+            #expect(!dispatcher.hasUnsentChanges)
+        }
+        _ = dispatcher.onTick(tables: tables, now: start + limit, wallClock: clock)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    @Test mutating func aNodeThatIsDownIsNotWaitedFor() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        dispatcher.onDisconnect(SessionID(value: 1))
+        try desire(.shutdown)
+        let told = dispatcher.flush(tables: tables)
+        answerAll(told)
+        #expect(!stops(told) && !stops(dispatcher.flush(tables: tables)))
+        dispatcher.onHeartbeat(SessionID(value: 0), now: start + .seconds(14))
+        _ = dispatcher.onTick(tables: tables, now: start + .seconds(15), wallClock: clock)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    /// Nobody is to find another task in its place.
+    @Test(arguments: [true, false]) mutating func whoEndsAServiceDoesNotWait(isRemoved: Bool) throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        dispatcher.onDisconnect(SessionID(value: 1))
+        // Told before, and then after, that the service goes.
+        try desire(.remove)
+        #expect(!stops(dispatcher.flush(tables: tables)))
+        if isRemoved {
+            try apply([.delete(.service(service), version: nil)])
+        } else {
+            var stored = try #require(tables.services[service])
+            stored.spec.mode = .replicated(0)
+            try apply([.update(.service(stored), bySpec: true)])
+        }
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    /// Which tables a node has, only the former leader knew.
+    @Test mutating func aNewLeaderWaitsUntilAllHaveFoundIt() throws {
+        try begin(nodes: 3)
+        try desire(.shutdown)
+        dispatcher = Dispatcher()
+        _ = dispatcher.onLeadership(tables, now: start)
+        answerAll(register(0))
+        answerAll(register(1))
+        let told = dispatcher.flush(tables: tables)
+        #expect(!stops(told))
+        answerAll(told)
+        #expect(!stops(dispatcher.flush(tables: tables)))
+        answerAll(register(2))
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
+    /// What the agent was told once stays so: it has withdrawn the task, and says so.
+    @Test mutating func aWithdrawnTaskIsNotCalledBack() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        try desire(.shutdown)
+        answerAll(dispatcher.flush(tables: tables))
+        #expect(stops(dispatcher.flush(tables: tables)))
+        dispatcher.onDisconnect(SessionID(value: 1))
+        try apply([.observeTask(served, TaskStatus(state: .running, message: "withdrawn, draining"))])
+        #expect(dispatcher.flush(tables: tables).isEmpty)
+    }
+}

@@ -1,0 +1,155 @@
+import ClusterModel
+import LinuxSystem
+import Primitives
+import Synchronization
+import Testing
+
+@testable import WorkerNode
+
+/// Volumes that are folders, which need no root.
+@Suite struct FolderTests {
+    @Test func whatIsKeptOfAVolumeIsThereAfterARestart() async throws {
+        let fixture = try Fixture()
+        let made = try await fixture.start().create("data", VolumeDefinition(labels: ["a": "b"]))
+        #expect(made.mountpoint == fixture.data("data") && File.isDirectory(made.mountpoint) && made.created != nil)
+        // As versions before made them, and what was being made when a daemon ended.
+        try File.createFolders(fixture.data("older"))
+        try File.createFolders("\(fixture.folder)/volumes/.new-half/_data")
+        let volumes = try fixture.start()
+        let older = Volume(name: "older", definition: VolumeDefinition(), mountpoint: fixture.data("older"))
+        #expect(try await volumes.list().volumes == [made, older])
+        #expect(try await volumes.create("data", VolumeDefinition(labels: ["c": "d"])) == made)
+        #expect(!File.exists("\(fixture.folder)/volumes/.new-half"))
+        let unnamed = try await volumes.create("", VolumeDefinition())
+        #expect(unnamed.name.count == 64 && unnamed.definition.labels == ["com.docker.volume.anonymous": ""])
+        try await volumes.remove("older")
+        #expect(await refusal { try await volumes.remove("older") }?.code == .notFound)
+        try await volumes.remove("older", force: true)
+        #expect(fixture.events.withLock { $0 } == ["create data", "create \(unnamed.name)", "destroy older"])
+        #expect(await refusal { _ = try await volumes.create("../x", VolumeDefinition()) }?.code == .invalidArgument)
+        #expect(await refusal { try await volumes.remove("..") }?.code == .notFound)
+    }
+
+    @Test func contradictionsOfClaimsAreFound() {
+        let claim = VolumeClaim(volume: "data", target: "/data", copiesImageContent: false, isAnonymous: false)
+        var record = ContainerVolumes(user: .container("web"), claims: [claim])
+        #expect([record.user.id: record].contradiction == nil)
+        record.claims.append(claim)
+        #expect([record.user.id: record].contradiction == "container web has two volumes in one place")
+    }
+
+    /// Managers send tasks where their volumes are.
+    @Test func whoUsedAVolumeLastIsKnownAfterARestart() async throws {
+        let fixture = try Fixture()
+        var volumes = try fixture.start()
+        #expect(volumes.reported.isEmpty)
+        let task = VolumeUser.task("shop_db.1.2nzoiw6ktjbfjkcjqjhz5mgzl")
+        try await volumes.claim(
+            [VolumeRequest(name: "data", target: "/a"), VolumeRequest(name: "", target: "/b")], for: task)
+        _ = try await volumes.mount(for: task.id)
+        _ = try await volumes.create("other", VolumeDefinition(options: ["type": "tmpfs", "device": "tmpfs"]))
+        func isKnown() -> Bool {
+            volumes.reported.map(\.name) == ["data", "other"] && volumes.reported.map(\.usedBy) == ["shop_db.1", ""]
+                && volumes.reported.map(\.isMounted) == [false, true]
+        }
+        #expect(isKnown())
+        await volumes.unmount(for: task.id)
+        // Whoever looks at the data is not the one whose it is.
+        let reader = VolumeUser.container("reader")
+        try await volumes.claim([VolumeRequest(name: "data", target: "/a")], for: reader)
+        _ = try await volumes.mount(for: reader.id)
+        #expect(isKnown())
+        volumes = try fixture.start()
+        #expect(isKnown() && volumes.reported[0].usedAt > Clock.wallTime - .seconds(60))
+        try await volumes.release(reader.id)
+        try await volumes.remove("data", force: true)
+        #expect(volumes.reported.map(\.name) == ["other"])
+    }
+
+    /// After a power cut records may be empty, and other files may be damaged.
+    @Test func aDamagedRecordKeepsNoOtherVolumeFromBeingUsed() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        for (name, text) in [("empty", ""), ("torn", "{\"ver"), ("whole", "")] {
+            _ = try await volumes.create(name, VolumeDefinition())
+            if name != "whole" { try fixture.write(text, to: "\(fixture.folder)/volumes/\(name)/volume.json") }
+        }
+        let (found, warnings) = try await volumes.list()
+        #expect(found.map(\.name) == ["empty", "torn", "whole"])
+        #expect(warnings.count == 1 && warnings.first?.contains("torn/volume.json is damaged") == true)
+        try await volumes.remove("empty")
+        let refused = await refusal { try await volumes.remove("torn") }
+        #expect(refused?.message.contains("`swarmctl volume rm --force torn`") == true)
+        try await volumes.remove("torn", force: true)
+        #expect(try await volumes.list().volumes.map(\.name) == ["whole"])
+    }
+
+    /// A private copy of a volume's mount would keep it after its last user.
+    @Test func aBindThatMayShowVolumesFollowsTheirMounts() throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        for (path, follows) in [
+            ("/", true), (fixture.folder, true), (fixture.data("data"), true), ("/srv", false),
+            (fixture.folder + "/volumes-old", false),
+        ] { #expect(volumes.mayHaveMounts(below: path) == follows, "\(path)") }
+    }
+
+    /// A daemon that was killed while it wrote leaves it beside the file that counts.
+    @Test func aClaimThatWasBeingWrittenKeepsNoVolume() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        _ = try await volumes.claim([VolumeRequest(name: "data", target: "/data")], for: .container("db"))
+        let claim = "\(fixture.folder)/volumes/.claims/id-of-db"
+        let text = try File.readText(claim)
+        try await volumes.release("id-of-db")
+        try fixture.write(text, to: claim + ".new")
+        try await fixture.start().remove("data")
+        #expect(!File.exists(claim + ".new"))
+    }
+
+    /// A container keeps its volumes until it is removed, a task until it has ended.
+    @Test func whatIsUsedIsNotRemovedAndWhoUsesItIsNamed() async throws {
+        let fixture = try Fixture()
+        var volumes = try fixture.start()
+        let wishes = [VolumeRequest(name: "data", target: "/data"), VolumeRequest(name: "", target: "/own")]
+        let own = try await volumes.claim(wishes, for: .container("db"))[1].name
+        // A try that was cut off is repeated.
+        #expect(try await volumes.claim(wishes, for: .container("db"))[1].name == own)
+        _ = try await volumes.claim([VolumeRequest(name: "data", target: "/d")], for: .task("web.1"))
+        #expect(try await volumes.mount(for: "id-of-db") == ["/data": fixture.data("data"), "/own": fixture.data(own)])
+        volumes = try fixture.start()
+        let refused = await refusal { try await volumes.remove("data", force: true) }
+        #expect(refused?.code == .conflict && refused?.message.contains("in use by db, web.1") == true)
+        await volumes.unmount(for: "id-of-db")
+        await volumes.unmount(for: "id-of-web.1")
+        #expect(volumes.users(of: "data").map(\.name) == ["db"])
+        try await volumes.release("id-of-db")
+        #expect(try await volumes.list().volumes.map(\.name) == ["data"])
+        try await volumes.remove("data")
+    }
+
+    /// Also by a daemon that was started while the container ran.
+    @Test(arguments: [false, true]) func theEndOfAMountIsToldOnce(hasNewDaemon: Bool) async throws {
+        let fixture = try Fixture()
+        var volumes = try fixture.start()
+        _ = try await volumes.claim([VolumeRequest(name: "data", target: "/data")], for: .container("db"))
+        _ = try await volumes.mount(for: "id-of-db")
+        if hasNewDaemon {
+            volumes = try fixture.start()
+            await volumes.settle(.container, ["id-of-db": true])
+        }
+        await volumes.unmount(for: "id-of-db")
+        await volumes.unmount(for: "id-of-db")
+        #expect(fixture.events.withLock { $0 } == ["create data", "mount data", "unmount data"])
+    }
+
+    @Test func containersThatAreGoneHoldNothing() async throws {
+        let fixture = try Fixture()
+        _ = try await fixture.start().claim([VolumeRequest(name: "", target: "/own")], for: .container("gone"))
+        let volumes = try fixture.start()
+        await volumes.settle(.task, [:])
+        #expect(try await volumes.list().volumes.count == 1)
+        await volumes.settle(.container, [:])
+        #expect(try await volumes.list().volumes == [])
+    }
+}

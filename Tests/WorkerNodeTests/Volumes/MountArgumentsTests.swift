@@ -1,0 +1,56 @@
+import ClusterModel
+import LinuxSystem
+import Primitives
+import Testing
+
+@testable import WorkerNode
+
+/// What mount(2) is to be called with: NFS and CIFS shares among it, which not every kernel can mount.
+@Suite struct MountArgumentsTests {
+    private func arguments(
+        _ type: String, _ device: String, _ options: String = "", size: String? = nil, isFile: Bool = false
+    ) throws -> MountArguments {
+        var all = ["type": type, "device": device, "o": options]
+        if let size { all["size"] = size }
+        return MountArguments(try #require(try LocalVolumeMount(all)), isFile: isFile)
+    }
+
+    @Test func optionsBecomeFlagsOrAreTheFileSystems() throws {
+        let nfs = try arguments("nfs", ":/export", "addr=10.0.0.9,vers=4.2,ro,noatime,_netdev,x-systemd.automount,soft")
+        #expect(nfs.flags == [.readOnly, .noAccessTimes])
+        #expect(nfs.data == ["addr=10.0.0.9", "vers=4.2", "soft"])
+        // The last word counts.
+        #expect(try arguments("ext4", "/dev/sdb", "ro,rw,nosuid,defaults").flags == [.noSetUserID])
+        let bind = try arguments("none", "/srv/a", "rbind,rslave")
+        #expect(bind.flags == [.bind, .recursive] && bind.propagation == [.slave, .recursive] && bind.data == [])
+        #expect(try arguments("tmpfs", "tmpfs", "uid=1000", size: "10m").data == ["uid=1000", "size=10485760"])
+        #expect(try arguments("ext4", "/images/a.img", "loop,ro").usesLoopDevice)
+        #expect(try arguments("ext4", "/images/a.img", isFile: true).usesLoopDevice)
+        #expect(try !arguments("none", "/etc/motd", "bind", isFile: true).usesLoopDevice)
+    }
+
+    /// The kernel looks up no names.
+    @Test(arguments: [
+        ("nfs", ":/a", "addr=nas.lan,rw", "nas.lan", ["addr=10.0.0.9"]),
+        ("nfs4", "nas:/a", "", "nas", ["addr=10.0.0.9"]),
+        ("nfs", "[fd00::1]:/a", "", "fd00::1", ["addr=10.0.0.9"]),
+        ("cifs", "//nas/share", "username=u,password=p", "nas", ["username=u", "password=p", "addr=10.0.0.9"]),
+        ("cifs", "//nas/share", "ip=nas2", "nas2", ["ip=10.0.0.9"]), ("nfs", ":/a", "rw", nil, []),
+        ("ext4", "/dev/sdb", "", nil, []),
+    ])
+    func theServersAddressIsLookedUp(
+        type: String, device: String, options: String, server: String?, data: [String]
+    ) throws {
+        var arguments = try arguments(type, device, options)
+        #expect(arguments.server == server)
+        if server != nil { arguments.setAddress("10.0.0.9") }
+        #expect(arguments.data == data)
+        #expect(arguments.source == device)
+    }
+
+    @Test func passwordsAreNotShown() throws {
+        let text = try arguments("cifs", "//nas/a", "username=u,password=secret,ro").description
+        #expect(text == "mount -t cifs -o ro,username=u,password=*** //nas/a")
+        #expect(try arguments("none", "/srv/a", "bind").description == "mount -o bind /srv/a")
+    }
+}

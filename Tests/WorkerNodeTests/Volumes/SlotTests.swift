@@ -1,0 +1,179 @@
+import ClusterModel
+import Glibc
+import LinuxSystem
+import Primitives
+import Testing
+
+@testable import WorkerNode
+
+/// Volumes without a name, which tasks of services hand on.
+@Suite struct SlotTests {
+    private static let slot = VolumeSlot(
+        service: ServiceID(value: 7), serviceName: "shop_db", number: 1, target: "/data/")
+
+    private func wish(_ name: String, startsAfterFormer: Bool = true) -> VolumeRequest {
+        VolumeRequest(
+            name: name, target: "/data", isAnonymous: true,
+            inheritance: VolumeInheritance(slot: Self.slot, startsAfterFormer: startsAfterFormer))
+    }
+
+    /// What a container does with its volumes until it runs; returns the volume's name.
+    @discardableResult
+    private func start(_ task: String, _ volumes: NodeVolumes, beside: Bool = false) async throws -> String {
+        let user = VolumeUser.task("shop_db.1.\(task)")
+        let name = try await volumes.claim([wish("of-\(task)", startsAfterFormer: !beside)], for: user)[0].name
+        _ = try await volumes.mount(for: user.id)
+        try await volumes.awaitHandover(to: user.id)
+        return name
+    }
+
+    private func id(_ task: String) -> String { VolumeUser.task("shop_db.1.\(task)").id }
+
+    @Test func theNextTaskOfASlotGetsItsVolume() async throws {
+        let fixture = try Fixture()
+        var volumes = try fixture.start()
+        #expect(try await start("a", volumes) == "of-a")
+        try fixture.write("row", to: fixture.data("of-a") + "/file")
+        let told = try #require(volumes.reported.first)
+        #expect(told.name == "of-a" && told.usedBy == "shop_db.1" && told.service == Self.slot.service)
+        await volumes.unmount(for: id("a"))
+        #expect(volumes.users(of: "of-a").count == 1, "no prune takes it")
+        volumes = try fixture.start()
+        #expect(try await start("b", volumes) == "of-a")
+        try await volumes.release(id("a"))
+        await volumes.unmount(for: id("b"))
+        try await volumes.release(id("b"))
+        #expect(try File.readText(fixture.data("of-a") + "/file") == "row")
+        #expect(try await start("c", volumes) == "of-a")
+        // Another service's, and another slot's.
+        var other = wish("other")
+        other.inheritance?.slot.number = 2
+        #expect(try await volumes.claim([other], for: .task("shop_db.2.x"))[0].name == "other")
+    }
+
+    @Test func managersHearWhereAnImageKeepsItsData() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        let user = VolumeUser.task("shop_db.1.a")
+        _ = try await volumes.claim(["rows", "logs"].map { VolumeRequest(name: $0, target: "/\($0)") }, for: user)
+        volumes.note(ownData: ["rows"], among: ["rows", "logs"], of: Self.slot.service)
+        _ = try await volumes.mount(for: user.id)
+        func owners() -> [ServiceID?] { volumes.reported.map(\.service) }
+        #expect(volumes.reported.map(\.name) == ["logs", "rows"] && owners() == [nil, Self.slot.service])
+        // Another image may keep it elsewhere; what another service says does not count.
+        volumes.note(ownData: [], among: ["rows"], of: ServiceID(value: 8))
+        #expect(owners() == [nil, Self.slot.service])
+        volumes.note(ownData: [], among: ["rows"], of: Self.slot.service)
+        #expect(owners() == [nil, nil])
+    }
+
+    @Test func twoTasksNeverWriteToOneVolume() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        try await start("a", volumes)
+        #expect(try await start("b", volumes, beside: true) == "of-b")
+        // One that was made while the other ran begins when that has ended.
+        let next = Task { try await start("c", volumes) }
+        try await eventually("it has its volume") { volumes.name(at: "/data", in: id("c")) == "of-b" }
+        #expect(volumes.users(of: "of-b").count == 2)
+        await volumes.unmount(for: id("b"))
+        #expect(try await next.value == "of-b")
+    }
+
+    /// One that was refused, or given up before it began, has filled a volume of its own, and nothing has been written to the old one yet.
+    @Test func aTaskThatNeverRanTakesNothingAway() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        try await start("a", volumes)
+        try fixture.write("image", to: fixture.data("of-a") + "/file")
+        try VolumeWrites.mark(fixture.data("of-a") + ".filled")
+        #expect(try await volumes.claim([wish("of-x")], for: .task("shop_db.1.x"))[0].name == "of-x")
+        try await eventually("a file is newer than what the image has put there") {
+            try fixture.write("row", to: fixture.data("of-a") + "/file")
+            return volumes.isWritten("of-a")
+        }
+        #expect(try await volumes.claim([wish("of-y")], for: .task("shop_db.1.y"))[0].name == "of-a")
+        // Else it would count as one that writes.
+        await volumes.withdraw(id("y"))
+        await volumes.withdraw(id("x"))
+        #expect(!File.exists(fixture.data("of-x")))
+        #expect(volumes.users(of: "of-a").map(\.id) == [id("a")])
+        await volumes.unmount(for: id("a"))
+        #expect(try await start("b", volumes, beside: true) == "of-a")
+    }
+
+    /// The next task may wait for this node, and `volume prune --all` takes what no container has.
+    @Test func anEndedTaskHasItsVolumesUntilTheManagersForgetIt() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        let user = VolumeUser.task("shop_db.1.a")
+        _ = try await volumes.claim([VolumeRequest(name: "rows", target: "/rows")], for: user)
+        _ = try await volumes.mount(for: user.id)
+        await volumes.unmount(for: user.id)
+        #expect(volumes.holders(of: "rows") == 1 && volumes.users(of: "rows").isEmpty)
+        try await volumes.release(user.id)
+        #expect(volumes.holders(of: "rows") == 0)
+    }
+
+    /// A service without tasks gets its volumes again.
+    @Test func onlyARemovedServiceAbandonsItsVolumes() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        try await start("a", volumes)
+        try fixture.write("row", to: fixture.data("of-a") + "/file")
+        await volumes.unmount(for: id("a"))
+        try await volumes.release(id("a"))
+        let volume = try await volumes.find("of-a")
+        #expect(volumes.isAwaited(volume))
+        volumes.abandon(ServiceID(value: 8))
+        #expect(volumes.isAwaited(volume))
+        volumes.abandon(Self.slot.service)
+        #expect(!volumes.isAwaited(volume))
+    }
+
+    @Test func whatNoSlotHasAnyMoreStaysForAWeek() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        let mark = "\(fixture.folder)/volumes/of-a/abandoned"
+        func age(_ days: Int) {
+            let time = timespec(tv_sec: Int(Clock.wallTime.nanoseconds / 1_000_000_000) - days * 86_400, tv_nsec: 0)
+            #expect(utimensat(AT_FDCWD, mark, [time, time], 0) == 0)
+        }
+        try await start("a", volumes)
+        try fixture.write("row", to: fixture.data("of-a") + "/file")
+        // An update that was given up before its task began.
+        _ = try await volumes.claim([wish("of-x")], for: .task("shop_db.1.x"))
+        try await volumes.release(id("x"), isSlotGone: true)
+        #expect(!File.exists(mark))
+        await volumes.unmount(for: id("a"))
+        try await volumes.release(id("a"), isSlotGone: true)
+        age(6)
+        try await start("b", volumes)
+        #expect(!File.exists(mark), "it is wanted again")
+        await volumes.unmount(for: id("b"))
+        try await volumes.release(id("b"), isSlotGone: true)
+        age(8)
+        _ = try await volumes.claim([VolumeRequest(name: "x", target: "/x")], for: .task("other.1.x"))
+        try await volumes.release(VolumeUser.task("other.1.x").id)
+        #expect(!File.exists(fixture.data("of-a")))
+        // One that holds nothing goes at once.
+        try await start("c", volumes)
+        await volumes.unmount(for: id("c"))
+        try await volumes.release(id("c"), isSlotGone: true)
+        #expect(!File.exists(fixture.data("of-c")))
+    }
+
+    @Test func aSlotGetsTheVolumeOfAnEarlierVersionsTask() async throws {
+        let fixture = try Fixture()
+        var volumes = try fixture.start()
+        _ = try await volumes.claim([VolumeRequest(name: "of-a", target: "/data", isAnonymous: true)], for: .task("a"))
+        for name in ["of-a", "none"] { try await volumes.assign(name, to: Self.slot) }
+        try fixture.write("row", to: fixture.data("of-a") + "/file")
+        volumes = try fixture.start()
+        #expect(volumes.reported.map(\.usedBy) == ["shop_db.1"])
+        try await volumes.release(VolumeUser.task("a").id)
+        #expect(try await start("b", volumes) == "of-a")
+        let labels = try await volumes.find("of-a").definition.labels
+        #expect(labels["com.docker.swarm.service.name"] == "shop_db" && labels["com.docker.volume.anonymous"] == "")
+    }
+}
