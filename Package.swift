@@ -112,6 +112,7 @@ let core: [Target] = [
     module("Dockerfile", ["Primitives"]),
     module("ClusterModel", ["Primitives"]),
     module("TestSupport", ["Primitives", "ClusterModel"]),
+    tests("ClusterModel", ["Primitives", "TestSupport"]),
     tests("Dockerfile", ["Primitives", "TestSupport"]),
     module("Consensus", ["Primitives"]),
     tests("Consensus", ["Primitives"], resources: [.copy("testdata")]),
