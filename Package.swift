@@ -54,9 +54,9 @@ func folder(of target: String) -> String {
     return "Sources/\(subject.key)/\(target)"
 }
 
-func module(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
+func module(_ name: String, _ dependencies: [Target.Dependency] = [], resources: [Resource] = []) -> Target {
     .target(
-        name: name, dependencies: dependencies, path: folder(of: name),
+        name: name, dependencies: dependencies, path: folder(of: name), resources: resources,
         swiftSettings: mutant.first == name ? language + [.define("MUTANT_" + mutant[1])] : settings)
 }
 
@@ -297,7 +297,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
-        ]),
+        ], resources: ["html", "js", "css"].map { .embedInCode("Dashboard/Page/page.\($0)") }),
     program("swarmctl", ["SwarmCommands"]),
     tests(
         "SwarmCommands",
