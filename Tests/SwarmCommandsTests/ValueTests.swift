@@ -54,6 +54,9 @@ import Testing
         #expect(ImageList.split("reg:5000/web").tag == "<none>")
         #expect(ImageList.split("reg:5000/web:2").repository == "reg:5000/web")
         #expect(ImageList.split("reg:5000/web:2").tag == "2")
+        let digests = ["web-old@sha256:1", "web@sha256:2"]
+        #expect(ImageList.digest(in: "web", among: digests) == "sha256:2")
+        #expect(ImageList.digest(in: "local", among: digests) == nil)
         #expect(ServiceCreate.name(from: "reg:5000/team/web:1@sha256:ab") == "web")
     }
 

@@ -44,7 +44,7 @@ struct ImageList: EngineCommand {
                 let (repository, tag) = ImageList.split(reference)
                 return [
                     "ID": output.isWhole ? image.Id : id.shortID(false), "Repository": repository, "Tag": tag,
-                    "Digest": image.RepoDigests.first?.split(separator: "@").last.map(String.init) ?? "<none>",
+                    "Digest": ImageList.digest(in: repository, among: image.RepoDigests) ?? "<none>",
                     "CreatedSince": Humanize.duration(.seconds(now - image.Created)) + " ago",
                     "CreatedAt": Docker.ContainerSummary.time(image.Created),
                     "Size": Humanize.size(image.Size),
@@ -55,6 +55,11 @@ struct ImageList: EngineCommand {
         if digests { columns.append(("DIGEST", "Digest")) }
         columns += [("IMAGE ID", "ID"), ("CREATED", "CreatedSince"), ("SIZE", "Size")]
         try Listing(columns: columns, rows: rows).print(output)
+    }
+
+    /// An image can have a different digest in each repository, and none in those it was never pushed to or pulled from.
+    static func digest(in repository: String, among references: [String]) -> String? {
+        references.first { $0.hasPrefix(repository + "@") }.map { String($0.dropFirst(repository.count + 1)) }
     }
 
     /// A colon after the last slash begins the tag.
