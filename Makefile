@@ -94,6 +94,10 @@ demo-down: ## Remove what `make demo` left running.
 test: test-deps build ## Run the tests of every change, the root lanes included.
 	@Tests/scripts/test.sh
 
+.PHONY: test-one
+test-one: ## Run the tests whose names match T. They start the programs of the last `make build`.
+	@Tests/scripts/test-one.sh '$(value T)'
+
 .PHONY: test-all
 test-all: client-deps bench-deps build ## Run these with more simulated clusters and other programs' clients, the demo, the package and all benchmarks.
 	@Tests/scripts/test.sh all

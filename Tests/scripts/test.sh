@@ -56,19 +56,8 @@ root=
 [ "$(id -u)" = 0 ] && root=yes
 [ -n "$root" ] && $here/host-state.sh >"$work/before"
 
-# Whole modules without optimization: the fastest build. Without DEBUG, with which ArgumentParser checks a command's options for seconds at
-# each call; without XCTest, whose tests the compiler would have to find by an index of all sources. This product only: `--build-tests` would
-# also compile the protobuf compiler, which takes longer than all the rest.
-build() {
-    swift build -c release --scratch-path .build/unoptimized --disable-xctest -debug-info-format none -Xswiftc -Onone \
-        -Xswiftc -enable-testing -Xswiftc -assert-config -Xswiftc Debug -Xcc -O0 --product swarmPackageTests || return 1
-    mkdir -p $PROGRAMS
-    ln -f .build/unoptimized/release/{swarmPackageTests.xctest,simulator,network-node,overlay-bench} \
-        .build/release/{swarmd,swarmctl,container-init} $PROGRAMS/
-}
-
 start=$SECONDS
-build >"$work/build.log" 2>&1 || {
+$here/build-tests.sh >"$work/build.log" 2>&1 || {
     grep -E "error:" "$work/build.log" | sort -u | head -40
     tail -n 20 "$work/build.log"
     echo "0 passed, 1 failed"
