@@ -25,7 +25,7 @@ import Testing
                 # TYPE swarm_manager_nodes gauge
                 swarm_manager_nodes{state="ready"} 2
                 swarm_manager_nodes{state="down"} 1
-                # HELP swarm_manager_leader Whether this manager leads.
+                # HELP swarm_manager_leader Whether this manager is the Raft leader (1) or not (0).
                 # TYPE swarm_manager_leader gauge
                 swarm_manager_leader 1
 

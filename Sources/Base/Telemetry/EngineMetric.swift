@@ -10,19 +10,19 @@ public enum EngineMetric: Metric, CaseIterable {
 
     public var definition: MetricDefinition {
         switch self {
-        case .info: .gauge("engine_daemon_engine_info", "The version of the daemon and its system, always 1.")
-        case .processors: .gauge("engine_daemon_engine_cpus_cpus", "Processors of the machine.")
-        case .memory: .gauge("engine_daemon_engine_memory_bytes", "Memory of the machine.")
+        case .info: .gauge("engine_daemon_engine_info", "Version of the daemon and its system, as labels; always 1.")
+        case .processors: .gauge("engine_daemon_engine_cpus_cpus", "Number of CPUs of the machine.")
+        case .memory: .gauge("engine_daemon_engine_memory_bytes", "Total memory of the machine.")
         case .containerStates: .gauge("engine_daemon_container_states_containers", "Containers of the node by state.")
         case .containerActions:
             .histogram(
                 "engine_daemon_container_actions_seconds",
-                "To create, start and delete containers, those of tasks included.")
-        case .healthChecks: .counter("engine_daemon_health_checks_total", "Health checks of containers.")
+                "Time to create, start or delete a container, including containers of tasks.")
+        case .healthChecks: .counter("engine_daemon_health_checks_total", "Container health checks run on this node.")
         case .failedHealthChecks:
-            .counter("engine_daemon_health_checks_failed_total", "Health checks that failed or took too long.")
+            .counter("engine_daemon_health_checks_failed_total", "Container health checks that failed or timed out.")
         case .isManager: .gauge("swarm_node_manager", "Whether the node is a manager.")
-        case .node: .gauge("swarm_node_info", "The node's id and that of its cluster, always 1.")
+        case .node: .gauge("swarm_node_info", "IDs of the node and its cluster, as labels; always 1.")
         case .certificateEnd:
             .gauge("swarm_node_certificate_expiry_seconds", "When the node's certificate expires, seconds since 1970.")
         case .rootEnd:
@@ -30,19 +30,22 @@ public enum EngineMetric: Metric, CaseIterable {
         case .requests:
             .counter("swarm_api_requests_total", "Requests that the API has answered, by route and status.")
         case .requestLatency:
-            .histogram("swarm_api_request_latency_seconds", "From a request to the beginning of its answer, by route.")
-        case .pullLatency: .histogram("swarm_image_pull_latency_seconds", "Pulls of images that succeeded.")
+            .histogram(
+                "swarm_api_request_latency_seconds", "Time from an API request to the start of its response, by route.")
+        case .pullLatency: .histogram("swarm_image_pull_latency_seconds", "Duration of successful image pulls.")
         case .failedPulls: .counter("swarm_image_pull_failures_total", "Pulls of images that failed.")
-        case .processTime: .counter("process_cpu_seconds_total", "Processor time of the daemon.")
-        case .processMemory: .gauge("process_resident_memory_bytes", "Memory of the daemon.")
+        case .processTime: .counter("process_cpu_seconds_total", "CPU time used by the daemon.")
+        case .processMemory: .gauge("process_resident_memory_bytes", "Resident memory of the daemon.")
         case .processAddresses:
-            .gauge("process_virtual_memory_bytes", "Address space of the daemon.")
+            .gauge("process_virtual_memory_bytes", "Virtual memory size of the daemon.")
         case .processFiles: .gauge("process_open_fds", "Open file descriptors of the daemon.")
-        case .processFilesLimit: .gauge("process_max_fds", "How many it may have.")
+        case .processFilesLimit: .gauge("process_max_fds", "Limit of open file descriptors of the daemon.")
         case .processStart:
             .gauge("process_start_time_seconds", "When the daemon was started, seconds since 1970.")
         case .omitted:
-            .gauge("swarm_metrics_omitted", "Containers, services and nodes without figures, as there are too many.")
+            .gauge(
+                "swarm_metrics_omitted",
+                "Containers, services and nodes omitted from the metrics because there are too many.")
         }
     }
 }

@@ -5,15 +5,18 @@ public enum NetworkMetric: Metric, CaseIterable {
 
     public var definition: MetricDefinition {
         switch self {
-        case .sessions: .gauge("swarm_overlay_sessions", "Nodes that this one has keys with.")
-        case .frames: .counter("swarm_overlay_frames_total", "Frames between this node's containers and others.")
-        case .bytes: .counter("swarm_overlay_bytes_total", "Bytes of these frames.")
-        case .drops: .counter("swarm_overlay_dropped_total", "Frames and datagrams that went no further, by reason.")
-        case .failedSends: .counter("swarm_overlay_send_failures_total", "Datagrams that the kernel did not take.")
-        case .handshakes: .counter("swarm_overlay_handshakes_total", "Keys that were agreed on with other nodes.")
-        case .queries: .counter("swarm_dns_queries_total", "Questions of containers to this node's resolver.")
-        case .answers: .counter("swarm_dns_answers_total", "Its answers, by DNS's code.")
-        case .forwarded: .counter("swarm_dns_forwarded_total", "Questions that it asked other resolvers.")
+        case .sessions: .gauge("swarm_overlay_sessions", "Nodes with which this node has an encrypted overlay session.")
+        case .frames: .counter("swarm_overlay_frames_total", "Overlay frames exchanged with other nodes, by direction.")
+        case .bytes:
+            .counter("swarm_overlay_bytes_total", "Bytes of overlay frames exchanged with other nodes, by direction.")
+        case .drops: .counter("swarm_overlay_dropped_total", "Overlay frames and datagrams dropped, by reason.")
+        case .failedSends:
+            .counter("swarm_overlay_send_failures_total", "Overlay datagrams that the kernel refused to send.")
+        case .handshakes: .counter("swarm_overlay_handshakes_total", "Overlay key exchanges with other nodes, by role.")
+        case .queries: .counter("swarm_dns_queries_total", "DNS queries from containers to this node's resolver.")
+        case .answers: .counter("swarm_dns_answers_total", "DNS responses from this node's resolver, by response code.")
+        case .forwarded:
+            .counter("swarm_dns_forwarded_total", "DNS queries that this node forwarded to upstream resolvers.")
         }
     }
 }
