@@ -11,7 +11,7 @@ function element(name, properties, ...children) {
   return node;
 }
 
-// Screen readers tell what changes: what stays the same is left alone.
+// Skip unchanged text, because screen readers announce every update.
 function put(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
@@ -22,7 +22,7 @@ function say(text, look = "bad") {
   get("notice").hidden = !text;
 }
 
-// Streams bring a signal of their own, and go on for hours.
+// Streams run for hours, so they pass their own abort signal instead of using the timeout.
 async function ask(path, options = {}, seconds = answerSeconds) {
   const signal = options.signal ?? AbortSignal.timeout(seconds * 1000);
   const answer = await fetch(path, {...options, signal}).catch(error => {
@@ -39,7 +39,7 @@ async function ask(path, options = {}, seconds = answerSeconds) {
   return answer;
 }
 
-// A disabled button would lose the keyboard's place.
+// Mark the button as busy: disabling it would drop the keyboard focus.
 async function change(button, path, wish, waiting = "The managers have not answered yet.") {
   if (button.ariaBusy === "true") return;
   button.ariaBusy = "true";
@@ -55,9 +55,9 @@ async function change(button, path, wish, waiting = "The managers have not answe
   look();
 }
 
-// Rows stay in place when their figures change: what somebody is about to press does not move away.
+// Update rows in place, so that a button does not move just as the user clicks it.
 function table(place, columns) {
-  // The roles are what they are by themselves, until a phone's layout makes lines of the cells.
+  // Set ARIA roles explicitly: the phone layout changes `display`, which drops the implicit table roles.
   const rows = new Map(), body = element("tbody", {role: "rowgroup"});
   const titles = columns.map(column => element("th", {scope: "col", role: "columnheader"}, column.title));
   const head = element("thead", {role: "rowgroup"}, element("tr", {role: "row"}, ...titles));
@@ -135,10 +135,10 @@ const showTasks = table(get("tasks"), [
 ]);
 
 let services = [], opened = null, isLooking = false, isStale = false, lastLook = 0, nextLook = null;
-// When everything on the page was last up to date.
+// Time of the last complete refresh.
 let shownAt = null;
 
-// Once a second at most, however much happens: the managers have more to do than this.
+// Refresh at most once a second, to limit the load on the managers.
 function lookSoon() {
   nextLook ??= setTimeout(() => { nextLook = null; look(); }, Math.max(0, lastLook + 1000 - Date.now()));
 }
@@ -178,7 +178,7 @@ function summarize(text, isOld) {
   get("cluster").classList.toggle("old", isOld);
 }
 
-// What the page shows of the cluster goes with the session.
+// Reload when the login has expired, to clear the cluster's data from the page.
 function askPassword() {
   if (!get("cluster").hidden) return location.reload();
   if (!get("login").hidden) return;
@@ -211,7 +211,7 @@ async function lookInside(service) {
   showTasks(inside.tasks);
 }
 
-// What somebody has typed stays until it is what the service has.
+// Update the inputs from the service's spec, except for those that the user has edited.
 function followSpec(service) {
   for (const [input, value] of [[get("scale").replicas, service.Scale || ""], [get("image").image, service.Image]]) {
     if (input.value === (input.dataset.known ?? "")) input.value = value;
@@ -219,7 +219,7 @@ function followSpec(service) {
   }
 }
 
-// Which service is open stands in the page's address: it is still open after a reload, and "back" closes it.
+// The URL names the open service, so that it stays open after a reload and "back" closes it.
 function visit(id) {
   if (id && id === opened?.id) return get("service").scrollIntoView();
   history.pushState(null, "", id ? `#${id}` : location.pathname);
@@ -246,7 +246,7 @@ function open(service) {
   lookInside(service).catch(error => put(get("service-state"), error.message));
   follow(`services/${service.ID}/logs`, "", opened.end.signal, lines => {
     const log = get("log"), isAtEnd = log.scrollTop + log.clientHeight >= log.scrollHeight - 4;
-    // Colours and the like, for terminals.
+    // Strip ANSI escape sequences, such as colours.
     const text = lines.map(line => line.text).join("").replace(/\x1b\[[\d;?]*[A-Za-z]/g, "");
     log.textContent = (log.textContent + text).slice(-shownCharacters);
     if (isAtEnd) log.scrollTop = log.scrollHeight;
@@ -266,8 +266,8 @@ function close() {
 
 let seen = new AbortController();
 
-// Whatever breaks a stream off, the next one goes on where it was. Nobody sees a hidden page: it leaves the six connections that a
-// browser has for all tabs of the dashboard to others.
+// Resume an interrupted stream where it stopped. A hidden tab does not stream, because all tabs of the dashboard
+// share the browser's limit of six connections.
 async function follow(path, since, closed, take) {
   const known = [];
   let begin = null, isBroken = false;
@@ -278,7 +278,7 @@ async function follow(path, since, closed, take) {
       const signal = AbortSignal.any([closed, seen.signal]);
       const {body} = await ask(`${path}?since=${since}`, {signal});
       if (isBroken) tell("The log goes on");
-      // Many lines have the same time, and those of several nodes come in any order: so some are asked for again.
+      // Timestamps repeat and nodes' lines arrive out of order, so requests overlap. Skip the duplicates.
       const again = new Map();
       for (const key of known) again.set(key, (again.get(key) ?? 0) + 1);
       const reader = body.pipeThrough(new TextDecoderStream()).getReader();
@@ -288,11 +288,11 @@ async function follow(path, since, closed, take) {
         rest = texts.pop();
         const lines = [];
         for (const text of texts) {
-          // How many blanks are behind a task's name depends on the others.
+          // Ignore the padding after the task name, which depends on the other tasks' names.
           const key = text.replace(/ +\|/, "|"), count = again.get(key);
           if (count) { again.set(key, count - 1); continue; }
           const line = JSON.parse(text), time = Date.parse(line.time);
-          // Before the first one that was shown.
+          // Skip lines from the overlap that precede the first line shown.
           if (again.size && time <= begin) continue;
           lines.push(line);
           if (line.time) { known.push(key); begin ??= time; }
