@@ -176,7 +176,10 @@ import Testing
             "must be a list, not text: a space is missing after the"
         ),
         ("services:\n  web:\n    image: a\n     tty: true", "not YAML: the line is indented further than line 3"),
-        ("services:\n  web:\n    image: a\n   tty: true", "not YAML: the indentation is that of no line above"),
+        (
+            "services:\n  web:\n    image: a\n   tty: true",
+            "not YAML: the indentation does not match any enclosing level"
+        ),
         ("services:\n  web:\n    hostname: a: b", "3:16: not YAML: text with a colon and a space in it needs quotes"),
         ("services:\n  web:\n    command: \"a\" b", "not YAML: something follows a closing quote"),
         ("services:\n  web:\n    command: \"a", "not YAML: the quote in line 3 is not closed"),

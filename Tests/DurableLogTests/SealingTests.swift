@@ -127,10 +127,10 @@ import Testing
             replace(checked(last.header.number, changed))
             let failure = try refusal(files)
             #expect(failure.code == .dataLoss)
-            #expect(failure.message.contains("holds at byte \(last.range.lowerBound) what was not sealed"))
+            #expect(failure.message.contains("fails authentication at byte \(last.range.lowerBound): the data"))
         }
         replace(checked(last.header.number + 1, sealed))
-        #expect(try refusal(files).message.contains("what was not sealed"))
+        #expect(try refusal(files).message.contains("fails authentication at byte"))
         replace(checked(last.header.number, sealed))
         #expect(try open(files).recovered.entries.count == 3)
     }
@@ -150,7 +150,9 @@ import Testing
                 if isRenumbered { batch = checked(found[here].header.number, Array(batch[BatchHeader.bytes...])) }
                 files.files[names[here]]?.bytes.replaceSubrange(range, with: batch)
             }
-            #expect(try refusal(files).message.contains("raft/\(names[0]) holds at byte \(Segment.headerBytes) what"))
+            #expect(
+                try refusal(files).message.contains(
+                    "raft/\(names[0]) fails authentication at byte \(Segment.headerBytes):"))
             for (name, content) in zip(names, contents) { files.files[name]?.bytes = content }
         }
         // Whole files under one another's names.

@@ -151,7 +151,7 @@ extension NodeNetwork {
             conflicts(looks, .success([all])) == [
                 "port 8080/tcp of this node is nginx (pid 7)'s: the service that publishes it is not reached by it here"
             ])
-        #expect(conflicts(looks, .success([])).first?.contains("was a program's until now") == true)
+        #expect(conflicts(looks, .success([])).first?.contains("was just released by another program") == true)
         looks = Looks()
         _ = looks.look(ports(), [local])
         let apart =

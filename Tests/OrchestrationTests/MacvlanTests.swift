@@ -64,7 +64,7 @@ import Testing
         #expect(fault([lan], publish).contains("port 80 in mode host cannot lead to the macvlan network lan"))
         #expect(fault([lan, back], publish) == "" && fault([lan, PredefinedNetwork.bridge.id], publish) == "")
         func keep(_ spec: inout ServiceSpec) { spec.labels = [ClientAddress.label: ClientAddress.keep] }
-        #expect(fault([back, lan], keep).contains("cannot be had in the macvlan network lan"))
+        #expect(fault([back, lan], keep).contains("cannot be used in the macvlan network lan"))
     }
 
     @Test func itWaitsForTheLastNodeThatDoesNotReadIt() throws {

@@ -11,7 +11,7 @@ import Synchronization
 extension BuildKitServer {
     func build(_ notes: BuildKitCallMetadata) throws(Failure) -> ClientBuild {
         guard let reference = notes.build else {
-            throw Failure(.invalidArgument, "the call does not say which build it belongs to")
+            throw Failure(.invalidArgument, "the BuildKit call has no build ID in its metadata")
         }
         return try build(reference)
     }
@@ -33,7 +33,8 @@ extension BuildKitServer {
         try DockerfileRequest.check(frontend, attributes)
         try build.checkIsOpen()
         let request = try await build.request.value(
-            within: BuildKitLimits.relatedCallTimeout, orSay: "the client has not said what is to become of the build")
+            within: BuildKitLimits.relatedCallTimeout,
+            orSay: "timed out waiting for the client's Solve request, which specifies the build's output")
         return (try DockerfileRequest(attributes, cache: request.cache), request)
     }
 
@@ -73,7 +74,7 @@ extension BuildKitServer {
         let client = try await session(request.session)
         _ = try await upload(for: build).readDockerfile(wanted, client, into: &preface)
         guard let text = preface.Dockerfile, let name = preface.DockerfileName else {
-            throw Failure(.unimplemented, "only Dockerfiles on the client's machine are checked")
+            throw Failure(.unimplemented, "cannot check a remote Dockerfile: run the check on a local copy")
         }
         let (os, architecture) = (ImagePlatform.host.os, ImagePlatform.host.architecture)
         let platform = BuildPlatform(os: os, architecture: architecture)

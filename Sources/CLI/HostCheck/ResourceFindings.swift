@@ -57,7 +57,8 @@ extension HostReadings {
                 .certificate, isOver ? .problem : .warning,
                 "the cluster's root certificate \(isOver ? "ended" : "ends") at \(rootEnd.rfc3339): no node can connect after that",
                 isOver
-                    ? "Start swarmd on the managers with a clock of before (SWARM_CLOCK_OFFSET_S=-SECONDS), then: swarmctl ca rotate"
+                    ? "Start swarmd on the managers with the clock set back to before that time "
+                        + "(SWARM_CLOCK_OFFSET_S=-SECONDS), then: swarmctl ca rotate"
                     : "Start all nodes, then replace it on a manager: swarmctl ca rotate")
         ]
     }

@@ -123,7 +123,10 @@ private enum Metric {
             target = amount
         }
         if limit > 0, Double(target) * (1 + AutoscaleRule.tolerance) > Double(limit) {
-            throw fault("is above 90% of the tasks' limit of \(subject): they would never use enough to get company")
+            throw fault(
+                "is above 90% of the tasks' limit of \(subject): their usage could never trigger "
+                    + "a scale-up; lower the target or raise the limit"
+            )
         }
         return target
     }

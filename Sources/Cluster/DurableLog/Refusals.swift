@@ -7,7 +7,7 @@ let remedy =
     + "`swarmctl restore BACKUP`"
 
 func damage(_ path: String, _ offset: Int) -> Failure {
-    Failure(.dataLoss, "\(path) is damaged at byte \(offset), in what was once written whole: \(remedy)")
+    Failure(.dataLoss, "\(path) is damaged at byte \(offset), in data that had been written completely: \(remedy)")
 }
 
 func noSegments(beside snapshot: String) -> Failure {
@@ -20,7 +20,8 @@ func noSegments(beside snapshot: String) -> Failure {
 func notSealedHere(_ path: String, _ offset: Int) -> Failure {
     Failure(
         .dataLoss,
-        "\(path) holds at byte \(offset) what was not sealed for this place with this node's key, or a part is missing: "
+        "\(path) fails authentication at byte \(offset): the data was moved, was encrypted with another key, "
+            + "or is incomplete: "
             + remedy)
 }
 

@@ -118,7 +118,7 @@ extension Manager {
             orElse: Failure(
                 .unknown,
                 "no majority of the managers has written the change in time: they cannot be reached, or a disk hangs; it may or "
-                    + "may not have been made: look, then retry")
+                    + "may not have been made: check before you retry")
         ) { completion in
             .propose(proposal) { outcome in
                 onOutcome()

@@ -1,7 +1,7 @@
-import ClusterWire
 import ClusterMessages
 import ClusterModel
 import ClusterState
+import ClusterWire
 import DurableLog
 import EngineAPI
 import Logging
@@ -116,7 +116,7 @@ extension Daemon {
         machine.forgetOverlayKey()
         do {
             try folder.removeLogs(all: true)
-        } catch { log.error("\(error); nobody can read it: its key is gone") }
+        } catch { log.error("\(error); the remaining files cannot be decrypted, as their key is deleted") }
     }
 
     /// - Returns: a message about cleanup that remains to be done on a manager, or nil.

@@ -121,7 +121,7 @@ final class StateFolder: Sendable {
     private func removeTree(_ log: String) throws(Failure) {
         do throws(Errno) {
             try File.removeTree(log)
-        } catch { throw Failure(.internal, "cannot remove the log of before, \(log)", cause: error) }
+        } catch { throw Failure(.internal, "cannot remove the old Raft log \(log)", cause: error) }
     }
 
     func remove(_ name: String) { unlink("\(path)/\(name)") }

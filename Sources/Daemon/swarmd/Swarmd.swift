@@ -162,7 +162,7 @@ struct Swarmd: AsyncParsableCommand {
         guard let tlscacert, let tlscert, let tlskey else {
             throw Failure(
                 .invalidArgument,
-                "--tcp needs --tlscacert, --tlscert and --tlskey: whoever reaches the API is root on this machine")
+                "--tcp needs --tlscacert, --tlscert and --tlskey: access to the API gives root access to this machine")
         }
         return try SecureListener(address: tcp, authority: tlscacert, certificate: tlscert, key: tlskey)
     }

@@ -159,7 +159,9 @@ extension PortClaims {
     /// - Parameter program: nil if the program has exited.
     private static func text(_ port: BoundPort, isLeftTo program: String?) -> String {
         if let program { return text(port, isOf: program) }
-        return "\(title(port)) was a program's until now: the service that publishes it has it in some seconds"
+        return
+            "\(title(port)) was just released by another program: "
+            + "the service that publishes it takes it over in a few seconds"
     }
 
     private static func text(_ port: BoundPort, isHiddenFrom program: String) -> String {

@@ -182,7 +182,8 @@ public final class ContainerRuntime: Sendable {
         }
         guard launch.log.maximumFiles <= RuntimeLimits.logFilesMax else {
             throw Failure(
-                .invalidArgument, "log option max-file \(launch.log.maximumFiles) is above \(RuntimeLimits.logFilesMax)")
+                .invalidArgument, "log option max-file \(launch.log.maximumFiles) is above \(RuntimeLimits.logFilesMax)"
+            )
         }
     }
 
@@ -263,7 +264,8 @@ public final class ContainerRuntime: Sendable {
                 guard error.isShortage else { return nil }
                 throw Failure(
                     .resourceExhausted,
-                    "container \(id) cannot be looked after, and runs on: \(error); raise swarmd's limit of open files, or the machine's"
+                    "cannot connect to the supervisor of container \(id), which keeps running: "
+                        + "\(error); raise swarmd's limit of open files, or the machine's"
                 )
             }
         }

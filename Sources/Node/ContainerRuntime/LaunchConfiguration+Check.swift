@@ -21,7 +21,10 @@ extension LaunchConfiguration {
             // They are written to /etc/hosts, too.
             guard name.utf8.count <= RuntimeLimits.hostnameBytesMax, !name.utf8.contains(where: { $0 < 0x20 }) else {
                 throw LaunchConfiguration.refuse(
-                    field, "\"\(name.prefix(80))\" is above \(RuntimeLimits.hostnameBytesMax) characters, or has a line's end")
+                    field,
+                    "\"\(name.prefix(80))\" is above \(RuntimeLimits.hostnameBytesMax) bytes, or contains "
+                        + "a control character such as a line break"
+                )
             }
         }
     }

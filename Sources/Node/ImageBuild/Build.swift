@@ -150,7 +150,9 @@ final class Build: Sendable {
         guard isCircle else { return }
         throw Failure(
             .invalidArgument,
-            "the stage \(plan.stages[number].title) waits for \(plan.stages[other].title), which would wait for it")
+            "the stage \(plan.stages[number].title) waits for \(plan.stages[other].title), which depends on it in turn: "
+                + "remove the circular dependency"
+        )
     }
 
     /// The result of a stage if all its steps are cached; nil if any step must run.

@@ -168,7 +168,8 @@ extension RemoteCache {
 
     private func take(_ records: [CacheIndex.Record]) -> String {
         add(records)
-        return records.isEmpty ? "it tells of no steps: it was built elsewhere" : "steps that it has: \(records.count)"
+        return records.isEmpty
+            ? "no cached steps: the image has no cache metadata from swarmd" : "steps in the cache: \(records.count)"
     }
 }
 
@@ -211,7 +212,7 @@ extension Build {
             try await builder.images.push(
                 CacheIndex(Array(kept)).encoded(), ofType: RemoteCache.type, with: layers, as: reference,
                 credentials: try await request.credentials.account(at: reference.registry))
-            progress.say("steps that it has: \(kept.count)", step)
+            progress.say("steps in the cache: \(kept.count)", step)
             progress.end(step, isCached: false)
         } catch {
             progress.end(step, error)

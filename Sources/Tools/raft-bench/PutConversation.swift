@@ -111,7 +111,9 @@ struct PutConversation: Conversation {
             let status = fields.first(name: "grpc-status")
             // The server has read every request that it answered, and refills the window long before only a quarter is
             // left.
-            guard window >= Self.frameBytes else { throw ConversationError(description: "the server takes no more") }
+            guard window >= Self.frameBytes else {
+                throw ConversationError(description: "the server's flow-control window is exhausted")
+            }
             if status == "0" { return .done }
             return .refused("grpc-status \(status ?? "-"): \(fields.first(name: "grpc-message") ?? "")")
         case .data:
@@ -132,7 +134,8 @@ struct PutConversation: Conversation {
             let code = payload.getInteger(at: payload.writerIndex - 4, as: UInt32.self)
             throw ConversationError(
                 description: "the server ended the stream or the connection: \(code.map(String.init) ?? "-")")
-        case .continuation, .pushPromise: throw ConversationError(description: "a frame that nobody asked for")
+        case .continuation, .pushPromise:
+            throw ConversationError(description: "unexpected CONTINUATION or PUSH_PROMISE frame")
         case .settings, .ping, .windowUpdate, .priority, nil: break
         }
         return nil

@@ -82,8 +82,8 @@ struct Authorization: ServerInterceptor {
             throw RPCError(
                 code: .unauthenticated,
                 message:
-                    "the certificate is for another key than that of node \(member.node.node): somebody else made it, who has the key "
-                    + "of one of the cluster's roots")
+                    "the certificate is for another key than that of node \(member.node.node): it was issued "
+                    + "by another holder of one of the cluster's root keys")
         }
         return switch member.validity.problem(at: clock()) {
         case .expired: .lapsed

@@ -1,5 +1,5 @@
-import ClusterWire
 import ClusterModel
+import ClusterWire
 import Crypto
 import Primitives
 import SwiftASN1
@@ -164,7 +164,7 @@ import struct Foundation.Date
                 member.certificate.publicKey, to: member.identity, at: end
             ).pem(), keyPEM: member.keyPEM(), rootsPEM: settled.trusted)
         let refusal = await members.refusal(of: late.certificate, rest: late.roots, at: end + .seconds(60))
-        #expect(refusal?.contains("has ended") == true)
+        #expect(refusal?.contains("chains to has expired") == true)
     }
 
     /// `openssl req -x509` makes it for 30 days.
@@ -173,7 +173,7 @@ import struct Foundation.Date
         let failure = await #expect(throws: Failure.self) {
             try await founded().rotated(for: cluster, own: (own.certificatePEM(), own.keyPEM()), at: now)
         }
-        #expect(failure?.message.contains("it must count for a year or more") == true)
+        #expect(failure?.message.contains("it must be valid for a year or more") == true)
     }
 
     /// R26, R27: out of its time a member may only come to ask, and the reason names both times.

@@ -51,7 +51,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("refuse", "the disk is on fire"), ("nonsense", "no answer of a plugin"), ("lie", "which is not there"),
+        ("refuse", "the disk is on fire"), ("nonsense", "invalid plugin response"), ("lie", "which is not there"),
         ("close", "closed the connection"), ("hang", "no answer within"),
     ])
     func whatItAnswersIsChecked(fault: String, reason: String) async throws {

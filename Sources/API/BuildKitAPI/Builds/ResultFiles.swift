@@ -66,7 +66,9 @@ struct ResultFiles: Sendable {
         let start = max(0, min(offset, wanted.sizeBytes))
         let count = length > 0 ? min(length, wanted.sizeBytes - start) : wanted.sizeBytes - start
         guard count <= BuildKitLimits.readBytes else {
-            throw Failure(.invalidArgument, "\(path) is larger than \(BuildKitLimits.readBytes) bytes")
+            throw Failure(
+                .invalidArgument,
+                "\(path) is larger than \(BuildKitLimits.readBytes) bytes, the limit for one read from a build result")
         }
         var data = Data()
         var place: Int64 = 0
@@ -100,7 +102,8 @@ extension BuildKitServer {
         let wanted = try RemoteFilesRequest(definition)
         try build.checkIsOpen()
         let request = try await build.request.value(
-            within: BuildKitLimits.relatedCallTimeout, orSay: "the client has not said what is to become of the build")
+            within: BuildKitLimits.relatedCallTimeout,
+            orSay: "timed out waiting for the client's Solve request, which specifies the build's output")
         var order = BuildOrder(options: .init())
         order.client = try await session(request.session)
         order.hasPreface = true

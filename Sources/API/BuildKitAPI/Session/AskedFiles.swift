@@ -37,7 +37,8 @@ final class AskedFiles: Sendable {
             }
             if isAsked { return true }
             if hasEnded { return false }
-            try await news.value(within: silence, orSay: "the client gets files, but has said nothing for \(silence)")
+            try await news.value(
+                within: silence, orSay: "timed out sending files to the client: it has requested none for \(silence)")
         }
     }
 }

@@ -61,7 +61,7 @@ struct SmallFiles {
         guard data.isEmpty else { return }
         open[id] = nil
         if contents[path] == Data(), listed[path]?.size ?? 0 > 0 {
-            throw Failure(.invalidArgument, "the client cannot read \(path): see whose it is, and its permissions")
+            throw Failure(.invalidArgument, "the client cannot read \(path): check the file's owner and permissions")
         }
     }
 

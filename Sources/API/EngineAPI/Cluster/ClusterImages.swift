@@ -111,7 +111,11 @@ extension EngineAPI {
             guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
             let present = stored.images.first { $0.repository == image.repository && $0.tag == image.tag }
             if let before, before != present {
-                throw Failure(.conflict, "somebody else has pushed \(image.repository):\(image.tag) meanwhile")
+                throw Failure(
+                    .conflict,
+                    "another client changed \(image.repository):\(image.tag) during this push: "
+                        + "check the tag, then push again"
+                )
             }
             if stored.images.last == image { return [] }
             var used: Set<String> = []

@@ -29,7 +29,7 @@ struct RegistryCallRoute: SubjectRoute {
             throw RegistryErrorResponse(failure)
         } catch {
             // The client has disconnected or sent malformed HTTP.
-            throw RegistryErrorResponse(.blobUploadInvalid, "the request broke off: \(error)")
+            throw RegistryErrorResponse(.blobUploadInvalid, "the request was interrupted or malformed: \(error)")
         }
     }
 }
@@ -37,7 +37,7 @@ struct RegistryCallRoute: SubjectRoute {
 extension HTTPField.Name {
     private static func known(_ name: String) -> HTTPField.Name {
         // All names below are valid.
-        guard let name = HTTPField.Name(name) else { preconditionFailure("\(name) is no name of a header") }
+        guard let name = HTTPField.Name(name) else { preconditionFailure("\(name) is not a valid header name") }
         return name
     }
 
@@ -86,7 +86,8 @@ extension EngineAPI {
             try await uploads.cancel(id, in: name)
             return Response(status: .noContent)
         default:
-            throw RegistryErrorResponse(.unsupported, "\(method.rawValue) \(call.path) is nothing that a registry does")
+            throw RegistryErrorResponse(
+                .unsupported, "\(method.rawValue) \(call.path) is not a supported registry operation")
         }
     }
 

@@ -112,7 +112,10 @@ extension ServiceReader {
                 throw item.error("names a secret that is not declared under secrets")
             }
             guard case .created(_, let data, _) = plan.source else {
-                throw item.error("names the secret \"\(source)\", whose content nobody can read back: give it a file")
+                throw item.error(
+                    "names the secret \"\(source)\", whose content cannot be read back from the cluster: "
+                        + "define it with a file"
+                )
             }
             secrets[item.element.isMap ? try item.written("target")?.text() ?? source : source] = data
         }

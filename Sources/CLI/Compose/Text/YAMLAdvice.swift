@@ -35,7 +35,7 @@ struct YAMLAdvice {
         case "did not find expected key", "did not find expected '-' indicator":
             let isAtStart = text(line).prefix(column - 1).allSatisfy(\.isWhitespace)
             return isAtStart
-                ? "the indentation is that of no line above"
+                ? "the indentation does not match any enclosing level"
                 : "something follows a closing quote, or a quote above is not closed"
         default: return nil
         }

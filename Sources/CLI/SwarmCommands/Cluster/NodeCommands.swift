@@ -82,7 +82,7 @@ struct NodeInspect: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of nodes (default: this node)") var nodes: [String]
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
-    @Flag(help: "Print what people want to know") var pretty = false
+    @Flag(help: "Print a human-readable summary") var pretty = false
 
     func validate() throws {
         if pretty, format != nil { throw ValidationError("--pretty and --format cannot be used together") }

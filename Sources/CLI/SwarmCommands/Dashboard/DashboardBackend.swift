@@ -81,7 +81,8 @@ actor DashboardBackend {
             return try await changeService(id) { service in
                 // A retry would undo the concurrent change.
                 guard known == nil || known == service.Spec else {
-                    throw CommandFailure("somebody else has just changed the service: look at it before you roll back")
+                    throw CommandFailure(
+                        "the service was just changed by another client: review it before you roll back")
                 }
                 known = service.Spec
                 try await engine.rollBackService(service)

@@ -57,7 +57,7 @@ struct DashboardCommand: EngineCommand {
                     """)
             }
             Console.error(
-                "WARNING: traffic to \(listen) is not encrypted: whoever can read it can use the dashboard too")
+                "WARNING: traffic to \(listen) is not encrypted: anyone who intercepts it can use the dashboard")
         }
         let server: DashboardServer
         if let passwordFile {

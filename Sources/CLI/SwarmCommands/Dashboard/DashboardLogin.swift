@@ -10,8 +10,8 @@ struct DashboardPassword: Hashable {
         let text = text.trimmingCharacters(in: .newlines)
         guard text.count >= CommandLimits.dashboardPasswordCharacters else {
             throw CommandFailure(
-                "the password has \(text.count) characters, and needs \(CommandLimits.dashboardPasswordCharacters): whoever "
-                    + "guesses it controls the cluster. `openssl rand -base64 18` makes one")
+                "the password has \(text.count) characters, and needs \(CommandLimits.dashboardPasswordCharacters): "
+                    + "a guessed password gives control of the cluster. Generate one with `openssl rand -base64 18`")
         }
         bytes = Array(text.utf8)
     }

@@ -68,7 +68,8 @@ enum Console {
         write(prompt, to: .standardError)
         guard let answer = readLine() else {
             error("")
-            throw CommandFailure("nothing was removed, as nobody confirmed: answer y, or add --force")
+            throw CommandFailure(
+                "nothing was removed, as standard input ended without a confirmation: answer y, or add --force")
         }
         return ["y", "yes"].contains(answer.trimmingCharacters(in: .whitespaces).lowercased())
     }

@@ -130,7 +130,7 @@ struct ServiceInspect: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of services") var services: [String]
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
-    @Flag(help: "Print what people want to know, in the words of compose files") var pretty = false
+    @Flag(help: "Print a human-readable summary, in the terms of compose files") var pretty = false
 
     func validate() throws {
         if pretty, format != nil { throw ValidationError("--pretty and --format cannot be used together") }

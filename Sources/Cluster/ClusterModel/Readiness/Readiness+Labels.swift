@@ -71,7 +71,9 @@ extension Readiness.Probe {
         guard given.count == 1, let kind = given.first, let text = texts[kind] else {
             let choices = Readiness.Label.probes.map(\.rawValue).joined(separator: ", ")
             let fault = given.isEmpty ? "is missing" : "is enough"
-            throw Failure(.invalidArgument, "one of the labels \(choices) \(fault): it says how a task is asked")
+            throw Failure(
+                .invalidArgument, "one of the labels \(choices) \(fault): set exactly one to choose the readiness probe"
+            )
         }
         if kind != .http, let extra = [Readiness.Label.headers, .statuses].first(where: { texts[$0] != nil }) {
             throw extra.refusal("it goes with \(Readiness.Label.http.rawValue) alone")
@@ -107,7 +109,8 @@ extension Readiness.HTTP {
             throw Readiness.Label.http.refusal("\"\(text)\" is not PORT/PATH, such as 8080/ready")
         }
         guard path.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else {
-            throw Readiness.Label.http.refusal("the path \(path) has a character that has to be written as %20 is")
+            throw Readiness.Label.http.refusal(
+                "the path \(path) has a character that must be percent-encoded, such as %20 for a space")
         }
         self.init(port: port, path: path.isEmpty ? "/" : String(path))
         if let headers { self.headers = try Self.headers(headers) }

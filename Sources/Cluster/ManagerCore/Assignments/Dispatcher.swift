@@ -77,7 +77,7 @@ public struct Dispatcher: Sendable {
         assert(sessions.count == sessionOfNode.count, "\(sessions.count) sessions of \(sessionOfNode.count) nodes")
         guard let id = sessionOfNode[node] else { return }
         assert(sessions[id]?.node == node, "the session of node \(node) is another one's")
-        assert(heartbeatDeadlines[node] != nil, "nobody would miss node \(node)")
+        assert(heartbeatDeadlines[node] != nil, "node \(node) has no heartbeat deadline")
     }
 
     /// Gives every node that was alive three heartbeat periods to connect. Called on a new leader, and on one that

@@ -75,7 +75,8 @@ public struct LeaderDuties: Sendable {
         directives += follow(dispatcher.onTick(tables: tables, now: now, wallClock: wallClock))
         for id in withheld.takeDue(tables) {
             // These agents reconnect immediately and send their full node description.
-            directives.append(.end(id, reason: "all nodes read now what this one could not tell before"))
+            directives.append(
+                .end(id, reason: "the cluster now supports this node's full description: reconnect to send it"))
             dispatcher.onDisconnect(id)
         }
         for (node, volumes) in withheld.takeVolumes(tables) {

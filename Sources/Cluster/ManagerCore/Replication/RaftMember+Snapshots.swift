@@ -69,7 +69,7 @@ extension RaftMember {
     public mutating func onSnapshotFailed(_ failure: any Error, at now: Instant, warn: (String) -> Void) {
         writing = nil
         let rest = pace.onFailure(now)
-        warn("no snapshot of the state, and so no end of the log's growth, for \(rest): \(failure)")
+        warn("cannot write a snapshot of the state; the Raft log keeps growing, next attempt in \(rest): \(failure)")
     }
 
     // MARK: Received snapshots

@@ -4,7 +4,7 @@ package import Primitives
 extension Failure {
     package static let lostToNewLeader = Failure(
         .unknown,
-        "leadership was lost while the change was under way; it may or may not have been made: look, then retry")
+        "leadership was lost while the change was under way; it may or may not have been made: check before you retry")
     /// Uses `dataLoss` if this manager must no longer use its log; the node then continues without the log, but keeps
     /// the files.
     package init(_ violation: ProtocolViolation) {
@@ -51,7 +51,7 @@ extension ProposalRefused {
         case .membership(.leaderItself):
             Failure(.failedPrecondition, "the leader cannot remove itself: let it hand over first")
         case .membership(.lastVoter): Failure(.failedPrecondition, "the last manager cannot be removed")
-        case .membership(.noEffect): Failure(.alreadyExists, "the managers are already so")
+        case .membership(.noEffect): Failure(.alreadyExists, "the set of managers already reflects this change")
         case .membership(.invalidID), .invalidTransferee: Failure(.invalidArgument, "no such manager")
         }
     }

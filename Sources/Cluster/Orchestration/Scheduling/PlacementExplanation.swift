@@ -50,7 +50,7 @@ extension PlacementObstacle: CustomStringConvertible {
             "does not run images for " + platforms.map { "\($0.os)/\($0.architecture)" }.joined(separator: ", ")
         case .version(let needed): "runs a version of swarmd before \(needed), which the container needs"
         case .hostPort(let port, let kind): "has port \(port)/\(kind) in use"
-        case .replicaLimit(let limit): "has \(limit) tasks of the service, which are the most"
+        case .replicaLimit(let limit): "has \(limit) tasks of the service, the maximum per node"
         case .lacksCompany(let service): "has no task of \(service)"
         case .unwantedCompany(let service): "has a task of \(service)"
         }

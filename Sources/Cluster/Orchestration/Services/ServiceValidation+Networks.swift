@@ -56,8 +56,10 @@ extension ServiceValidation {
         }
         if spec.keepsClientAddress {
             throw refuse(
-                "the label \(ClientAddress.label) cannot be had in the macvlan network \(macvlan): tasks would answer past "
-                    + "their node; clients that call them at their own addresses are seen as they are")
+                "the label \(ClientAddress.label) cannot be used in the macvlan network \(macvlan): replies would "
+                    + "bypass the node. Remove the label: "
+                    + "tasks already see the addresses of clients that connect directly"
+            )
         }
     }
 
@@ -87,7 +89,8 @@ extension ServiceValidation {
             throw refuse(
                 "EndpointSpec: port \(port.targetPort) cannot be published in \(name) network mode: "
                     + (isOfNode
-                        ? "the node's clients reach it as it is; leave the port out" : "nobody reaches the container"))
+                        ? "clients reach it directly on the node; leave the port out"
+                        : "the container has no network access; leave the port out"))
         }
         if isOfNode, let name = spec.task.container.sysctls.keys.filter({ $0.hasPrefix("net.") }).min() {
             throw refuse("ContainerSpec: sysctl \"\(name)\" not allowed in host network namespace: it is the node's")

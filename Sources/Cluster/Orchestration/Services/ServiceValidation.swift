@@ -157,7 +157,7 @@ public enum ServiceValidation {
         if container.dns != existing?.dns, let fault = container.dns.fault { throw refuse("ContainerSpec: \(fault)") }
         let lines = container.hosts.filter { $0.contains(where: \.isNewline) }
         if let line = lines.first, container.hosts != existing?.hosts {
-            throw refuse("ContainerSpec: the host \(line.debugDescription) is more than a line")
+            throw refuse("ContainerSpec: the host \(line.debugDescription) must not contain a line break")
         }
     }
 

@@ -55,7 +55,9 @@ final class LeaderCall: Sendable {
             if isTaken {
                 bell.ring()
             } else {
-                continuation.resume(throwing: Failure(.unavailable, "the leader at \(address) takes no more"))
+                continuation.resume(
+                    throwing: Failure(
+                        .unavailable, "the leader at \(address) accepts no more changes at the moment: retry"))
             }
         }
     }
@@ -106,7 +108,8 @@ final class LeaderCall: Sendable {
 
     private static func open(_ reason: String) -> Failure {
         Failure(
-            .unknown, "no answer of the leader (\(reason)); the change may or may not have been made: look, then retry")
+            .unknown,
+            "no answer of the leader (\(reason)); the change may or may not have been made: check before you retry")
     }
 
     /// The proposals for the next frame; empty if none are queued.

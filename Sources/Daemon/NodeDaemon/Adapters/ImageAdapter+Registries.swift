@@ -136,7 +136,8 @@ extension ImageAdapter {
         do {
             try await store().setLimit(bytes: bytes, users: users) { [self] image in
                 log.info(
-                    "image \(image.short) was removed: all of them took more than \(bytes) bytes, and nobody used it")
+                    "image \(image.short) was removed: it was unused, and images took more than the limit of \(bytes) bytes"
+                )
                 publish("delete", of: image.description, as: image.description, labels: [:])
             }
         } catch { log.error("images have no limit: \(error)") }

@@ -117,6 +117,6 @@ struct BuildContainers: CommandRunner {
     private func removeAll(_ id: ContainerID) async {
         do {
             try await maker.remove(id, withVolumes: true)
-        } catch { log.error("what a build's command has left is not removed: \(error)") }
+        } catch { log.error("cannot remove the temporary container of a build step: \(error)") }
     }
 }

@@ -30,7 +30,7 @@ extension PlainContainers {
             // A container that is to be restarted has already entered its next phase.
             switch sighting.container?.phase {
             case .resting, .removing, nil:
-                throw Failure(.conflict, "container \(id) was stopped by somebody else before it ran again")
+                throw Failure(.conflict, "container \(id) was stopped by another request before it ran again")
             case .starting, .running, .stopping, .waiting: return nil
             }
         case .stopped, .health, .removalFailed, nil: return nil
@@ -69,7 +69,9 @@ extension PlainContainers {
         }
     }
 
-    private static func isDown(_ sighting: ContainerObservation) -> Void? { sighting.container?.isUp == true ? nil : () }
+    private static func isDown(_ sighting: ContainerObservation) -> Void? {
+        sighting.container?.isUp == true ? nil : ()
+    }
 
     func restart(_ id: ContainerID, _ order: StopOrder) async throws {
         _ = try Signal.named(order.signal ?? "")

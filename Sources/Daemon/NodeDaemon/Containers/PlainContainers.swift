@@ -7,8 +7,8 @@ import ImageStore
 import LinuxSystem
 import Logging
 import NodeNetwork
-import WorkerNode
 import Primitives
+import WorkerNode
 
 /// Manages this node's plain containers: owns their ``Engine`` and carries out its directives.
 actor PlainContainers {
@@ -176,7 +176,11 @@ actor PlainContainers {
             guard let container = kept[record.id] else { return }
             do {
                 try await records.save(container)
-            } catch { log.error("what was asked of container \(record.name) will be forgotten: \(error)") }
+            } catch {
+                log.error(
+                    "cannot save the state of container \(record.name); its latest change may be lost when swarmd restarts: \(error)"
+                )
+            }
         case .start(let id): Task { await launch(id) }
         case .stop(let id, let order): Task { await end(id, order) }
         // Do not merge these cases into one closure that captures the flag: Swift 6.3.1 leaves the stack corrupted

@@ -43,7 +43,9 @@ struct Leaving {
         // End the session first: on a clone, it may be about to set the log aside.
         await runtime.keeper.pause()
         if await runtime.keeper.isFenced {
-            log.notice("this copy of node \(runtime.id) goes without a word to the managers: the node itself stays")
+            log.notice(
+                "this copy of node \(runtime.id) leaves without notifying the managers: the node itself stays"
+            )
             return nil
         }
         do {

@@ -115,7 +115,7 @@ actor ClusterAttachments {
                 switch standing {
                 case .member(let managers): return try await body(managers)
                 case .alone:
-                    throw Failure(.failedPrecondition, "this node is in no cluster: its networks cannot be had")
+                    throw Failure(.failedPrecondition, "this node is in no cluster: join one to use cluster networks")
                 case .unsettled: throw Failure(.unavailable, "this node does not take part in its cluster yet")
                 }
             } catch let failure as Failure

@@ -137,7 +137,9 @@ enum NetworkOption: String, CaseIterable {
                 let known = allCases.map(\.rawValue).joined(separator: ", ")
                 throw Failure(.unimplemented, "Options: \(key) is not supported, only \(known)")
             }
-            guard isGood else { throw Failure(.invalidArgument, "Options: \(key): \"\(value)\" is not a value of it") }
+            guard isGood else {
+                throw Failure(.invalidArgument, "Options: \(key): \"\(value)\" is not a valid value for this option")
+            }
         }
     }
 }
@@ -192,7 +194,9 @@ extension NetworkDefinition {
         if request.EnableIPv4 == false {
             throw Failure(.invalidArgument, "EnableIPv4: IPv4 cannot be disabled")
         }
-        if request.Ingress == true { throw Failure(.invalidArgument, "Ingress: only an overlay network can be it") }
+        if request.Ingress == true {
+            throw Failure(.invalidArgument, "Ingress: only an overlay network can be the ingress network")
+        }
         if let scope = request.Scope, !scope.isEmpty, scope != "local" {
             throw Failure(
                 .invalidArgument,
@@ -277,7 +281,8 @@ extension NetworkDefinition.Addresses {
         }
         guard (8...30).contains(network.prefixLength) else {
             throw Failure(
-                .invalidArgument, "IPAM.Config[0].Subnet: \(network) has no room for containers, or too much")
+                .invalidArgument,
+                "IPAM.Config[0].Subnet: \(network) is too small or too large: use a prefix length from /8 to /30")
         }
         if let other = taken.first(where: { $0.subnet.overlaps(network) }) {
             throw Failure(

@@ -66,7 +66,7 @@ public struct Engine: Sendable {
             return reconcile(id, now: now)
         case .exited(let end) where record.isUp: return onEnded(id, end, now: now) + comeBack(id, now: now)
         case .unstarted where record.isUp, .none where record.isUp:
-            let error = "it ended with the machine, or with its supervisor: nobody saw how"
+            let error = "the exit status is unknown: the machine went down, or the container's supervisor exited"
             // The start time is persisted only with a later write, so it may be missing.
             let end = ContainerExit(
                 code: ContainerExit.unknownCode, error: error, startedAt: record.startedAt ?? record.created,

@@ -235,7 +235,7 @@ public struct ContainerHost: Sendable {
     public func removeAll(except known: Set<String>) async throws -> [String] {
         var removed: [String] = []
         for id in try await runtime.list() where !known.contains(id) {
-            log.info("removing container \(id), which nobody owns")
+            log.info("removing container \(id), which swarmd has no record of")
             do {
                 try await runtime.remove(id)
                 removed.append(id)

@@ -185,7 +185,11 @@ public struct ContainerPlan: Sendable {
                 isReadOnly: mount.readOnly)
         case .image(let reference):
             guard let layers = mountedImages[mount.target] else {
-                throw Failure(.internal, "the image \(reference) for \(mount.target) is not at hand")
+                throw Failure(
+                    .internal,
+                    "cannot mount the image \(reference) at \(mount.target): its layers have "
+                        + "not been prepared on this node"
+                )
             }
             return LaunchMount(.image(layers: layers, path: mount.subpath), target: mount.target, isReadOnly: true)
         }

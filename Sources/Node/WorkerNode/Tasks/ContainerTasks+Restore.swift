@@ -21,7 +21,9 @@ extension ContainerTasks {
         for (record, found) in zip(records, try await host.find(known)) {
             var found = found
             if case .running(let container) = found, record.isRunningStartHooks {
-                log.warning("task \(record.task.name) ends: nobody has seen how its post_start hooks have ended")
+                log.warning(
+                    "stopping task \(record.task.name): swarmd restarted during its post_start hooks, so their result is unknown"
+                )
                 found = await host.end(container, of: record.task.id).map { .exited($0) } ?? .lost
                 if case .lost = found {
                     // Managers replace a lost task, so its container must not keep running.

@@ -170,7 +170,7 @@ struct ClusterChecker {
     ) throws(Violation) {
         let former = owners.updateValue(owner, forKey: good)
         guard taken.insert(good).inserted else {
-            throw .safety("\(good) was given to \(former.map { "\($0)" } ?? "nobody") and to \(owner)")
+            throw .safety("\(good) was given to \(former.map { "\($0)" } ?? "no owner") and to \(owner)")
         }
         if let former, former != owner { coverage.note(good.reuse) }
     }

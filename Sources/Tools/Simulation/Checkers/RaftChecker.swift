@@ -61,7 +61,8 @@ struct RaftChecker {
     /// - Returns: whether this is the first member to apply the entry.
     mutating func applied(_ entry: LogEntry, by id: RaftID, _ coverage: CoverageCounter) throws(Violation) -> Bool {
         guard entry.index <= lastApplied + 1 else {
-            throw .safety("manager \(id) applied entry \(entry.index) when nobody had applied \(lastApplied + 1)")
+            throw .safety(
+                "manager \(id) applied entry \(entry.index) before any manager had applied \(lastApplied + 1)")
         }
         guard entry.index <= lastApplied else {
             history.append(entry)

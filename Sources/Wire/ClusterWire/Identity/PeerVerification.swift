@@ -92,7 +92,7 @@ public enum PeerVerification: Sendable {
         guard await chains(leaf, rest, to: roots, at: nil) else { return stranger }
         guard let now else { return nil }
         return problem?.text("the certificate of node \(identity.node)", "the clock here", now: now)
-            ?? "the root certificate that its certificate is of has ended"
+            ?? "the root certificate that the peer's certificate chains to has expired"
     }
 
     private static func chains(

@@ -89,7 +89,9 @@ extension Authority {
         let end = Timestamp(root.notValidAfter)
         guard end >= now + IdentityLimits.shortestOwnRoot else {
             throw unfit(
-                "it ends on \(end.rfc3339), and no node would get back in after that; it must count for a year or more")
+                "it expires on \(end.rfc3339), and no node could connect after that; "
+                    + "it must be valid for a year or more"
+            )
         }
         return authority
     }

@@ -48,7 +48,7 @@ extension StackDeployment {
                 throw CommandFailure(
                     "\(text), which another deployment of stack \(plan.name) began, is not done after "
                         + "\(Humanize.seconds(limit)): deploy again once it is. `swarmctl service logs \(name)` says what it does; "
-                        + "`swarmctl service rm \(name)` ends it, where nobody needs it any more",
+                        + "`swarmctl service rm \(name)` stops it if it is no longer needed",
                     status: .timedOut)
             }
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))

@@ -81,7 +81,7 @@ extension PluginAnswer {
             answer = try DockerJSON.decode(PluginAnswer.self, from: bytes.isEmpty ? Array("{}".utf8) : bytes)
         } catch {
             guard status < 300 else { throw fault(.refused, .unavailable, "status \(status): \(shown)") }
-            throw fault(.unknown, .unavailable, "no answer of a plugin (\(error.message)): \(shown)")
+            throw fault(.unknown, .unavailable, "invalid plugin response (\(error.message)): \(shown)")
         }
         if let refusal = answer.Err, !refusal.isEmpty { throw fault(.refused, .unavailable, refusal) }
         guard status < 300 else { throw fault(.refused, .unavailable, "status \(status): \(shown)") }

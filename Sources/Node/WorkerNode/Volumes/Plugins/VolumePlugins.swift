@@ -115,8 +115,8 @@ final class VolumePlugins: Sendable {
                 kind: .unreached,
                 failure: Failure(
                     .failedPrecondition,
-                    "the plugin \(plugin) at \(address.text) is none for volumes"
-                        + (kinds.isEmpty ? "" : ": it is for \(kinds)")))
+                    "the plugin \(plugin) at \(address.text) is not a volume plugin"
+                        + (kinds.isEmpty ? "" : ": it implements \(kinds)")))
         }
         // Plugins need not implement this call.
         let said = try? await send(.capabilities, PluginRequest(), to: plugin, address, limit).Capabilities?.Scope
