@@ -1,8 +1,12 @@
+import DockerSchema
+import Dockerfile
 public import EngineAPI
 import GRPCCore
 import GRPCNIOTransportHTTP2Posix
+import ImageStore
 public import LinuxSystem
 import Primitives
+import SwiftProtobuf
 import Synchronization
 
 /// The builder for BuildKit clients such as Docker's buildx. Calls go both ways: the client calls the builder, and the
@@ -119,4 +123,204 @@ public final class BuildKitServer: BuildKitPort {
             throw error
         }
     }
+}
+
+extension BuildKitServer {
+    func build(_ notes: BuildKitCallMetadata) throws(Failure) -> ClientBuild {
+        guard let reference = notes.build else {
+            throw Failure(.invalidArgument, "the BuildKit call has no build ID in its metadata")
+        }
+        return try build(reference)
+    }
+
+    private func build(_ reference: String) throws(Failure) -> ClientBuild {
+        try table.withLock { table throws(Failure) in try table.build(reference) }
+    }
+
+    private func upload(for build: ClientBuild) -> BuildUpload {
+        BuildUpload(build: build, builds: builds) { [self] in try await session($0) }
+    }
+
+    // MARK: Calls
+
+    /// Returns the client's frontend request, and the `Control.Solve` request that says how to export the result.
+    private func read(
+        _ frontend: String, _ attributes: [String: String], _ build: ClientBuild
+    ) async throws -> (DockerfileRequest, BuildKitSolveRequest) {
+        try DockerfileRequest.check(frontend, attributes)
+        try build.checkIsOpen()
+        let request = try await build.request.value(
+            within: BuildKitLimits.relatedCallTimeout,
+            orSay: "timed out waiting for the client's Solve request, which specifies the build's output")
+        return (try DockerfileRequest(attributes, cache: request.cache), request)
+    }
+
+    /// - Returns: the id that names the result until it is exported.
+    func prepare(
+        _ frontend: String, _ attributes: [String: String], inputs: [String: BuildKitDefinition] = [:],
+        _ build: ClientBuild
+    ) async throws -> String {
+        let (given, request) = try await read(frontend, attributes, build)
+        var wanted = given
+        let output = try BuildExport(request.exporter, request.exporterAttributes)
+        output.apply(to: &wanted.options)
+        for (name, place) in wanted.contexts {
+            guard case .result(let input) = place else { continue }
+            wanted.contexts[name] = try await self.place(of: inputs[input], for: name)
+        }
+        if attributes["context"] == nil, let context = inputs["context"] {
+            wanted.takeContext(try RemoteFilesRequest(context).address, attributes)
+        }
+        return try build.keep(try await ready(wanted, output, build, request.session))
+    }
+
+    private func ready(
+        _ wanted: DockerfileRequest, _ output: BuildExport, _ build: ClientBuild, _ session: String
+    ) async throws -> any ReadyBuild {
+        let ready = try await upload(for: build).prepare(wanted, for: session)
+        for warning in output.warnings { build.tell(.warning(warning)) }
+        return passing.noting(ready, isKept: output.kind == .image)
+    }
+
+    /// Lints a client's Dockerfile without building it.
+    func check(
+        _ frontend: String, _ attributes: [String: String], _ build: ClientBuild
+    ) async throws -> CheckReport {
+        let (wanted, request) = try await read(frontend, attributes.filter { $0.key != "requestid" }, build)
+        var preface = Docker.BuildPreface()
+        let client = try await session(request.session)
+        _ = try await upload(for: build).readDockerfile(wanted, client, into: &preface)
+        guard let text = preface.Dockerfile, let name = preface.DockerfileName else {
+            throw Failure(.unimplemented, "cannot check a remote Dockerfile: run the check on a local copy")
+        }
+        let (os, architecture) = (ImagePlatform.host.os, ImagePlatform.host.architecture)
+        let platform = BuildPlatform(os: os, architecture: architecture)
+        var environments: [String: [String]] = [:]
+        // Ignore errors here: the report includes them.
+        if let file = try? ParsedDockerfile(text, name: name, checks: wanted.options.checks),
+            let plan = try? BuildPlan(file, wanted.options, platform: platform)
+        {
+            for name in plan.baseImages.subtracting(wanted.contexts.keys) {
+                environments[name] = try? await images.inspect(name).environment
+            }
+        }
+        return CheckReport(text, name: name, wanted.options, platform, environments: environments)
+    }
+
+    /// Finds a named context: the image of another build, which may still run, or the files of a repository.
+    private func place(of input: BuildKitDefinition?, for context: String) async throws -> DockerfileRequest.Place {
+        guard let input else { throw Failure(.invalidArgument, "the context \(context) is missing") }
+        guard let result = ResultReference(input) else { return .remote(try RemoteFilesRequest(input).address) }
+        if let image = table.withLock({ $0.image(of: result) }) { return .image(image) }
+        return .image(try await build(result.build).image(of: result.id))
+    }
+
+    func solve(_ request: BuildKitSolveRequest) async throws -> BuildKitSolveResponse {
+        try await passing.during {
+            let build = try table.withLock { table throws(Failure) in try table.begin(request) }
+            do {
+                let response = try await solve(request, build)
+                build.end()
+                return response
+            } catch {
+                build.end(error)
+                throw error
+            }
+        }
+    }
+
+    private func solve(_ request: BuildKitSolveRequest, _ build: ClientBuild) async throws -> BuildKitSolveResponse {
+        guard request.definition.isEmpty else { throw DockerfileRequest.otherDefinition }
+        let output = try BuildExport(request.exporter, request.exporterAttributes)
+        let chosen =
+            request.frontend.isEmpty
+            ? try await build.choice.value().get()
+            : try await prepare(request.frontend, request.frontendAttributes, build)
+        guard let chosen else { return BuildKitSolveResponse() }
+        let image = try await run(chosen, of: build, output, request.session)
+        let response = try output.response(image)
+        return .with { $0.exporterResponse = response }
+    }
+
+    func tell(of request: BuildKitStatusRequest, to writer: RPCWriter<BuildKitStatusResponse>) async throws {
+        let build = try build(request.ref)
+        _ = try await build.request.value(
+            within: BuildKitLimits.relatedCallTimeout, orSay: "there is no build \(request.ref)")
+        while let messages = await build.nextMessages() { try await writer.write(contentsOf: messages) }
+    }
+
+    // MARK: Running
+
+    private func run(
+        _ result: String, of build: ClientBuild, _ output: BuildExport, _ session: String
+    ) async throws -> ExportedBuild {
+        let id = try await build.image(of: result)
+        var image = ExportedBuild(id: id, digest: id)
+        switch output.kind {
+        case .image:
+            guard output.isPushed else { break }
+            try await push(output.names, build, for: try await self.session(session))
+            image.digest = try await images.inspect(id).manifest?.digest ?? id
+        case .nothing: break
+        case .folder: try await self.session(session).sendFiles { [builds] in try await builds.files(of: id) }
+        case .files: try await self.session(session).send(try await builds.files(of: id))
+        case .archive:
+            try await self.session(session).send(try await images.save(id, as: output.names))
+        }
+        return image
+    }
+
+    /// Since buildx 0.22, clients leave the push to the builder. Older ones push again, which transfers nothing.
+    private func push(_ names: [String], _ build: ClientBuild, for client: ClientSession) async throws {
+        for (index, name) in names.enumerated() {
+            let step = BuildStatus.firstPush - index
+            try await build.step(step, "pushing \(name)") {
+                let account = try await client.account(at: try BuildExport.registry(of: name))
+                try await push(ImageTransfer(reference: name, credentials: account)) { progress in
+                    // Skip per-layer progress.
+                    if progress.id.isEmpty { build.tell(.said(step: step, text: progress.status)) }
+                }
+            }
+        }
+    }
+
+    // MARK: Session builds without gRPC calls
+
+    public func build(
+        _ order: SessionBuild, tell: @escaping @Sendable ([UInt8]) async throws -> Void
+    ) async throws -> String? {
+        let build = ClientBuild(reference: order.id)
+        let work = Task { [self] in
+            do {
+                let output = try BuildExport(order.output, order.outputOptions)
+                var wanted = DockerfileRequest(order.order)
+                output.apply(to: &wanted.options)
+                let image = try await passing.during {
+                    let ready = try await ready(wanted, output, build, order.session)
+                    return try await run(try build.keep(ready), of: build, output, order.session)
+                }
+                build.end()
+                return output.kind == .image ? image.id : nil
+            } catch {
+                build.end(error)
+                throw error
+            }
+        }
+        cancellable.withLock { $0[order.id] = work }
+        defer {
+            cancellable.withLock { $0[order.id] = nil }
+            // If `tell` has thrown, nothing awaits the task any more.
+            work.cancel()
+        }
+        return try await withTaskCancellationHandler {
+            while let messages = await build.nextMessages() {
+                for message in messages { try await tell(try message.serializedBytes()) }
+            }
+            return try await work.value
+        } onCancel: {
+            work.cancel()
+        }
+    }
+
+    public func cancel(_ id: String) { cancellable.withLock { $0[id] }?.cancel() }
 }

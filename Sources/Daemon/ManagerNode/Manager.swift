@@ -1,5 +1,5 @@
 import ClusterMessages
-import ClusterModel
+public import ClusterModel
 public import ClusterState
 public import ClusterWire
 public import Consensus
@@ -316,4 +316,57 @@ public final class Manager: Sendable {
 
 extension Roster {
     func managerAddress(of id: RaftID) -> String? { node(ofMember: id)?.manager?.address }
+}
+
+/// Where an agent should open its session.
+enum Lead: Sendable {
+    case here(Leader)
+    /// `HOST:PORT`.
+    case elsewhere(String)
+    case unknown
+}
+
+extension Manager {
+    /// Finds the leader, waiting briefly for an election in progress. Otherwise all rejected agents would keep retrying
+    /// during the election.
+    func whoLeads() async throws -> Lead {
+        let deadline = Clock.now + ManagerLimits.electionWait
+        while true {
+            if let leader { return .here(leader) }
+            // A newly elected leader that is not ready yet must not redirect to itself.
+            if !isLeader, let address = leaderAddress { return .elsewhere(address) }
+            if Clock.now >= deadline { return .unknown }
+            try await Task.sleep(for: ManagerLimits.electionPollInterval)
+        }
+    }
+}
+
+/// Image distribution between nodes.
+extension Manager {
+    /// The nodes from which a node can fetch a missing image, shuffled to spread the load.
+    ///
+    /// - Throws: ``Failure`` `notFound` if the image is neither stored in the cluster nor used by one of the node's
+    ///   tasks.
+    func findImage(_ name: String, for node: NodeID) async throws -> ImageLocation {
+        // Without a leader, fall back to the local state.
+        let tables = leaderAddress == nil ? self.tables : (try? await freshTables()) ?? self.tables
+        guard let found = ImageSearch(name, for: node, in: tables) else {
+            throw Failure(.notFound, "the cluster knows nothing of the image \(name)")
+        }
+        let users = found.users.shuffled().prefix(ManagerLimits.imageUsers)
+        return ImageLocation(
+            digest: found.digest, isOfCluster: found.isOfCluster,
+            holders: (users + found.keepers.shuffled()).compactMap { id in
+                tables.nodes[id]?.agentAddress.map { ImageLocation.Holder(node: id, address: $0) }
+            })
+    }
+}
+
+extension Node {
+    /// `HOST:PORT` of the node's listener.
+    public var agentAddress: String? {
+        if let manager { return manager.address }
+        if status.address.isEmpty { return nil }
+        return HostPort.join(status.address, description?.agentPort.map { Int($0) } ?? HostPort.usualPort)
+    }
 }

@@ -1,7 +1,7 @@
 import BuildKitAPI
-import ClusterWire
 import ClusterModel
 import ClusterState
+import ClusterWire
 import EngineAPI
 import Glibc
 import LinuxSystem
@@ -34,7 +34,7 @@ public actor Daemon {
     private nonisolated let held = Mutex(State.outside)
     private var isChanging = false
     /// The change in progress is an address change started by the daemon itself.
-    var isMoving = false
+    private var isMoving = false
     private nonisolated let nodeFailure = Mutex<Failure?>(nil)
     private let nodeEnd: (stream: AsyncStream<Failure>, source: AsyncStream<Failure>.Continuation)
 
@@ -138,7 +138,7 @@ public actor Daemon {
     }
 
     /// The membership with the node's current addresses, after a start or an address change.
-    func relocated(_ known: NodeMembership) throws -> NodeMembership {
+    private func relocated(_ known: NodeMembership) throws -> NodeMembership {
         try Relocation(told: settings.advertiseAddress, interfaces: Interfaces.all())
             .settle(known, in: folder, log: log)
     }
@@ -277,5 +277,89 @@ enum RunFolder {
         } catch .nameTooLong {
             throw Failure(.invalidArgument, "the socket's path \(path) is longer than 107 bytes")
         } catch { throw Failure(.unavailable, "cannot make the socket \(path): \(error)") }
+    }
+}
+
+extension Daemon {
+    /// Prepares for a machine shutdown: notifies the managers, withdraws tasks from DNS and published ports, stops all
+    /// containers with their stop settings, and removes their networks. No container starts until the daemon is
+    /// restarted.
+    ///
+    /// - Throws: ``Failure`` `unavailable` while the node joins or leaves.
+    private func endContainers() async throws {
+        try await changing { daemon in
+            daemon.log.notice("this machine shuts down: its containers are stopped")
+            let agent: LocalAgent? =
+                switch daemon.state {
+                case .outside: nil
+                case .locked(_, let agent), .member(_, let agent, _): agent
+                }
+            let machine = daemon.machine
+            async let plain: Void = machine.endPlainContainers()
+            await agent?.worker.end()
+            await plain
+            await machine.standAlone()
+            daemon.log.notice("no container runs here any more, until swarmd is started again")
+        }
+    }
+}
+
+/// Handles an address change while the daemon runs, such as a new DHCP lease or another network.
+extension Daemon {
+    /// Polling interval for the machine's addresses. A node is marked down only after three missed heartbeats.
+    private static let addressPollInterval = Duration.seconds(1)
+
+    /// Runs until cancelled.
+    private func followAddress() async {
+        var seen: String?
+        var lastComplaint: String?
+        while !Task.isCancelled {
+            try? await Task.sleep(for: Daemon.addressPollInterval)
+            guard let membership = knownMembership else { continue }
+            let interfaces = Interfaces.all()
+            let isThere = interfaces.contains { $0.address.description == membership.host }
+            let (settled, complaint) =
+                isThere
+                ? (membership, nil)
+                : Relocation(told: settings.advertiseAddress, interfaces: interfaces).look(at: membership)
+            if let complaint, complaint != lastComplaint { log.warning("\(complaint)") }
+            lastComplaint = complaint
+            let address = settled.advertiseAddress == membership.advertiseAddress ? nil : settled.advertiseAddress
+            // Addresses change one at a time, so act only on an address seen in two consecutive polls.
+            if let address, address == seen {
+                do { try await move() } catch { log.warning("this node is not at \(address) yet: \(error)") }
+            }
+            seen = address
+        }
+    }
+
+    private var knownMembership: NodeMembership? {
+        switch state {
+        case .outside: nil
+        case .locked(_, let agent), .member(_, let agent, _): agent.record.value
+        }
+    }
+
+    /// Restarts the node at its new address. Containers keep running; the old connections are broken anyway.
+    private func move() async throws {
+        try await changing { daemon in
+            daemon.isMoving = true
+            defer { daemon.isMoving = false }
+            let former = daemon.state
+            try await daemon.stopWriting()
+            do {
+                switch former {
+                case .outside: return
+                // Reuse the keys in memory, so that an unlocked manager need not be unlocked again.
+                case .member(let runtime, _, _):
+                    try await daemon.start(
+                        try daemon.relocated(runtime.membership), runtime.credentials.current, runtime.keys)
+                case .locked: try await daemon.resume()
+                }
+            } catch {
+                daemon.failed(error)
+                throw error
+            }
+        }
     }
 }

@@ -1,6 +1,8 @@
 import ClusterModel
+import ContainerRuntime
 public import EngineAPI
 import Glibc
+import LinuxSystem
 public import Primitives
 
 /// The daemon's command-line settings.
@@ -10,7 +12,7 @@ public struct DaemonSettings: Sendable {
     var socket: String
     /// The group that may use the API socket; nil means root's group.
     var socketGroup: UInt32?
-    var containerInit: String
+    private var containerInit: String
     var cgroupParent: String
     var insecureRegistries: [String]
     var secure: SecureListener?
@@ -133,5 +135,25 @@ public struct DaemonSettings: Sendable {
         throw Failure(
             .invalidArgument, "there is no group \"\(name)\" for the API's socket: `groupadd --system \(name)` makes it"
         )
+    }
+}
+
+extension DaemonSettings {
+    /// - Parameter owner: the subdirectory for the runtime's containers, in the state and run directories.
+    func runtime(for owner: String) throws -> ContainerRuntime {
+        try ContainerRuntime(
+            RuntimeSettings(
+                stateFolder: "\(state)/\(owner)", runFolder: "\(run)/\(owner)",
+                cgroupParent: String(cgroupParent.drop { $0 == "/" }), initPath: containerInit))
+    }
+
+    /// Arranges for the empty cgroups that this process created to be removed when it exits, however it exits.
+    public func removeEmptyCgroupsAtEnd() {
+        // Without cgroups the daemon fails to start, and reports that itself.
+        guard let layout = try? CgroupLayout.ofThisNode() else { return }
+        let parent = Cgroup(layout: layout, path: cgroupParent)
+        let own = ["containers", "supervisors", "network"].map(parent.child)
+        // Keep a parent cgroup that already existed: an administrator may have set limits on it.
+        EmptyCgroups.removeAtEnd(parent.exists ? own : own + [parent])
     }
 }

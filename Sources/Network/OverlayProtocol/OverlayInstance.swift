@@ -171,3 +171,122 @@ public struct OverlayPeerStatus: Hashable, Sendable {
     /// attempt.
     public var unansweredSince: Instant?
 }
+
+/// Liveness probes of peers. Nodes of every version answer them.
+extension OverlayInstance {
+    /// Sends a probe. Only track 0 does this.
+    public mutating func call(_ call: PeerCall, now: Instant) {
+        guard let peer = indexByNode[call.node] else { return }
+        let request = peers[peer].sessions.current?.canSend(at: now) == true ? echoRequest(to: call.node) : nil
+        if let request { sendCopy(request.frame, vni: request.vni, checksum: .complete, peer: peer, now: now) }
+        guard call.needsKeys || request == nil, case .idle = peers[peer].handshake else { return }
+        peers[peer].handshake = .due(now)
+        needsTick = true
+    }
+
+    /// An echo request for the peer's kernel; this node's kernel ignores the reply. Nil if either node has no ingress
+    /// address.
+    private func echoRequest(to node: NodeID) -> (frame: [UInt8], vni: UInt32)? {
+        guard let nodeAddresses, let own = nodeAddresses.addresses[identity.node],
+            let other = nodeAddresses.addresses[node]
+        else { return nil }
+        return (EchoRequest.frame(from: own, to: other), nodeAddresses.vni)
+    }
+}
+
+/// The smallest `ping` (RFC 792), in an Ethernet frame.
+enum EchoRequest {
+    static func frame(from source: IPv4Address, to destination: IPv4Address) -> [UInt8] {
+        // 28 bytes, not to be fragmented, 64 hops, ICMP.
+        var header: [UInt8] = [0x45, 0, 0, 28, 0, 0, 0x40, 0, 64, 1, 0, 0] + source.bytes + destination.bytes
+        write(InternetChecksum.of(header), to: &header, at: 10)
+        var message: [UInt8] = [8, 0, 0, 0, 0, 0, 0, 0]
+        write(InternetChecksum.of(message), to: &message, at: 2)
+        return MACAddress(container: destination).bytes + MACAddress(container: source).bytes + [0x08, 0x00] + header
+            + message
+    }
+
+    private static func write(_ checksum: UInt16, to bytes: inout [UInt8], at offset: Int) {
+        (bytes[offset], bytes[offset + 1]) = (UInt8(checksum >> 8), UInt8(checksum & 0xff))
+    }
+}
+
+extension OverlayInstance {
+    /// Starts and retries handshakes, sends keepalives, wipes expired keys and drops stale frames.
+    ///
+    /// Call it every `OverlayLimits.tickTime`, and soon when `needsTick` is set. `wall` is the node's wall clock;
+    /// initiation timestamps increase even if it goes back.
+    public mutating func onTick(
+        now: Instant, wall: Timestamp, using random: inout some RandomNumberGenerator
+    ) -> [OverlayDirective] {
+        serveTick(now: now, wall: wall, using: &random)
+        return takeDirectives()
+    }
+
+    mutating func serveTick(now: Instant, wall: Timestamp, using random: inout some RandomNumberGenerator) {
+        needsTick = false
+        var initiations = 0
+        for index in peers.indices {
+            expire(peer: index, now: now)
+            keepAlive(peer: index, now: now)
+            scheduleHandshake(peer: index, now: now)
+            guard initiations < OverlayLimits.initiationsPerTick, isCallDue(peer: index, now: now) else { continue }
+            initiations += 1
+            if track == 0 {
+                initiate(peer: index, now: now, wall: wall, using: &random)
+            } else {
+                call(peer: index)
+            }
+        }
+    }
+
+    /// Asks track 0 for a handshake. The request is repeated on each tick until there are new keys.
+    private mutating func call(peer: Int) {
+        peers[peer].handshake = .idle
+        guard let keyID = peers[peer].sessions.current?.localKeyID else { return }
+        messages.append(tell(.call(keyID), ofPeer: peer))
+    }
+
+    private mutating func expire(peer: Int, now: Instant) {
+        let stale = peers[peer].queue.dropStale(at: now)
+        if stale > 0 { counters.drop(.noSession, UInt64(stale)) }
+        let former = peers[peer].keyIDs
+        peers[peer].sessions.eraseExpired(at: now)
+        if case .awaiting(let pending) = peers[peer].handshake {
+            let isFutile =
+                now >= pending.firstAttemptAt + OverlayLimits.attemptTime && peers[peer].queue.entries.isEmpty
+            let isTooOld = now >= pending.firstAttemptAt + OverlayLimits.eraseAfterTime
+            if isFutile || isTooOld { peers[peer].handshake = .idle }
+        }
+        if former.count != peers[peer].keyIDs.count { forgetKeyIDs(former, notIn: peer) }
+    }
+
+    private mutating func keepAlive(peer: Int, now: Instant) {
+        guard let since = peers[peer].owesKeepaliveSince, now >= since + OverlayLimits.keepaliveTime else { return }
+        peers[peer].owesKeepaliveSince = nil
+        sendKeepalive(peer: peer, now: now)
+    }
+
+    /// Schedules a handshake if frames are queued, a session in use is old, or the peer has fallen silent.
+    private mutating func scheduleHandshake(peer: Int, now: Instant) {
+        guard case .idle = peers[peer].handshake else { return }
+        if !peers[peer].queue.entries.isEmpty {
+            peers[peer].handshake = .due(now)
+            return
+        }
+        guard let session = peers[peer].sessions.current else { return }
+        let isSilent = peers[peer].unansweredSince.map { now >= $0 + OverlayLimits.silenceTime } ?? false
+        let isOld = peers[peer].hasSentData && session.wantsSuccessor(at: now)
+        guard isSilent || isOld else { return }
+        peers[peer].unansweredSince = nil
+        peers[peer].handshake = .due(now)
+    }
+
+    private func isCallDue(peer: Int, now: Instant) -> Bool {
+        switch peers[peer].handshake {
+        case .idle: false
+        case .due(let time): now >= time
+        case .awaiting(let pending): now >= pending.retryAt
+        }
+    }
+}

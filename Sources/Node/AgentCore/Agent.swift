@@ -31,8 +31,8 @@ public struct Agent: Sendable {
     }
 
     var records: [TaskID: TaskRecord] = [:]
-    var secrets: [SecretID: Secret] = [:]
-    var configs: [ConfigID: Config] = [:]
+    private var secrets: [SecretID: Secret] = [:]
+    private var configs: [ConfigID: Config] = [:]
     var health: [TaskID: HealthMonitor] = [:]
     /// Monitors of the running tasks that have a readiness probe.
     var readiness: [TaskID: ReadinessMonitor] = [:]
@@ -393,4 +393,214 @@ public struct Agent: Sendable {
         }
         return directives
     }
+}
+
+/// Chooses a task's next step from its desired state and its phase.
+extension Agent {
+    // MARK: Machine shutdown
+
+    /// The machine is shutting down: running tasks are withdrawn and stopped as usual, and none is started. Tasks that
+    /// have not run yet start when the node is back.
+    public mutating func onMachineEnd(now: Instant, wallClock: Timestamp) -> [Directive] {
+        isEnding = true
+        return tasks.flatMap { reconcile($0.task.id, now: now, wallClock: wallClock) }
+    }
+
+    // MARK: Reconciliation
+
+    /// Takes the next step towards the task's desired state.
+    mutating func reconcile(_ id: TaskID, now: Instant, wallClock: Timestamp) -> [Directive] {
+        guard var record = records[id] else { return [] }
+        if isEnding {
+            guard record.phase == .running else { return [] }
+            record.status.error = "stopped: its machine was shut down"
+            return withdraw(record, now: now, wallClock: wallClock)
+        }
+        switch (record.phase, record.isWantedRunning) {
+        case (.accepted, true):
+            let container = record.task.spec.container
+            let status = TaskStatus(state: .preparing, timestamp: wallClock, message: "preparing")
+            return move(id, to: .preparing, status) + [
+                .prepare(
+                    record.task, container.secrets.compactMap { secrets[$0.id] },
+                    container.configs.compactMap { configs[$0.id] })
+            ]
+        case (.prepared, true):
+            guard record.task.desiredState == .running else { return [] }
+            let status = TaskStatus(
+                state: .starting, timestamp: wallClock, message: "starting", container: record.status.container)
+            return move(id, to: .starting, status) + [.start(id)]
+        case (.accepted, false):
+            return move(id, to: .ended, TaskStatus(state: .shutdown, timestamp: wallClock, message: "shutdown"))
+                + reconcile(id, now: now, wallClock: wallClock)
+        case (.preparing, false): return [.cancelPreparation(id)]
+        // The container never ran, so it needs no grace period and its replacement need not wait.
+        case (.prepared, false):
+            return move(id, to: .stopping, record.status) + [.stop(id, signal: "", grace: .zero)]
+        case (.running, false): return withdraw(record, now: now, wallClock: wallClock)
+        case (.ended, _):
+            guard record.isForgotten else { return [] }
+            records[id]?.phase = .removing
+            return [.remove(id)]
+        case (.preparing, true), (.starting, _), (.running, true), (.draining, _), (.stopping, _), (.removing, _):
+            return []
+        }
+    }
+
+    /// Removes the task from DNS and load balancing before it is stopped, so that no request is lost.
+    private mutating func withdraw(_ record: TaskRecord, now: Instant, wallClock: Timestamp) -> [Directive] {
+        let id = record.task.id
+        // Clients have no other task to go to, so this one serves until it exits.
+        if record.task.desiredState > .running, isLed(to: record.task) {
+            return move(id, to: .stopping, record.status) + [stopDirective(record)]
+        }
+        var status = record.status
+        status.isServing = false
+        status.timestamp = wallClock
+        // A task that was draining when the daemon exited drains again in full: local clients may have had less time.
+        let isReachable =
+            record.status.state == .running && (!record.task.networks.isEmpty || !record.task.ports.isEmpty)
+        guard isReachable else { return move(id, to: .stopping, status) + [stopDirective(record)] }
+        status.message = "withdrawn, draining"
+        return move(id, to: .draining(until: now + .seconds(AgentLimits.drainSeconds)), status)
+    }
+
+    /// Whether DNS and published ports route to the task, according to the managers.
+    private func isLed(to task: ClusterTask) -> Bool {
+        task.networks.contains { endpoints[.endpoint($0.network, task.id)]?.isServing == true }
+    }
+
+    private func stopDirective(_ record: TaskRecord) -> Directive {
+        let container = record.task.spec.container
+        return .stop(record.task.id, signal: container.stopSignal, grace: container.stopGracePeriod)
+    }
+
+    private mutating func move(_ id: TaskID, to phase: TaskRecord.Phase, _ status: TaskStatus) -> [Directive] {
+        guard var record = records[id] else { return [] }
+        var status = status
+        if phase != .running {
+            readiness[id] = nil
+            status.container?.isReady = nil
+        }
+        let isNews = record.status != status
+        record.phase = phase
+        record.status = status
+        records[id] = record
+        return [.save(record)] + (isNews ? [.report(id, status)] : [])
+    }
+
+    private mutating func monitorHealth(of record: TaskRecord, now: Instant) {
+        // A task with a health check reaches `.running` only when healthy.
+        let known: HealthState? = record.status.state == .running ? .healthy : nil
+        health[record.task.id] = HealthMonitor(record.healthcheck, startedAt: now, known: known)
+        monitorReadiness(of: record, now: now)
+    }
+}
+
+/// While other tasks of its service are serving, a new task without a health check or readiness probe gets traffic only
+/// once its program listens.
+extension Agent {
+    /// The program is listening, or the wait timed out.
+    public mutating func onListening(_ id: TaskID, wallClock: Timestamp) -> [Directive] {
+        guard let record = records[id], record.phase == .running, record.status.state == .starting, health[id] == nil
+        else { return [] }
+        var status = record.status
+        (status.state, status.isServing, status.message, status.timestamp) = (.running, true, "started", wallClock)
+        return move(id, to: .running, status)
+    }
+
+    /// The ingress TCP ports on which the task must listen before it gets traffic. Empty if it has a probe, or no other
+    /// task is serving.
+    private func awaitedPorts(of task: ClusterTask) -> [UInt16] {
+        guard health[task.id] == nil, readiness[task.id] == nil else { return [] }
+        let ports = task.ports.filter { $0.mode == .ingress && $0.protocol == .tcp }.map(\.targetPort)
+        return ports.isEmpty || !hasOtherServing(than: task) ? [] : ports
+    }
+
+    private func hasOtherServing(than task: ClusterTask) -> Bool {
+        let networks = Set(task.networks.map(\.network))
+        return endpoints.values.contains { endpoint in
+            endpoint.isServing && endpoint.serviceName == task.serviceName && endpoint.task != task.id
+                && networks.contains(endpoint.network)
+        }
+    }
+}
+
+extension Agent {
+    /// Handles the result of a running task's readiness probe.
+    ///
+    /// - Parameter answer: nil if the task is ready, otherwise a human-readable reason.
+    public mutating func onReadinessAnswer(
+        _ id: TaskID, _ answer: String?, now: Instant, wallClock: Timestamp
+    ) -> [Directive] {
+        guard let record = records[id], record.phase == .running, let before = readiness[id]?.isReady else { return [] }
+        readiness[id]?.onAnswer(answer, now: now)
+        var status = judged(record.status, of: id)
+        guard status != record.status else { return [] }
+        let isReady = status.container?.isReady ?? before
+        // A changed reason alone is not a state change.
+        if isReady != before { status.timestamp = wallClock }
+        return move(id, to: .running, status) + (isReady == before ? [] : [.admit(id, isReady)])
+    }
+
+    /// Adds readiness to a running task's status. The task serves only after passing its health check, if it has one.
+    private func judged(_ status: TaskStatus, of id: TaskID) -> TaskStatus {
+        guard let monitor = readiness[id] else { return status }
+        var status = status
+        status.container?.isReady = monitor.isReady
+        guard status.state == .running else { return status }
+        status.isServing = monitor.isReady
+        status.message = monitor.isReady ? "started" : "running, not ready"
+        status.error = monitor.isReady ? "" : monitor.fault.isEmpty ? "not ready yet" : "not ready: \(monitor.fault)"
+        return status
+    }
+
+    private mutating func monitorReadiness(of record: TaskRecord, now: Instant) {
+        readiness[record.task.id] = record.task.spec.container.readiness.map {
+            ReadinessMonitor($0, isReady: record.status.container?.isReady ?? false, now: now)
+        }
+    }
+}
+
+extension Agent {
+    /// Checks the invariants after every event. Does nothing when assertions are disabled.
+    public func assertSound() { assert(contradiction == nil, "the agent contradicts itself: \(contradiction ?? "")") }
+
+    /// Describes a violated invariant of the tasks and their monitors; nil if all hold.
+    var contradiction: String? {
+        for (id, record) in records {
+            let (phase, status) = (record.phase, record.status)
+            if record.task.id != id { return "task \(record.task.id) is found as \(id)" }
+            if !phase.states.contains(status.state) { return "task \(id) is \(phase), and reported as \(status.state)" }
+            if status.isServing, status.state != .running || phase.isWithdrawn {
+                return "task \(id) is \(phase) and \(status.state), and clients are led to it"
+            }
+        }
+        if let id = health.keys.first(where: { records[$0]?.isRunning != true }) {
+            return "the health of task \(id) is watched, which does not run"
+        }
+        if let id = readiness.keys.first(where: { records[$0]?.phase != .running }) {
+            return "task \(id) is asked whether it is ready, and does not run"
+        }
+        return nil
+    }
+}
+
+extension TaskRecord.Phase {
+    /// The states that may be reported for a task in this phase.
+    fileprivate var states: ClosedRange<TaskState> {
+        switch self {
+        case .accepted: .accepted ... .accepted
+        case .preparing: .preparing ... .preparing
+        case .prepared: .ready ... .ready
+        case .starting: .starting ... .starting
+        // A started task has to become healthy, or to listen, first.
+        case .running: .starting ... .running
+        case .draining: .running ... .running
+        case .stopping: .ready ... .running
+        case .ended, .removing: .complete ... .orphaned
+        }
+    }
+
+    fileprivate var isWithdrawn: Bool { if case .draining = self { true } else { false } }
 }

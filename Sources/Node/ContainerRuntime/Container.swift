@@ -227,3 +227,253 @@ public final class Container: Sendable {
         runtime.figures.removals.note(Clock.now - begun)
     }
 }
+
+extension Container {
+    /// The TCP ports on which the container listens. Reads /proc instead of connecting, because some programs serve
+    /// only one client.
+    ///
+    /// - Throws: ``Failure`` or `Errno` if the container has exited.
+    public func listeningPorts() throws -> Set<UInt16> {
+        let pid = process.pid
+        var ports: Set<UInt16> = []
+        for table in ["tcp", "tcp6"] {
+            // Without IPv6, `tcp6` is missing.
+            guard let text = try? File.readText("/proc/\(pid)/net/\(table)") else { continue }
+            ports.formUnion(SocketTable.listeningPorts(in: text))
+        }
+        // The pid may have been reused by now.
+        guard process.isAlive else { throw Errno.noSuchProcess }
+        return ports
+    }
+}
+
+/// The kernel's tables of sockets, proc_net_tcp(5).
+public enum SocketTable {
+    private static let listening = "0A"
+
+    /// Each line has its number, the local and remote `ADDRESS:PORT`, the state, and further fields.
+    public static func listeningPorts(in table: String) -> Set<UInt16> {
+        var ports: Set<UInt16> = []
+        for line in table.split(separator: "\n").dropFirst() {
+            let fields = line.split(separator: " ", maxSplits: 4)
+            guard fields.count > 3, fields[3] == listening, let colon = fields[1].lastIndex(of: ":"),
+                let port = UInt16(fields[1][fields[1].index(after: colon)...], radix: 16)
+            else { continue }
+            ports.insert(port)
+        }
+        return ports
+    }
+}
+
+extension Container {
+    /// Connects to a TCP port on the container's loopback interface, so the port need not be published.
+    ///
+    /// - Throws: ``Failure`` `unavailable` if nothing listens there.
+    public func connect(toPort port: UInt16) async throws -> SharedDescriptor {
+        let network = SharedDescriptor(try openNetworkNamespace())
+        return try await OwnThread.run("container port") { [id] in
+            var refusal = Errno.connectionRefused
+            do throws(Errno) {
+                try Namespaces.network.enter(network.descriptor)
+            } catch { throw Failure(.internal, "cannot enter the network of container \(id): \(error)") }
+            for address in ["127.0.0.1", "::1"] {
+                do throws(Errno) {
+                    let socket = try InternetSocket.connectTCP(address, port: port)
+                    try awaitConnection(socket)
+                    return SharedDescriptor(socket)
+                } catch .connectionRefused {
+                    continue
+                } catch { refusal = error }
+            }
+            throw Failure(
+                .unavailable, "nothing answers at port \(port) of container \(id), on its loopback: \(refusal)")
+        }
+    }
+}
+
+func awaitConnection(
+    _ socket: borrowing OwnedDescriptor, milliseconds: Int32 = RuntimeLimits.portMilliseconds
+) throws(Errno) {
+    var entry = pollfd(fd: socket.number, events: Int16(POLLOUT), revents: 0)
+    var count: Int32
+    repeat { count = poll(&entry, 1, milliseconds) } while count < 0 && errno == EINTR
+    guard count > 0 else { throw count == 0 ? .timedOut : .current }
+    var problem: Int32 = 0
+    var size = socklen_t(MemoryLayout<Int32>.size)
+    guard getsockopt(socket.number, SOL_SOCKET, SO_ERROR, &problem, &size) == 0 else { throw .current }
+    guard problem == 0 else { throw Errno(problem) }
+}
+
+extension Container {
+    /// Sends a request to a TCP port from inside the container's network namespace, without running a program in the
+    /// container.
+    ///
+    /// - Parameters:
+    ///   - addresses: the container's own addresses, for a program that does not listen on loopback.
+    ///   - question: the request; empty to test only that the port accepts a connection.
+    /// - Returns: the start of the response, including its first line; empty if the request is empty.
+    /// - Throws: ``Failure`` with a message for users.
+    public func ask(
+        port: UInt16, at addresses: [IPv4Address] = [], _ question: [UInt8] = [], within limit: Duration
+    ) async throws -> [UInt8] {
+        let network = SharedDescriptor(try openNetworkNamespace())
+        let deadline = Clock.now + limit
+        return try await OwnThread.run("probe") { [id] in
+            do throws(Errno) {
+                try Namespaces.network.enter(network.descriptor)
+            } catch { throw Failure(.internal, "cannot enter the network of container \(id): \(error)") }
+            do throws(Errno) {
+                let places = ["127.0.0.1", "::1"] + addresses.map(\.description)
+                let socket = try PortProbe.socket(to: port, at: places, until: deadline)
+                return try question.isEmpty ? [] : PortProbe.answer(to: question, on: socket, until: deadline)
+            } catch .timedOut {
+                throw Failure(.deadlineExceeded, "port \(port) has not answered within \(limit)")
+            } catch { throw Failure(.unavailable, "port \(port): \(error)") }
+        }
+    }
+}
+
+private enum PortProbe {
+    /// Connects to the first address that accepts. If none does, throws the first error: loopback's is the most
+    /// informative.
+    static func socket(
+        to port: UInt16, at addresses: [String], until deadline: Instant
+    ) throws(Errno) -> OwnedDescriptor {
+        var refusal: Errno?
+        for address in addresses {
+            do throws(Errno) {
+                let socket = try InternetSocket.connectTCP(address, port: port)
+                try awaitConnection(socket, milliseconds: milliseconds(until: deadline))
+                return socket
+            } catch .timedOut { throw .timedOut } catch { refusal = refusal ?? error }
+        }
+        throw refusal ?? .connectionRefused
+    }
+
+    static func answer(
+        to question: [UInt8], on socket: borrowing OwnedDescriptor, until deadline: Instant
+    ) throws(Errno) -> [UInt8] {
+        var rest = question[...]
+        while !rest.isEmpty {
+            try wait(for: POLLOUT, on: socket, until: deadline)
+            rest = rest.dropFirst(try InternetSocket.write(rest, to: socket))
+        }
+        var heard: [UInt8] = []
+        while heard.count < RuntimeLimits.probeAnswerBytes, !heard.contains(UInt8(ascii: "\n")) {
+            try wait(for: POLLIN, on: socket, until: deadline)
+            do throws(Errno) {
+                let piece = try socket.read(upTo: RuntimeLimits.probeAnswerBytes)
+                if piece.isEmpty { break }
+                heard += piece
+            } catch .tryAgain { continue }
+        }
+        return heard
+    }
+
+    private static func wait(
+        for event: Int32, on socket: borrowing OwnedDescriptor, until deadline: Instant
+    ) throws(Errno) {
+        var entry = pollfd(fd: socket.number, events: Int16(event), revents: 0)
+        var count: Int32
+        repeat { count = try poll(&entry, 1, milliseconds(until: deadline)) } while count < 0 && errno == EINTR
+        guard count > 0 else { throw count == 0 ? .timedOut : .current }
+    }
+
+    private static func milliseconds(until deadline: Instant) throws(Errno) -> Int32 {
+        let left = (deadline - Clock.now).wholeMilliseconds
+        guard left > 0 else { throw .timedOut }
+        return Int32(clamping: left)
+    }
+}
+
+/// Operations on the container's cgroup.
+extension Container {
+    /// Freezes all its processes, transparently to them.
+    public func pause() async throws {
+        try await runtime.pool.run { [paths] in
+            do throws(Cgroup.Failure) {
+                try paths.cgroup.freeze()
+            } catch {
+                throw ContainerRuntime.failure("pause container \(paths.id)", error)
+            }
+        }
+    }
+
+    public func unpause() async throws {
+        try await runtime.pool.run { [paths] in
+            do throws(Cgroup.Failure) {
+                try paths.cgroup.thaw()
+            } catch {
+                throw ContainerRuntime.failure("unpause container \(paths.id)", error)
+            }
+        }
+    }
+
+    public func isPaused() async throws -> Bool {
+        try await runtime.pool.run { [paths] in paths.cgroup.isFrozen }
+    }
+
+    /// Changes the limits of a running container. Nil limits stay unchanged, negative ones are removed.
+    ///
+    /// - Returns: the limits that this node's kernel does not support, named as `docker run` options.
+    @discardableResult
+    public func update(_ limits: CgroupLimits) async throws -> [String] {
+        try await runtime.pool.run { [paths] in
+            do throws(Cgroup.Failure) {
+                return try paths.cgroup.apply(limits)
+            } catch {
+                throw ContainerRuntime.failure("limit container \(paths.id)", error)
+            }
+        }
+    }
+
+    /// Whether the OOM killer has killed one of its processes since it started.
+    public var hasRunOutOfMemory: Bool {
+        get async {
+            let kills = try? await runtime.pool.run { [paths] in paths.cgroup.outOfMemoryKills }
+            return kills ?? 0 > 0
+        }
+    }
+
+    /// Its processes' pids in the node's namespace, sorted.
+    public func processes() async throws -> [Int32] {
+        try await runtime.pool.run { [paths] in paths.cgroup.processes }
+    }
+}
+
+/// Access to the standard streams of the container's program.
+extension Container {
+    /// Attaches to the program's streams, without earlier output. May be called before ``start()``.
+    ///
+    /// - Returns: a stream socket owned by the caller. It yields the program's output in Docker's frames (1 byte with
+    ///   the stream number 1 or 2, 3 zeros, 4 bytes of big-endian length), or raw with a terminal. EOF follows once the
+    ///   container has exited and all output was read. If `input` is set, writes go to the program's input; shutdown(2)
+    ///   with SHUT_WR ends it.
+    public func attach(input: Bool, output: Bool, error: Bool) async throws -> SharedDescriptor {
+        let selection = StreamSelection(input: input, output: output, error: error)
+        let answer = try await requestIfSupported(.attach(selection), what: "attach to container \(id)")
+        let descriptors = answer.descriptors.map { SharedDescriptor(OwnedDescriptor(adopting: $0)) }
+        guard let socket = descriptors.first else {
+            throw Failure(.internal, "the supervisor of container \(id) said something unexpected")
+        }
+        return socket
+    }
+
+    /// Sets the size of the container's terminal.
+    public func resize(columns: UInt16, rows: UInt16) async throws {
+        _ = try await requestIfSupported(
+            .resize(TerminalSize(columns: columns, rows: rows)), what: "resize the terminal of container \(id)")
+    }
+
+    /// Sends a request that older supervisors may not support.
+    func requestIfSupported(_ request: ControlRequest, what: String) async throws -> SupervisorConnection.Answer {
+        do {
+            return try await connection.request(request, what: what)
+        } catch let failure as LaunchFailure where failure.isOfUnknownRequest {
+            throw Failure(
+                .failedPrecondition,
+                "cannot \(what): its supervisor is that of an earlier release, which cannot do it; start the container again"
+            )
+        }
+    }
+}

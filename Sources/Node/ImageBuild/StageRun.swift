@@ -1,6 +1,7 @@
 import ContainerFiles
 import Dockerfile
 import ImageStore
+import LaunchProtocol
 import LinuxSystem
 import Primitives
 
@@ -218,5 +219,273 @@ struct StageRun {
             return try await keep(nil, for: keys, step)
         }
         return try await keep(try await builder.images.addLayer(archive), for: keys, step)
+    }
+}
+
+extension StageRun {
+    /// RUN: runs a container on the current layers, and stores its changes as a layer.
+    private func perform(
+        _ run: RunStep, _ part: StageOutline.Part, _ keys: [ContentDigest], _ number: Int
+    ) async throws -> Outcome {
+        var command = BuildStepCommand(
+            arguments: run.arguments, environment: run.environment + run.proxies, user: run.user,
+            workingDirectory: run.workingDirectory,
+            layers: build.workspace.lowerFolders(try await build.folders(of: layers)), network: run.network,
+            hostname: run.hostname)
+        if let script = run.script {
+            command.files.append(MemoryFile(target: RunStep.scriptPath, contents: Array(script.utf8), mode: 0o755))
+        }
+        for mount in run.mounts { try await add(mount, to: &command) }
+        // Resolve the initial content of all caches before acquiring any: the stage that builds it may need the same
+        // caches.
+        let caches: [CacheMount] = run.mounts.compactMap { if case .cache(let cache) = $0.kind { cache } else { nil } }
+        var origins: [String: SourceFiles] = [:]
+        for cache in caches {
+            if let from = cache.from { origins[cache.id] = try await build.files(of: build.source(from)) }
+        }
+        var held: [String: CacheMounts.Held] = [:]
+        do {
+            // Acquire each cache once and in sorted order, to avoid deadlocks.
+            for cache in caches.sorted(by: { $0.id < $1.id }) where held[cache.id] == nil {
+                let folder = try await builder.mounts.take(cache)
+                held[cache.id] = folder
+                if folder.isNew, let origin = origins[cache.id] { try await fill(folder, cache, origin) }
+            }
+            for mount in run.mounts {
+                guard case .cache(let cache) = mount.kind, let folder = held[cache.id] else { continue }
+                command.mounts.append(
+                    LaunchMount(
+                        .bind(source: folder.path, propagation: .private, isRecursive: false), target: mount.target,
+                        isReadOnly: cache.isReadOnly))
+            }
+            let outcome = try await perform(command, run, part.step, keys, number)
+            for folder in held.values { await builder.mounts.release(folder) }
+            return outcome
+        } catch {
+            for folder in held.values { await builder.mounts.release(folder) }
+            throw error
+        }
+    }
+
+    private func perform(
+        _ command: BuildStepCommand, _ run: RunStep, _ step: Step, _ keys: [ContentDigest], _ number: Int
+    ) async throws -> Outcome {
+        try await builder.turns.begin()
+        let ended: EndedCommand
+        do {
+            ended = try await build.runner.run(command) { [progress = build.progress] in progress.say($0, number) }
+        } catch {
+            await builder.turns.end()
+            throw error
+        }
+        await builder.turns.end()
+        // Remove the container in the background; the next step need not wait.
+        defer { build.leftovers.add(ended.discard) }
+        guard ended.exitCode == 0 else { throw failure(ended, run, step, number) }
+        let places = command.mounts.map(\.target) + command.files.map(\.target)
+        try await builder.files.removeMountPoints(places, of: ended.tree)
+        let layer = try await builder.images.addLayer(try await builder.files.layer(of: ended.tree))
+        return try await keep(layer, for: keys, step)
+    }
+
+    private func failure(_ ended: EndedCommand, _ run: RunStep, _ step: Step, _ number: Int) -> CommandFailed {
+        let file = build.plan.file
+        // Keep the command on one line, because some clients show only the first. The excerpt has the rest.
+        let lines = run.arguments.joined(separator: " ").split(separator: "\n", maxSplits: 1)
+        let command = (lines.first ?? "") + (lines.count > 1 ? " ..." : "")
+        var text = "\(file.name):\(step.instruction.place.line): The command '\(command)' "
+        text += "returned a non-zero code: \(ended.exitCode)"
+        if !ended.reason.isEmpty { text += " (\(ended.reason))" }
+        text += "\n" + file.excerpt(step.instruction)
+        let output = build.progress.lastLines(of: number)
+        if !output.isEmpty { text += "\nIts last output:\n" + output.map { "  " + $0 }.joined(separator: "\n") }
+        return CommandFailed(exitCode: ended.exitCode, description: text)
+    }
+
+    // MARK: Mounts
+
+    /// Skips cache mounts, which are acquired just before the command runs.
+    private func add(_ mount: RunMount, to command: inout BuildStepCommand) async throws {
+        switch mount.kind {
+        case .files(let from, let path, let isReadOnly):
+            let origin = try await build.files(of: build.source(from))
+            command.mounts.append(
+                LaunchMount(
+                    .image(layers: build.workspace.lowerFolders(origin.folders), path: String(path.dropFirst())),
+                    target: mount.target, isReadOnly: isReadOnly))
+        case .cache: break
+        case .memory(let bytes):
+            var settings = LaunchMount.TmpfsSettings()
+            settings.allowsExecution = true
+            command.mounts.append(
+                LaunchMount(.tmpfs(sizeBytes: UInt64(clamping: bytes), mode: 0o1777, settings), target: mount.target))
+        case .secret(let secret): try await add(secret, at: mount.target, to: &command)
+        case .agent(let id, let isRequired, let user):
+            guard let socket = try await build.request.credentials.agent(id) else {
+                guard isRequired else { return }
+                throw Failure(.invalidArgument, "the ssh agent \"\(id)\" was not given: use --ssh \(id)")
+            }
+            guard user == 0 else {
+                throw Failure(.invalidArgument, "an ssh agent answers root alone: leave uid=\(user) out")
+            }
+            command.mounts.append(
+                LaunchMount(.bind(source: socket, propagation: .private, isRecursive: false), target: mount.target))
+            // With several agents, the first one sets the variable.
+            if !command.environment.contains(where: { $0.hasPrefix("SSH_AUTH_SOCK=") }) {
+                command.environment.append("SSH_AUTH_SOCK=\(mount.target)")
+            }
+        }
+    }
+
+    private func add(_ secret: SecretMount, at target: String, to command: inout BuildStepCommand) async throws {
+        guard let content = try await build.request.credentials.secret(secret.id) else {
+            guard secret.isRequired else { return }
+            throw Failure(
+                .invalidArgument, "the secret \"\(secret.id)\" was not given: use --secret id=\(secret.id),src=FILE")
+        }
+        if let variable = secret.variable {
+            command.environment.append("\(variable)=\(String(decoding: content, as: UTF8.self))")
+        }
+        guard !target.isEmpty else { return }
+        command.files.append(
+            MemoryFile(
+                target: target, contents: content, mode: secret.mode, user: secret.user, group: secret.group))
+    }
+
+    /// Copies the initial content into a new cache.
+    private func fill(_ folder: CacheMounts.Held, _ cache: CacheMount, _ origin: SourceFiles) async throws {
+        var tree = build.workspace.newTree("cache \(cache.id)", onto: [])
+        tree.upper = folder.path
+        tree.work = folder.work
+        do {
+            let files = try await builder.files.select(
+                [FileChoice(literal: cache.source)], in: try await build.open(origin))
+            try await builder.files.copy(files, to: CopyDestination(path: "/", isFolder: true), in: tree)
+        } catch {
+            await builder.mounts.forget(folder)
+            throw error
+        }
+    }
+}
+
+extension StageRun {
+    /// The files selected by one source of a COPY.
+    private struct Chosen {
+        var files: FileSelection
+        /// Whether archives among them are unpacked.
+        var unpacks: Bool
+    }
+
+    /// COPY and ADD.
+    ///
+    /// - Parameter keys: the cache keys that are known without reading the files.
+    private func perform(
+        _ copy: CopyStep, _ part: StageOutline.Part, _ keys: [ContentDigest], _ number: Int
+    ) async throws -> Outcome {
+        let chosen = try await chosen(copy, part, number)
+        var keys = keys
+        var content: ContentDigest?
+        // Files from a context have been hashed already.
+        if part.files == nil || part.recipe == nil {
+            var recipe = StepRecipe(copying: copy)
+            for part in chosen { recipe.add("content", try await builder.files.digest(of: part.files).hex) }
+            let digest = recipe.digest()
+            content = digest
+            let key = digest.key(onto: layers)
+            if let known = await build.find(key) {
+                await builder.cache.link(keys, to: known.key)
+                return Outcome(record: known, recipe: content)
+            }
+            keys.insert(key, at: 0)
+        }
+        let destination = CopyDestination(
+            path: copy.destination, isFolder: copy.endsInFolder || chosen.count > 1, owner: copy.owner, mode: copy.mode)
+        let layer = try await builder.images.addLayer(try await archive(of: chosen, at: destination, part.step))
+        var outcome = try await keep(layer, for: keys, part.step)
+        outcome.recipe = content
+        return outcome
+    }
+
+    /// Creates the archive of the step's layer. Files are physically copied only if existing files may conflict with
+    /// them.
+    private func archive(
+        of chosen: [Chosen], at destination: CopyDestination, _ step: Step
+    ) async throws -> ArchivePieces {
+        let tree = build.workspace.newTree(step.title, onto: try await build.folders(of: layers))
+        for part in chosen {
+            var unpacked: Set<String> = []
+            if part.unpacks {
+                for path in part.files.askedForFiles
+                where try await builder.files.unpack(path, of: part.files, to: destination, in: tree) {
+                    unpacked.insert(path)
+                }
+            }
+            let files = unpacked.isEmpty ? part.files : part.files.without(unpacked)
+            if files.isEmpty { continue }
+            if chosen.count == 1, unpacked.isEmpty,
+                let archive = try await builder.files.layer(of: files, at: destination, onto: tree)
+            {
+                return archive
+            }
+            try await builder.files.copy(files, to: destination, in: tree)
+        }
+        return try await builder.files.layer(of: tree, hasProcess: false)
+    }
+
+    // MARK: Sources
+
+    private func chosen(_ copy: CopyStep, _ part: StageOutline.Part, _ number: Int) async throws -> [Chosen] {
+        var chosen: [Chosen] = []
+        if let files = part.files {
+            chosen.append(Chosen(files: files, unpacks: copy.unpacksFiles))
+        } else if let choices = try copy.choices(at: part.step.instruction.place) {
+            let origin = try await build.open(try await build.files(of: build.source(copy.from)))
+            chosen.append(
+                Chosen(files: try await builder.files.select(choices, in: origin), unpacks: copy.unpacksFiles))
+        }
+        let excludes = try IgnoreRules(patterns: copy.excludes, at: part.step.instruction.place)
+        for source in copy.sources {
+            if case .path = source { continue }
+            chosen.append(try await fetch(source, copy, excludes, number))
+        }
+        return chosen
+    }
+
+    /// Obtains a source that is not in a context: a heredoc, a URL or a Git repository.
+    private func fetch(
+        _ source: CopyStep.Source, _ copy: CopyStep, _ excludes: IgnoreRules, _ number: Int
+    ) async throws -> Chosen {
+        let place = build.workspace.newPlace()
+        let remote = build.remoteFiles
+        var path = "/"
+        switch source {
+        case .path: break
+        case .text(let name, let content):
+            try ImageBuilder.attempt("write \(name)") { () throws(Errno) in
+                try File.createFolders(place, mode: 0o755)
+                try File.replace(
+                    "\(place)/\(UnixPath.name(of: name))", with: Array(content.utf8), mode: 0o644, isDurable: false)
+            }
+            path += UnixPath.name(of: name)
+        case .url(let address):
+            build.progress.say("downloading \(address)", number)
+            path += try await remote.download(
+                address, to: place, checksum: copy.checksum, mayBeUnnamed: !copy.endsInFolder)
+        case .git(let address):
+            build.progress.say("fetching \(address)", number)
+            guard let git = GitAddress(address) else { break }
+            let commit = try await remote.checkOut(
+                git, to: place, keepsGitFolder: git.keepsGitFolder ?? copy.keepsGitFolder
+            ).commit
+            if let wanted = copy.checksum, !commit.hasPrefix(wanted) {
+                throw Failure(.invalidArgument, "\(address) is at the commit \(commit), not at \(wanted)")
+            }
+            path = UnixPath.joined("/", git.folder)
+        }
+        let tree = try await builder.files.open(folder: place)
+        let files = try await builder.files.select([FileChoice(literal: path, excludes: excludes)], in: tree)
+        var unpacks = false
+        if case .url = source { unpacks = copy.unpacksDownloads }
+        return Chosen(files: files, unpacks: unpacks)
     }
 }

@@ -322,3 +322,38 @@ extension Service {
         return copy
     }
 }
+
+extension ServiceValidation {
+    /// Rejects names that every node would reject. Names already in the spec are accepted, since older versions left
+    /// this check to the nodes.
+    private static func checkKernelNames(_ container: ContainerSpec, _ existing: ContainerSpec?) throws(Failure) {
+        let capabilities = Set((existing?.capabilitiesAdded ?? []) + (existing?.capabilitiesDropped ?? []))
+        for name in container.capabilitiesAdded + container.capabilitiesDropped where !capabilities.contains(name) {
+            if let fault = KernelNames.fault(ofCapability: name) { throw refuse("ContainerSpec: \(fault)") }
+        }
+        let limits = Set((existing?.ulimits ?? []).map(\.name))
+        for limit in container.ulimits where !limits.contains(limit.name) {
+            if let fault = KernelNames.fault(ofResourceLimit: limit.name) { throw refuse("ContainerSpec: \(fault)") }
+        }
+    }
+}
+
+extension ServiceValidation {
+    /// Rejects invalid templates, as Docker does. Those already in the spec are accepted, since older versions passed
+    /// them to the program as is.
+    private static func checkPlaceholders(_ spec: ServiceSpec, _ existing: ContainerSpec?) throws(Failure) {
+        let templates = spec.task.container.templates
+        if templates.isEmpty { return }
+        let known = Set(existing?.templates ?? [])
+        for text in templates where !known.contains(text) {
+            if let fault = ContainerSpec.fault(inTemplate: text) { throw refuse("ContainerSpec: \(fault)") }
+        }
+        // A template may expand a long label many times.
+        let (bytes, limit) = (spec.task.estimatedBytes + spec.bytesOfLabelsInTask, OrchestrationLimits.taskSpecBytes)
+        if bytes > limit {
+            throw refuse(
+                "service \"\(spec.name)\": its tasks' spec takes about \(bytes) bytes with the labels that its texts ask for, the "
+                    + "limit is \(limit): use configs for large data")
+        }
+    }
+}

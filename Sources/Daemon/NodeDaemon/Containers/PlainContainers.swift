@@ -4,6 +4,7 @@ import ContainerRuntime
 import DockerSchema
 import EngineAPI
 import ImageStore
+import LaunchProtocol
 import LinuxSystem
 import Logging
 import NodeNetwork
@@ -29,7 +30,7 @@ actor PlainContainers {
     private var busy: Set<ContainerID> = []
     var making: [ContainerID: Task<ContainerHost.Made, any Error>] = [:]
     /// The number of copies into each container that are in progress.
-    var copies: [ContainerID: Int] = [:]
+    private var copies: [ContainerID: Int] = [:]
     private var watches: [ContainerID: Task<Void, Never>] = [:]
     private var alarm = Alarm()
     private var isStopped = false
@@ -343,5 +344,209 @@ actor PlainContainers {
     private func ring() {
         alarm = Alarm()
         perform(engine.onTick(now: Clock.now))
+    }
+}
+
+/// Events, log forwarding and image usage of plain containers.
+extension PlainContainers {
+    // MARK: Events
+
+    func publish(_ notice: Engine.Notice, of id: ContainerID) {
+        switch notice {
+        case .started: publish("start", of: id, at: engine[id]?.record.startedAt)
+        case .ended(let end):
+            if end.wasOutOfMemory { publish("oom", of: id) }
+            let start = end.startedAt ?? engine[id]?.record.startedAt
+            publish("die", of: id, NodeEvent.end(end.code, start, end.finishedAt))
+        case .stopped: publish("stop", of: id)
+        case .health(let state): publish("health_status: \(state.dockerName)", of: id)
+        case .removed: publish("destroy", of: id)
+        case .startFailed, .staysEnded, .removalFailed: break
+        }
+    }
+
+    /// - Parameters:
+    ///   - id: a plain container or a task container.
+    ///   - time: nil means now.
+    func publish(_ action: String, of id: ContainerID, _ attributes: [String: String] = [:], at time: Timestamp? = nil)
+    {
+        guard let container = kept[id] else {
+            guard let other = tasks.container(id.description) else { return }
+            return events.publish(NodeEvent(action, of: other.record.task, attributes))
+        }
+        let config = container.definition.config
+        events.publish(
+            NodeEvent(
+                kind: "container", action: action, id: container.id,
+                attributes: (config.Labels ?? [:]).merging(
+                    ["image": config.Image ?? "", "name": container.name]) { $1 }.merging(attributes) { $1 },
+                time: time ?? Clock.wallTime))
+    }
+
+    // MARK: Logs
+
+    private func forwardLog(of id: ContainerID) {
+        guard let container = kept[id] else { return }
+        let config = container.definition.config
+        var source = LogSource(
+            containerID: container.id, containerName: container.name, imageID: container.image,
+            imageName: config.Image ?? "")
+        source.command = ((config.Entrypoint?.list ?? []) + (config.Cmd?.list ?? [])).joined(separator: " ")
+        source.created = Timestamp(nanoseconds: container.created).rfc3339
+        source.labels = config.Labels ?? [:]
+        source.environment = config.Env ?? []
+        maker.host.forwardLog(LogDriver(container.definition), from: source)
+    }
+
+    // MARK: Images
+
+    /// The images of all containers, including exited ones, which may be started again.
+    var imagesInUse: [ContentDigest: ImageUser] {
+        let users = kept.flatMap { id, container in
+            let phase = engine[id]?.phase ?? .resting
+            // A container that waits for a restart counts as running, as in Docker.
+            let user: ImageUser =
+                phase == .resting || phase == .removing
+                ? .container(name: container.name, id: container.id)
+                : .runningContainer(name: container.name, id: container.id)
+            let images = [container.image] + (container.mountedImages ?? [:]).values
+            return images.compactMap { ContentDigest($0) }.map { ($0, user) }
+        }
+        return Dictionary(users) { min($0, $1) }
+    }
+}
+
+extension Engine.Directive {
+    /// The container that the directive applies to.
+    var container: ContainerID {
+        switch self {
+        case .save(let record): record.id
+        case .start(let id), .stop(let id, _), .remove(let id, _), .probe(let id, _), .tell(let id, _): id
+        }
+    }
+}
+
+extension ContainerExit {
+    /// The exit of a container that failed to start. As in Docker, 126 and 127 mean that its program is at fault.
+    init(_ error: any Error) {
+        let code = (error as? LaunchFailure)?.exitCode ?? 128
+        self.init(code: code, error: "\(error)", finishedAt: Clock.wallTime)
+    }
+}
+
+extension Signal {
+    /// - Parameter text: empty means TERM.
+    static func named(_ text: String) throws(Failure) -> Int32 {
+        if text.isEmpty { return Signal.terminate }
+        guard let number = number(text) else { throw Failure(.invalidArgument, "Invalid signal: \(text)") }
+        return number
+    }
+}
+
+/// A container's writable overlayfs directory can be mounted only once at a time: by the container's process or, if
+/// there is none, by a copy operation.
+extension PlainContainers {
+    /// Copies files into a container. No new process is started for the container meanwhile.
+    ///
+    /// - Parameter body: receives the container's process, or nil if it has none.
+    func copyFiles(into id: ContainerID, _ body: @Sendable (ProcessIdentity?) async throws -> Void) async throws {
+        var process = await process(withFilesOf: id)
+        while process == nil, copies[id] != nil {
+            try await awaitCopies(into: id)
+            process = await self.process(withFilesOf: id)
+        }
+        copies[id, default: 0] += 1
+        defer { copies[id] = copies[id].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        try await body(process)
+    }
+
+    /// The container's process, including one that is created but not started yet.
+    private func process(withFilesOf id: ContainerID) async -> ProcessIdentity? {
+        while running[id] == nil, let task = making[id] {
+            if let made = try? await task.value { return made.container.process }
+            // Creation failed. The caller that requested it has received the error.
+            if making[id] == task { making[id] = nil }
+        }
+        return running[id]?.process
+    }
+
+    private func awaitCopies(into id: ContainerID) async throws {
+        let deadline = Clock.now + .seconds(ContainerLimits.copySeconds)
+        while copies[id] != nil {
+            guard Clock.now < deadline else {
+                throw Failure(
+                    .conflict, "files are still being copied into container \(id): try again when that has ended")
+            }
+            try await Task.sleep(for: ContainerLimits.copyPollInterval)
+        }
+    }
+}
+
+/// Sharing namespaces with other containers, plain or of tasks.
+extension PlainContainers {
+    /// Finds a plain or task container by id, name or id prefix.
+    func findAny(_ name: String) throws(Failure) -> NodeContainers.Found {
+        let own = engine.all.map(\.record)
+        let others = tasks.containers
+        let entries =
+            own.map { ContainerNames.Entry(id: $0.id.description, names: [$0.name]) } + others.map(\.entry)
+        let place = try ContainerNames.find(name, in: entries)
+        return place < own.count ? .plain(own[place].id) : .task(others[place - own.count])
+    }
+
+    /// The containers whose namespaces this one shares.
+    func neighbours(of definition: Docker.ContainerCreate, mustRun: Bool = true) throws -> Neighbours {
+        let host = definition.HostConfig
+        var neighbours: Neighbours = [:]
+        for mode in [host?.NetworkMode, host?.PidMode, host?.IpcMode] {
+            guard let name = mode.flatMap(ContainerNamespaces.container) else { continue }
+            let neighbour = neighbour(try findAny(name))
+            if neighbour.pid == 0, mustRun {
+                throw Failure(
+                    .conflict, "cannot join the namespace of a non running container: \(name): start it first")
+            }
+            neighbours[name] = neighbour
+        }
+        return neighbours
+    }
+
+    /// The environment variables and /etc/hosts lines for the container's links.
+    func links(of container: StoredContainer) async throws -> (variables: [String], hosts: [String]) {
+        let host = container.definition.HostConfig
+        guard let texts = host?.Links, !texts.isEmpty, let id = ContainerID(container.id),
+            ["", "default", NetworkDefinition.bridgeName].contains(host?.NetworkMode ?? "")
+        else { return ([], []) }
+        let links = try await maker.networks.bridgeLinks(of: id.task, texts)
+        let variables = links.flatMap { link in
+            let config = ContainerID(link.id).flatMap { kept[$0]?.definition.config }
+            return config.map { link.variables(for: container.name, $0) } ?? []
+        }
+        return (variables, links.map(\.hostsLine))
+    }
+
+    private func neighbour(_ found: NodeContainers.Found) -> Neighbour {
+        switch found {
+        case .plain(let id):
+            let hostname = kept[id]?.definition.config.Hostname ?? ""
+            return Neighbour(
+                pid: running[id]?.pid ?? 0, hostname: hostname.isEmpty ? String(id.description.prefix(12)) : hostname,
+                files: maker.runtime.folder(of: id.description) + "/etc")
+        case .task(let container):
+            let hostname = container.record.task.spec.container.hostname
+            return Neighbour(
+                pid: (try? container.process().pid) ?? 0,
+                hostname: hostname.isEmpty ? String(container.id.prefix(12)) : hostname,
+                files: container.tasks.folder(of: container.record.task.id) + "/etc")
+        }
+    }
+
+    /// Replaces the names in `container:NAME` modes with ids, which survive a rename.
+    func pinNeighbours(of definition: inout Docker.ContainerCreate) throws(Failure) {
+        for mode in [\Docker.HostConfig.NetworkMode, \.PidMode, \.IpcMode] {
+            guard let name = definition.HostConfig?[keyPath: mode].flatMap(ContainerNamespaces.container) else {
+                continue
+            }
+            definition.HostConfig?[keyPath: mode] = "container:\(try findAny(name).id)"
+        }
     }
 }

@@ -282,3 +282,296 @@ extension Docker.EndpointSettings {
         }
     }
 }
+
+extension NetworkTable {
+    /// Adds a new container to the networks in its definition.
+    ///
+    /// - Parameter id: 64 hexadecimal digits.
+    /// - Throws: ``Failure`` naming the field. The table is left unchanged.
+    mutating func reserve(
+        _ container: TaskID, id: String, name: String, _ definition: Docker.ContainerCreate
+    ) throws(Failure) {
+        let before = self
+        do throws(Failure) {
+            members[container] = NetworkMember(
+                id: id, name: name, hostname: definition.config.Hostname ?? "", links: [:], endpoints: [])
+            for (network, settings) in try places(definition) {
+                try connect(container, to: network, settings, isNew: true)
+            }
+            let links = try links(definition.HostConfig?.Links)
+            members[container]?.links = links
+        } catch {
+            self = before
+            throw error
+        }
+    }
+
+    /// The networks of a definition, starting with the one from `--network`.
+    private func places(
+        _ definition: Docker.ContainerCreate
+    ) throws(Failure) -> [(network: String, settings: Docker.EndpointSettings)] {
+        let mode = definition.HostConfig?.NetworkMode ?? ""
+        if mode.hasPrefix("container:") { return [] }
+        var found: [(network: String, settings: Docker.EndpointSettings)] = []
+        let first = definition.config.NetworkDisabled == true ? "none" : mode.isEmpty ? "default" : mode
+        found.append((try network(first).id, Docker.EndpointSettings()))
+        let named = definition.NetworkingConfig?.EndpointsConfig ?? [:]
+        for (name, settings) in named.sorted(by: { $0.key < $1.key }) {
+            let (id, settings) = (try network(name).id, settings ?? Docker.EndpointSettings())
+            if let known = found.firstIndex(where: { $0.network == id }) {
+                found[known].settings = settings
+            } else {
+                found.append((id, settings))
+            }
+        }
+        // The legacy container-wide MAC address, which predates per-network ones.
+        if let mac = definition.config.MacAddress, !mac.isEmpty, found[0].settings.MacAddress?.isEmpty != false {
+            found[0].settings.MacAddress = mac
+        }
+        return found
+    }
+
+    /// Resolves `--link` values, `NAME[:ALIAS]`, to a map from names to short container ids.
+    func links(_ texts: [String]?) throws(Failure) -> [String: String] {
+        var links: [String: String] = [:]
+        for text in texts ?? [] {
+            let parts = text.split(separator: ":").map { $0.split(separator: "/").last.map(String.init) ?? "" }
+            guard let target = parts.first, parts.count <= 2, let alias = parts.last else {
+                throw Failure(.invalidArgument, "Links: \"\(text)\" is not NAME:ALIAS")
+            }
+            let other: NetworkMember
+            do throws(Failure) { other = try member(try container(target)) } catch {
+                throw Failure(error.code, "could not get container for \(target): \(error.message)")
+            }
+            // Store the id, which survives a rename of the other container.
+            for name in [alias, target] { links[name.lowercased()] = other.shortID }
+        }
+        return links
+    }
+}
+
+/// Cluster networks, whose addresses the managers allocate.
+extension NetworkTable {
+    /// A container's attachments to cluster networks.
+    func clusterPlaces(of container: TaskID) -> [ContainerAttachment] {
+        guard let member = members[container] else { return [] }
+        return member.endpoints.compactMap { endpoint in
+            guard let network = networks[endpoint.network], network.kind == .overlay else { return nil }
+            return ContainerAttachment(
+                container: container, network: network.networkID, names: member.names(at: endpoint),
+                asked: endpoint.asked)
+        }
+    }
+
+    /// Like ``clusterPlaces(of:)``, with the addresses that the running container has.
+    func heldClusterPlaces(of container: TaskID) -> [ContainerAttachment] {
+        clusterPlaces(of: container).map { place in
+            var place = place
+            let endpoint = members[container]?.endpoints.first { networks[$0.network]?.networkID == place.network }
+            if let address = endpoint?.ipv4 { (place.asked, place.outcome) = (address, .given(address)) }
+            return place
+        }
+    }
+
+    mutating func take(_ places: [ContainerAttachment], for container: TaskID) throws(Failure) {
+        var member = try member(container)
+        for index in member.endpoints.indices {
+            let network = networks[member.endpoints[index].network]?.networkID
+            guard let address = places.first(where: { $0.network == network })?.address else { continue }
+            member.endpoints[index].address = address.description
+        }
+        members[container] = member
+    }
+
+    func overlays(of container: TaskID) -> [NetworkDefinition] {
+        (members[container]?.endpoints ?? []).compactMap { networks[$0.network] }.filter { $0.kind == .overlay }
+    }
+
+    /// Moves a stopped container's endpoint to another network.
+    mutating func move(_ container: TaskID, from old: String, to new: String) {
+        guard var member = members[container],
+            let index = member.endpoints.firstIndex(where: { $0.network == old })
+        else { return }
+        member.endpoints[index].network = new
+        member.endpoints[index].address = member.endpoints[index].asked?.description
+        members[container] = member
+    }
+
+    /// Cluster networks that no container is connected to.
+    var unusedOverlays: [NetworkDefinition] {
+        let used = Set(members.values.flatMap { $0.endpoints.map(\.network) })
+        return sorted.filter { $0.kind == .overlay && !used.contains($0.id) }
+    }
+
+    /// The network names in a definition that are not local networks.
+    func foreignNetworks(of definition: Docker.ContainerCreate) -> [String] {
+        let mode = definition.HostConfig?.NetworkMode ?? ""
+        if mode.hasPrefix("container:") || definition.config.NetworkDisabled == true { return [] }
+        let named = [mode] + (definition.NetworkingConfig?.EndpointsConfig ?? [:]).keys.sorted()
+        return named.filter(isForeign)
+    }
+
+    func isForeign(_ text: String) -> Bool {
+        if text.isEmpty || text == "default" { return false }
+        return !networks.values.contains { $0.kind != .overlay && ($0.id == text || $0.name == text) }
+    }
+}
+
+extension NetworkDefinition {
+    /// Converts a cluster network. Returns nil if it has no subnet yet.
+    init?(overlay network: ClusterModel.Network) {
+        guard let allocation = network.allocation else { return nil }
+        self.init(
+            id: network.id.description, name: network.spec.name, created: network.meta.createdAt, kind: .overlay,
+            addresses: Addresses(
+                subnet: allocation.subnet, range: network.spec.range, gateway: allocation.gateway,
+                reserved: network.spec.reserved),
+            isInternal: network.spec.isInternal, isAttachable: true,
+            options: network.spec.driverOptions.filter {
+                [NetworkSpec.ipv6Option, NetworkSpec.configurationOption].contains($0.key)
+            },
+            labels: network.spec.labels)
+    }
+}
+
+extension NetworkTable {
+    var locals: [LocalNetwork] { sorted.compactMap(\.local) }
+    /// The LAN settings, by name of the config-only network.
+    var lans: [String: ParentLAN] {
+        Dictionary(sorted.compactMap { network in network.lan.map { (network.name, $0) } }) { first, _ in first }
+    }
+
+    /// The interfaces of a container whose addresses are allocated.
+    func place(_ task: ClusterTask, _ member: NetworkMember) -> LocalContainer {
+        let exit = exit(of: member)
+        let endpoints = member.endpoints.compactMap { endpoint -> LocalEndpoint? in
+            guard let network = networks[endpoint.network], network.addresses != nil, let address = endpoint.ipv4,
+                let mac = member.mac(at: endpoint)
+            else { return nil }
+            return LocalEndpoint(
+                network: network.networkID, interface: member.interface(at: endpoint), address: address, mac: mac,
+                names: member.names(at: endpoint), isExit: network.id == exit,
+                givenIPv6: network.dualSubnet == nil ? nil : endpoint.askedIPv6,
+                parameters: endpoint.settings.parameters(of: member.interface(at: endpoint)) ?? [])
+        }
+        return LocalContainer(task: task, endpoints: endpoints, links: member.allLinks)
+    }
+
+    /// The network for the default route: highest priority first, then by name.
+    private func exit(of member: NetworkMember) -> String? {
+        let outward = member.endpoints.compactMap { endpoint -> (priority: Int, name: String, id: String)? in
+            guard let network = networks[endpoint.network], network.addresses != nil, !network.isInternal else {
+                return nil
+            }
+            return (-(endpoint.settings.GwPriority ?? 0), network.name, network.id)
+        }
+        return outward.min { ($0.priority, $0.name) < ($1.priority, $1.name) }?.id
+    }
+
+    /// Whether the container's published ports are reachable, which needs a network that is neither internal nor
+    /// macvlan.
+    func hasReachablePorts(to container: TaskID) -> Bool {
+        let own = (members[container]?.endpoints ?? []).compactMap { networks[$0.network] }
+        return own.contains { network in
+            [.bridge, .overlay].contains(network.kind) && !network.isInternal
+                && network.options[NetworkSpec.configurationOption] == nil
+        }
+    }
+
+    // MARK: Docker's representation
+
+    /// The container's endpoints by network name.
+    func endpoints(of container: TaskID) -> [String: Docker.EndpointSettings] {
+        guard let member = members[container] else { return [:] }
+        var found: [String: Docker.EndpointSettings] = [:]
+        for endpoint in member.endpoints {
+            guard let network = networks[endpoint.network] else { continue }
+            found[network.name] = shown(endpoint, member, network, isRunning: running.contains(container))
+        }
+        return found
+    }
+
+    private func shown(
+        _ endpoint: NetworkMember.Endpoint, _ member: NetworkMember, _ network: NetworkDefinition, isRunning: Bool
+    ) -> Docker.EndpointSettings {
+        var shown = endpoint.settings
+        shown.NetworkID = network.id
+        let isAddressed = isRunning && network.addresses != nil
+        shown.EndpointID = isRunning ? member.endpointID(in: network.id) : ""
+        shown.Gateway = isAddressed && !network.isInternal ? network.addresses?.gateway.description : ""
+        shown.IPAddress = isAddressed ? endpoint.address : ""
+        shown.IPPrefixLen = isAddressed ? network.addresses.map { Int($0.subnet.prefixLength) } : 0
+        shown.MacAddress = isAddressed ? member.mac(at: endpoint)?.description : endpoint.settings.MacAddress ?? ""
+        (shown.IPv6Gateway, shown.GlobalIPv6Address, shown.GlobalIPv6PrefixLen) = ("", "", 0)
+        if isAddressed {
+            shown.showIPv6(
+                endpoint.ipv6(in: network.dualSubnet), in: network.dualSubnet,
+                gateway: network.isInternal ? nil : network.addresses?.gateway)
+        }
+        if [.bridge, .macvlan, .overlay].contains(network.kind), !network.isPredefined {
+            // Compose recreates an endpoint whose aliases lack the short id.
+            let aliases = endpoint.settings.Aliases ?? []
+            shown.Aliases = aliases.contains(member.shortID) ? aliases : aliases + [member.shortID]
+            shown.DNSNames = member.names(at: endpoint)
+        }
+        return shown
+    }
+
+    /// A network with its running containers.
+    func shown(_ network: NetworkDefinition) -> Docker.Network {
+        var shown = network.docker
+        shown.Options[NetworkSpec.ipv6Option] = nil
+        if let configuration = network.options[NetworkSpec.configurationOption] {
+            shown.Driver = NetworkDefinition.Kind.macvlan.rawValue
+            shown.ConfigFrom = Docker.ConfigSource(Network: configuration)
+            shown.Options[NetworkSpec.configurationOption] = nil
+        }
+        for (container, member) in members(of: network.id) where running.contains(container) {
+            guard let endpoint = member.endpoints.first(where: { $0.network == network.id }) else { continue }
+            let length = network.addresses.map { "/\($0.subnet.prefixLength)" } ?? ""
+            shown.Containers[member.id] = Docker.NetworkMember(
+                Name: member.name, EndpointID: member.endpointID(in: network.id),
+                MacAddress: member.mac(at: endpoint)?.description ?? "",
+                IPv4Address: endpoint.address.map { $0 + length } ?? "",
+                IPv6Address: endpoint.ipv6(in: network.dualSubnet).map { address in
+                    "\(address)/\(network.dualSubnet?.ipv6.prefixLength ?? 0)"
+                } ?? "")
+        }
+        return shown
+    }
+}
+
+extension NetworkTable {
+    /// Called after every change. Does nothing unless assertions are enabled.
+    func assertSound() {
+        assert(contradiction == nil, "the table of networks contradicts itself: \(contradiction ?? "")")
+    }
+
+    /// Describes a violated invariant of the table, or nil if there is none.
+    var contradiction: String? {
+        if let stranger = running.first(where: { members[$0] == nil }) {
+            return "container \(stranger) runs, and is unknown"
+        }
+        var owners: [String: String] = [:]
+        for (container, member) in members {
+            if Set(member.endpoints.map(\.network)).count < member.endpoints.count {
+                return "container \(member.name) is twice in a network"
+            }
+            if Set(member.endpoints.map(member.interface)).count < member.endpoints.count {
+                return "container \(member.name) has two interfaces of one name"
+            }
+            // Overlays are skipped, because the managers allocate their addresses.
+            for endpoint in member.endpoints where running.contains(container) {
+                guard let network = networks[endpoint.network], network.kind != .overlay, let address = endpoint.address
+                else { continue }
+                if endpoint.ipv4 == network.addresses?.gateway {
+                    return "container \(member.name) has the gateway's address"
+                }
+                if let other = owners.updateValue(member.name, forKey: "\(address) in network \(network.name)") {
+                    return "containers \(other) and \(member.name) run at \(address) in network \(network.name)"
+                }
+            }
+        }
+        return nil
+    }
+}

@@ -141,7 +141,7 @@ final class ServiceTranslator: Sendable {
         state.withLock { $0.generations[task] == generation }
     }
 
-    func noteChange(of task: TaskID, from before: UInt32?, to after: UInt32?, ofNames: Bool) {
+    private func noteChange(of task: TaskID, from before: UInt32?, to after: UInt32?, ofNames: Bool) {
         state.withLock { state in
             // If the virtual IP rules are unknown, they are about to be rewritten anyway.
             let isAll = ofNames && state.containers[task]?.rules == nil
@@ -155,7 +155,7 @@ final class ServiceTranslator: Sendable {
     /// Records that the DNS rules are restored, and that the virtual IP rules have to be rewritten.
     ///
     /// - Parameter damaged: the tables from which rules were removed externally.
-    func markForRewrite(_ task: TaskID, _ generation: UInt32?, _ damaged: [String]) {
+    private func markForRewrite(_ task: TaskID, _ generation: UInt32?, _ damaged: [String]) {
         state.withLock { state in
             state.generations[task] = generation
             state.containers[task]?.rules = nil
@@ -241,5 +241,77 @@ final class ServiceTranslator: Sendable {
         // Spare the flows of tasks that were added in the meantime.
         let now = state.withLock { $0.containers[task]?.wanted } ?? container.wanted
         try flows.forget(stale.filter { now.isStale($0.flow, former: former) })
+    }
+}
+
+/// Repairs rules that a container's program has removed from its own namespace. Many firewall scripts start with `nft
+/// flush ruleset`.
+extension ServiceTranslator {
+    /// Performs one of our changes, keeping track of whether an external change preceded it. Called on the network
+    /// thread.
+    ///
+    /// - Parameter ofNames: whether the change writes all DNS rules.
+    func changeRules<Result>(
+        of task: TaskID, in namespace: SharedDescriptor, _ thread: NamespaceThread, ofNames: Bool = false,
+        _ change: () throws -> Result
+    ) throws -> Result {
+        let before = generation(in: namespace, thread)
+        let result = try change()
+        let after = generation(in: namespace, thread)
+        noteChange(of: task, from: before, to: after, ofNames: ofNames)
+        return result
+    }
+
+    /// After an external change, rewrites the DNS rules, and has the next ``follow(_:_:_:)`` rewrite the virtual IP
+    /// rules. Called on the network thread.
+    ///
+    /// - Parameter resolvers: for each container, the sockets that its port 53 is redirected to.
+    func renew(
+        _ namespaces: [TaskID: SharedDescriptor], _ resolvers: [TaskID: [SharedDescriptor]], _ thread: NamespaceThread
+    ) {
+        for (task, sockets) in resolvers.sorted(by: { $0.key < $1.key }) {
+            guard let namespace = namespaces[task], let found = generation(in: namespace, thread),
+                !isCurrent(found, of: task)
+            else { continue }
+            let damaged = damagedTables(of: task, in: namespace, isNamed: true, rules(of: task), thread)
+            // A failure is retried with the next repair.
+            guard (try? thread.inside(namespace) { try KernelNetwork.redirectDNS(to: sockets) }) != nil else { continue }
+            markForRewrite(task, generation(in: namespace, thread), damaged)
+        }
+    }
+
+    /// The tables in a container's namespace that are missing, or lack some of our rules. Called on the network thread.
+    ///
+    /// - Parameters:
+    ///   - isNamed: whether the container has DNS rules.
+    ///   - rules: its virtual IP rules.
+    private func damagedTables(
+        of task: TaskID, in namespace: SharedDescriptor, isNamed: Bool, _ rules: VirtualIPRules?,
+        _ thread: NamespaceThread
+    ) -> [String] {
+        // If the ruleset generation is unchanged, there is no need to read the rules.
+        if let found = generation(in: namespace, thread), isCurrent(found, of: task) { return [] }
+        let services = rules?.table ?? VirtualIPTable()
+        let tables = (isNamed ? [NetworkLimits.containerTable] : []) + services.families.map(\.servicesTable)
+        // Only counts are compared, so the port numbers do not matter.
+        let written = Rulesets.container(udp: 0, tcp: 0) + VirtualIPRules.written(for: services).commands
+        let damaged = try? thread.inside(namespace) {
+            tables.filter { table in
+                guard let listing = Firewall.listing(of: table) else { return true }
+                return TableContents(listing: listing).lacks(TableContents(commands: written, table: table))
+            }
+        }
+        return damaged ?? []
+    }
+
+    static func missingRules(of task: TaskID, in table: String) -> String {
+        "the rules of task \(task) in table \(table) are missing"
+    }
+
+    private func generation(in namespace: SharedDescriptor, _ thread: NamespaceThread) -> UInt32? {
+        try? thread.inside(namespace) {
+            var rules = try NetlinkSocket(.netfilter)
+            return try rules.rulesGeneration()
+        }
     }
 }

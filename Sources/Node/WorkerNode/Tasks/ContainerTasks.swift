@@ -2,6 +2,7 @@ public import AgentCore
 public import ClusterModel
 public import ContainerRuntime
 public import DockerSchema
+import Glibc
 public import ImageStore
 public import LaunchProtocol
 import LinuxSystem
@@ -17,7 +18,7 @@ public final class ContainerTasks: Sendable {
     let records: TaskRecords
     let network: ClusterNetwork
     private let machine: @Sendable () async throws -> NodeDescription
-    let identity: NodeNames
+    private let identity: NodeNames
     private let apiSocket: String
     private let logs: LogDefaults
     private let tell: @Sendable (ClusterTask, Notice) -> Void
@@ -328,5 +329,198 @@ extension ClusterTask {
             "com.docker.swarm.service.name": serviceName, "com.docker.swarm.task": "",
             "com.docker.swarm.task.id": id.description, "com.docker.swarm.task.name": name,
         ]
+    }
+}
+
+extension ContainerTasks {
+    /// Resolves the node-specific parts of a spec: the host's address in its hosts entries, and placeholders in its
+    /// mounts.
+    public func asOnThisNode(_ task: ClusterTask) -> ClusterTask {
+        var own = task.withOwnMounts(on: identity)
+        own.spec.container = own.spec.container.withHostGateway(NodeNetwork.hostAddress.description)
+        return own
+    }
+
+    /// Logs the limits that this node's kernel does not support. They are ignored, as for plain containers.
+    private func reportMissing(_ limits: CgroupLimits, of task: ClusterTask) async {
+        guard task.spec.container.hasHostSettings else { return }
+        do {
+            for option in try await runtime.missing(limits) {
+                log.warning("task \(task.name) is without \(option): this node's kernel does not support it")
+            }
+        } catch { log.error("limits of task \(task.name): \(error)") }
+    }
+}
+
+/// The images of tasks' containers.
+extension ContainerTasks {
+    /// Pulls an image unless it is present. No update check is needed, because the service's reference is pinned by
+    /// digest.
+    func image(_ name: String, for task: ClusterTask) async throws -> ImageSummary {
+        let reference = try ImageReference(parsing: name)
+        if await images.contains(reference) { return try await images.inspect(name) }
+        let account = task.spec.container.account(for: name, among: task.logins)
+        return try await images.pull(
+            reference, credentials: account.map { RegistryCredentials(username: $0.username, password: $0.password) })
+    }
+
+    /// The images that unfinished tasks run or mount, and those of each service's last finished task here. A
+    /// replacement or a job's next run usually needs the same image, which may not be in any registry.
+    public var imagesInUse: [ContentDigest: ImageUser] {
+        let users = (records.unended + records.lastEnded).flatMap { record in
+            let task = record.task
+            let (name, id) = ("\(task.name).\(task.id)", ContainerTasks.containerID(of: task.id))
+            let user: ImageUser =
+                record.phase == .ended ? .container(name: name, id: id) : .runningContainer(name: name, id: id)
+            return records.images(of: task.id).map { ($0, user) }
+        }
+        return Dictionary(users) { min($0, $1) }
+    }
+
+    /// The ids of the images that the task mounts, by target path.
+    func mountedImages(of task: ClusterTask) async throws -> [String: ContentDigest] {
+        var found: [String: ContentDigest] = [:]
+        for mount in task.spec.container.mounts {
+            guard case .image(let name) = mount.source else { continue }
+            found[mount.target] = try await image(name, for: task).id
+        }
+        return found
+    }
+}
+
+extension LocalImages {
+    /// Like ``layersForMount(imageID:)``, for several images; keys are preserved.
+    public func layersForMount(imageIDs: [String: ContentDigest]) throws -> [String: [String]] {
+        try imageIDs.mapValues { try layersForMount(imageID: $0) }
+    }
+}
+
+/// A service's post_start and pre_stop hooks.
+extension ContainerTasks {
+    /// - Throws: ``Failure`` naming the first hook that fails, unless the container itself has exited meanwhile.
+    private func runStartHooks(of task: ClusterTask, in container: Container) async throws {
+        for hook in task.spec.container.startHooks {
+            guard let fault = await fault(of: hook, in: container, within: WorkerLimits.startHookTime) else { continue }
+            // The container's exit says more than the failure of a hook that died with it.
+            if try await container.wait(upTo: WorkerLimits.containerEndWait) != nil { return }
+            throw Failure(.failedPrecondition, "post_start: \(fault)")
+        }
+    }
+
+    /// Runs the pre_stop hooks. The container is stopped afterwards even if they fail.
+    ///
+    /// - Returns: the remaining grace period.
+    private func runStopHooks(of task: TaskID, in container: Container, grace: Duration) async -> Duration {
+        let hooks = records[task]?.task.spec.container.stopHooks ?? []
+        guard !hooks.isEmpty, container.startedAt != nil, container.process.isAlive else { return grace }
+        let end = Clock.now + grace
+        for hook in hooks {
+            let rest = end - Clock.now
+            guard rest > .zero else {
+                log.warning("task \(task): no time is left for pre_stop: \(hook.command.joined(separator: " "))")
+                break
+            }
+            if let fault = await fault(of: hook, in: container, within: rest) {
+                log.warning("task \(task): pre_stop: \(fault)")
+            }
+        }
+        return max(end - Clock.now, min(grace, WorkerLimits.graceAfterHooks))
+    }
+
+    /// Runs a hook to completion.
+    ///
+    /// - Returns: nil if it exited with 0, otherwise a description of the failure.
+    private func fault(of hook: ContainerHook, in container: Container, within limit: Duration) async -> String? {
+        let name = hook.command.joined(separator: " ")
+        do {
+            return try await run(hook, in: container, within: limit).fault(of: name, within: limit)
+        } catch { return "\(name): \(error)" }
+    }
+
+    private func run(
+        _ hook: ContainerHook, in container: Container, within limit: Duration
+    ) async throws -> ExecResult {
+        let user = hook.user.isEmpty ? nil : hook.user
+        let folder = hook.workingDirectory.isEmpty ? nil : hook.workingDirectory
+        guard hook.isPrivileged else {
+            return try await container.exec(
+                hook.command, environment: hook.environment, user: user, workingDirectory: folder, timeout: limit,
+                outputBytesMax: WorkerLimits.programOutputBytes)
+        }
+        var request = ProgramRequest(arguments: hook.command)
+        request.environment = hook.environment
+        request.user = user
+        request.workingDirectory = folder
+        request.isPrivileged = true
+        let program = try await container.run(request)
+        let code: Int32? = try await withThrowingTaskGroup(of: Int32?.self) { group in
+            group.addTask { try await program.wait() }
+            group.addTask {
+                try await Task.sleep(for: limit)
+                // The other child task then sees the exit.
+                Glibc.kill(program.pid, SIGKILL)
+                return nil
+            }
+            defer { group.cancelAll() }
+            return try await group.next() ?? nil
+        }
+        return ExecResult(exitCode: code ?? -1, timedOut: code == nil, output: [], outputWasCut: false)
+    }
+}
+
+extension TaskRecord {
+    /// Whether the post_start hooks may have been running when the record was written.
+    var isRunningStartHooks: Bool { phase == .starting && !task.spec.container.startHooks.isEmpty }
+}
+
+/// Readiness probes. Only command probes run a program in the container.
+extension ContainerTasks {
+    /// Runs a readiness probe: nil if the task is ready, otherwise the reason.
+    func fault(of task: TaskID, _ readiness: Readiness) async -> String? {
+        guard let container = container(of: task) else { return "there is no container of it here" }
+        do {
+            try await container.awaitUnpaused()
+            switch readiness.probe {
+            case .command(let test):
+                let result = try await container.exec(
+                    Healthcheck.arguments(of: test), timeout: readiness.timeout,
+                    outputBytesMax: WorkerLimits.programOutputBytes)
+                return result.fault(of: test.dropFirst().joined(separator: " "), within: readiness.timeout)
+            case .tcp(let port):
+                _ = try await container.ask(port: port, at: addresses(of: task), within: readiness.timeout)
+                return nil
+            case .http(let http):
+                let answer = try await container.ask(
+                    port: http.port, at: addresses(of: task), http.request, within: readiness.timeout)
+                return http.fault(in: answer)
+            }
+        } catch let failure as Failure { return failure.message } catch { return "\(error)" }
+    }
+
+    /// Returns when the task's program listens on these TCP ports, exits, or times out.
+    func awaitListener(of task: TaskID, at ports: [UInt16]) async {
+        guard let container = container(of: task) else { return }
+        var deadline = Clock.now + WorkerLimits.listenTime
+        var pause = WorkerLimits.firstListenerPollInterval
+        var isPartlyOpen = false
+        while Clock.now < deadline, let open = try? container.listeningPorts() {
+            let missing = ports.filter { !open.contains($0) }
+            if missing.isEmpty { return }
+            if missing.count < ports.count, !isPartlyOpen {
+                isPartlyOpen = true
+                deadline = min(deadline, Clock.now + WorkerLimits.furtherListenTime)
+            }
+            do { try await Task.sleep(for: pause) } catch { return }
+            pause = min(pause * 2, WorkerLimits.maxListenerPollInterval)
+        }
+    }
+
+    private func addresses(of task: TaskID) -> [IPv4Address] { records[task]?.task.networks.map(\.address) ?? [] }
+
+    /// Enables or disables forwarding from this node's ports to the task.
+    func admit(_ task: TaskID, _ isReady: Bool) async {
+        do {
+            try await network.admit(task, isReady)
+        } catch { log.error("ports of this node that lead to task \(task): \(error)") }
     }
 }
