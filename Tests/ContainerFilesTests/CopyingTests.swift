@@ -192,8 +192,8 @@ struct CopyingTests {
     @Test func whoWaitsForATurnCanLeave() async throws {
         let turns = UploadLimiter(1)
         try await turns.take {
-            let waiting = Task { try await turns.take {} }
-            try await Task.sleep(for: .milliseconds(10))
+            // An immediate task runs until it first suspends, which is in the limiter's queue.
+            let waiting = Task.immediate { try await turns.take {} }
             waiting.cancel()
             await #expect(throws: CancellationError.self) { try await waiting.value }
         }
