@@ -60,6 +60,7 @@ import Testing
             for id in ["before", "files", "both"] { try await make(id, isKept: false) }
             for id in ["wanted", "both"] { try await make(id, isKept: true) }
             try await make("wanted", isKept: false)
+            // Outlast the removal delay: no image may be removed while a build runs.
             try await Task.sleep(for: .milliseconds(50))
             #expect(removed.withLock { $0 } == [])
         }

@@ -275,6 +275,7 @@ import Testing
             // Who asks what was is told at once.
             let past = "/events?since=1&until=1790000000&filters=\(filter)"
             #expect(await eventually { (try? await client.get(past))?.text.contains(#""Action":"die""#) == true })
+            // Leave the output unread for a while: the event stream must hold back the "die" event meanwhile.
             try await Task.sleep(for: .milliseconds(300))
             #expect(frames(await connection.rest()).count == 250_000)
             #expect(try await unread.value == 0)

@@ -66,6 +66,7 @@ final class RegisterClients: Sendable {
                 client = freshClient()
                 manager += 1
             }
+            // Pace the load, with jitter so that the clients interleave differently.
             usleep(UInt32.random(in: 500...8_000))
         }
     }

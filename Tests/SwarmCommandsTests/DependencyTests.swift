@@ -85,6 +85,7 @@ import Testing
             let update = try await folder.stack("deploy", other, "--timeout", "300ms", on: engine)
             #expect(update.stdout.hasSuffix(" to complete: 0 of 1 new tasks have completed\n"), "\(update)")
             await engine.cluster.completeTasks(of: "migrate:1")
+            // Slow down the deployment: the reported time must include this delay.
             await engine.cluster.before(creating: "app_app") { try await Task.sleep(for: .seconds(2)) }
             let deployed = try await folder.stack("deploy", Self.file, on: engine)
             let time = try #require(deployed.stdout.firstMatch(of: /2 tasks running, 1 complete after ([0-9.]+) s\n/))

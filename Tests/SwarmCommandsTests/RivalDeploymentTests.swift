@@ -138,6 +138,7 @@ import Testing
             try await waitForImage("web:2", engine)
             #expect(
                 try await swarmctl("service", "update", "-d", "--env-add", "A=1", "app_web", on: engine).status == 0)
+            // Let the first update poll several times: the unrelated change must not end it.
             try await Task.sleep(for: .seconds(1))
             #expect(try await swarmctl("service", "update", "--image", "web:3", "app_web", on: engine).status == 0)
             let failed = try await overtaken
