@@ -54,7 +54,7 @@ import Testing
         #expect(agent[task.id]?.status.isServing == true)
     }
 
-    /// Whoever is cut off from the managers cannot know that another one is started.
+    /// A node that is cut off from the managers cannot know that they start a replacement task.
     @Test mutating func r30ATaskStopsByItselfWhereNoManagerIsHeardOf() throws {
         let limited = task { $0.stopsAfter = .seconds(60) }
         let steady = task()
@@ -63,7 +63,7 @@ import Testing
         #expect(agent.nextWakeUp == nil)
         agent.onSessionEnd(now: start)
         #expect(agent.nextWakeUp == start + .seconds(60))
-        // Looking for managers is not finding one; what they say is.
+        // Opening a session does not count as contact; only a message from a manager does.
         _ = agent.onSession()
         agent.onSessionEnd(now: start + .seconds(30))
         #expect(agent.nextWakeUp == start + .seconds(60))
@@ -90,7 +90,8 @@ import Testing
         #expect(assign([.task(task)]).contains(.start(task.id)))
     }
 
-    /// For an update, a rollback, a drained node; for fewer replicas or a removed service; nil: the managers know it no more.
+    /// `shutdown`: an update, a rollback or a drained node. `remove`: fewer replicas or a removed service. nil: the
+    /// managers no longer know the task.
     @Test(arguments: [TaskState.shutdown, .remove, nil])
     mutating func drainsATaskThatOthersReachBeforeStoppingIt(desired: TaskState?) {
         var task = task { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080)] }
@@ -108,7 +109,7 @@ import Testing
         #expect(reported(ended) == [.shutdown])
     }
 
-    /// Clients would be refused by a program that does not listen yet, though others take them.
+    /// A program that does not listen yet would refuse connections that other tasks could accept.
     @Test(arguments: [true, false]) mutating func clientsComeOnceTheProgramListensIfOthersServe(isAlone: Bool) {
         let network = NetworkID(value: 7)
         let other = NetworkEndpoint(
@@ -132,7 +133,7 @@ import Testing
         #expect(agent.onListening(task.id, wallClock: clock) == [], "once")
     }
 
-    /// Where the managers go on leading clients to it, there is no other one.
+    /// If the managers keep routing clients to the task, no other task is serving.
     @Test(arguments: [true, false]) mutating func theLastOneThatServesKeepsItsClientsUntilItEnds(isLed: Bool) {
         let network = NetworkID(value: 7)
         let address = IPv4Address(10, 0, 0, 2)
@@ -170,7 +171,7 @@ import Testing
         #expect(agent[task.id]?.status.error == "no such image")
     }
 
-    /// Its successor waits for it, and nothing of it has run that could end by itself.
+    /// Its successor is waiting, and no program has started that could exit gracefully.
     @Test mutating func aTaskThatHasNotRunIsEndedAtOnce() {
         var task = task { $0.desiredState = .ready }
         _ = assign([.task(task)])
@@ -245,7 +246,7 @@ import Testing
         #expect(agent.tasks.isEmpty)
     }
 
-    /// The record went with the power, and the container with the machine.
+    /// A power failure lost the record, and the reboot ended the container.
     @Test(arguments: [TaskState.starting, .running])
     mutating func aStartedTaskThatIsUnknownHereIsLostAndNotRunAgain(_ state: TaskState) {
         let task = task { $0.status = TaskStatus(state: state) }
@@ -255,7 +256,7 @@ import Testing
         #expect(agent[task.id]?.phase == .ended)
     }
 
-    /// Nothing was lost: its container has never run.
+    /// Nothing was lost: the task's container has never run.
     @Test mutating func aTaskThatWasOnlyPreparedAndIsUnknownHereBeginsAnew() {
         let task = task { $0.status = TaskStatus(state: .ready) }
         #expect(reported(assign([.task(task)], complete: true)) == [.accepted, .preparing])
@@ -282,7 +283,7 @@ import Testing
         #expect(reported(ended) == [.failed])
     }
 
-    /// What the service leaves open is the image's; what it says is stronger.
+    /// The service's settings take precedence; the image supplies the rest.
     @Test mutating func theImagesHealthCheckIsTakenWhereTheServiceHasNone() {
         let image = Healthcheck(test: ["CMD", "image"], interval: .seconds(2), retries: 1)
         let cases: [(Healthcheck?, Healthcheck?)] = [
@@ -329,7 +330,7 @@ import Testing
         #expect(agent[task.id]?.status.container?.exitCode == 255)
     }
 
-    /// The daemon ended while the image was pulled, or just before the start.
+    /// The daemon exited during the image pull, or just before the start.
     @Test(arguments: [TaskState.preparing, .ready, .starting])
     mutating func aTaskThatHasNotRunBeginsAnewWithTheDaemon(state: TaskState) throws {
         var task = task { $0.desiredState = state == .starting ? .running : .ready }
@@ -341,10 +342,10 @@ import Testing
         let found = agent.onRestored(
             record, state == .preparing ? .none : .unstarted, now: start, wallClock: clock)
         #expect(reported(found + agent.onSession()) == [.accepted])
-        // What it needs comes with the assignments.
+        // The task's dependencies arrive with the assignments.
         task.status.state = min(state, .ready)
         #expect(reported(assign([.task(task)], complete: true)) == [.preparing])
-        // The managers know that it was started: this record is of before a power cut.
+        // The managers know that the task was started, so this record predates a power failure.
         agent = Agent()
         _ = agent.onRestored(record, .none, now: start, wallClock: clock)
         task.status.state = .running
@@ -352,13 +353,13 @@ import Testing
         #expect(agent[task.id]?.status.state == .failed)
     }
 
-    /// As a daemon that starts again finds it: the record, and the container running.
+    /// Simulates a daemon restart that finds the record and a running container.
     private mutating func restart(_ record: TaskRecord) -> [Agent.Directive] {
         agent = Agent()
         return agent.onRestored(record, .running(container), now: start, wallClock: clock)
     }
 
-    /// The time that clients have to go elsewhere may have ended with the daemon.
+    /// The daemon's exit may have cut the drain period short.
     @Test mutating func aTaskThatWasBeingWithdrawnIsNotStoppedAtOnceByTheNextDaemon() throws {
         var task = task { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080)] }
         run(task)
@@ -371,7 +372,7 @@ import Testing
         #expect(stopped.last == .stop(task.id, signal: "", grace: .seconds(10)))
     }
 
-    /// `service ps` tells since when it runs.
+    /// `service ps` shows how long the task has been running.
     @Test mutating func aHealthyTaskIsNoYoungerAfterARestartOfTheDaemon() throws {
         let task = task {
             $0.spec.container.healthcheck = Healthcheck(test: ["CMD", "ok"], interval: .seconds(1), retries: 2)

@@ -4,13 +4,13 @@ import Testing
 @Suite struct CertificateRejectionsTests {
     private let managers = ["a:1", "b:1", "c:1"]
 
-    /// Whether the managers count as agreed after each of them has said so.
+    /// Returns, after each manager's rejection of the certificate, whether the managers count as unanimous.
     private func verdicts(of speakers: [String], after verdicts: CertificateRejections = CertificateRejections()) -> [Bool] {
         var verdicts = verdicts
         return speakers.map { verdicts.onLapse(at: $0, known: managers) }
     }
 
-    /// R27: its clock may be the one that is wrong.
+    /// R27: that manager's clock may be the wrong one.
     @Test func oneManagersClockDoesNotSpeakForTheOthers() {
         #expect(verdicts(of: ["a:1", "a:1", "b:1"]) == [false, false, false])
     }
@@ -23,7 +23,7 @@ import Testing
         var earlier = CertificateRejections()
         earlier.onSilence(at: "b:1")
         #expect(verdicts(of: ["a:1", "c:1"], after: earlier) == [false, true])
-        // It had said so before.
+        // This manager had rejected the certificate before it became unreachable.
         _ = earlier.onLapse(at: "a:1", known: managers)
         earlier.onSilence(at: "a:1")
         #expect(verdicts(of: ["c:1"], after: earlier) == [true])
@@ -36,7 +36,7 @@ import Testing
         #expect(verdicts(of: ["b:1", "c:1", "a:1"], after: earlier) == [false, false, true])
     }
 
-    /// Also where there were more of them.
+    /// This also holds if there were more managers earlier.
     @Test func theOnlyManagerSpeaksForAll() {
         var verdicts = CertificateRejections()
         let among = verdicts.onLapse(at: "a:1", known: managers)

@@ -14,10 +14,10 @@ import Testing
             startInterval: .seconds(startInterval), retries: retries)
     }
 
-    /// Runs the check until the container is healthy or not, at most ten minutes.
+    /// Runs the check until the container is healthy or unhealthy, for at most ten minutes.
     ///
     /// - Parameters:
-    ///   - up: when its program answers, in seconds; nil is never.
+    ///   - up: when the program starts to answer, in seconds; nil for never.
     ///   - effort: how long each probe takes.
     /// - Returns: when each probe began, and the end of the last one, in milliseconds after the start.
     private func run(
@@ -37,7 +37,8 @@ import Testing
         return (monitor.state, probes, (now - start).wholeMilliseconds)
     }
 
-    /// Docker's first probe comes after the interval: such a service would be out of service for 20 minutes after each start.
+    /// Docker's first probe comes after the interval, so this service would be unavailable for 20 minutes after each
+    /// start.
     @Test func aNewContainerIsFoundHealthySoon() throws {
         let first = try run(check(interval: 1_200), up: 0)
         #expect(first.state == .healthy && first.probes == [100])
@@ -51,7 +52,7 @@ import Testing
         #expect(try run(quick, up: 1, effort: .zero).probes.prefix(4) == [50, 100, 150, 200])
     }
 
-    /// Early probes use up no retries: such a program has always had its 30 s.
+    /// Early probes do not consume retries: a slow program still gets its full time, such as 30 s.
     @Test(arguments: [(10, 3, 0), (30, 1, 0), (5, 2, 20), (1, 3, 0)])
     func aSlowProgramHasTheTimeThatIntervalAndRetriesGiveIt(interval: Int, retries: Int, period: Int) throws {
         let check = check(interval: interval, startPeriod: period, retries: retries)
@@ -67,13 +68,13 @@ import Testing
         #expect(own.probes == [4_000, 8_000, 12_000])
     }
 
-    /// A check that needs long is not run all the time.
+    /// A slow check does not run back to back.
     @Test func probesTakeHalfOfTheTimeAtMost() throws {
         let heavy = try run(check(interval: 30), up: 13, effort: .seconds(3))
         #expect(heavy.probes == [100, 6_100, 12_100, 18_100])
     }
 
-    /// PostgreSQL's image answers while it makes its first database, and then starts once more.
+    /// PostgreSQL's image answers while it initializes its first database, and then restarts.
     @Test func whoseDataAreStillToBeSetUpIsAskedAsDockerDoes() throws {
         #expect(try run(check(interval: 10).withDockerProbeInterval, up: 3, effort: .zero).probes == [10_000])
         #expect(

@@ -3,7 +3,7 @@ import ClusterModel
 import Primitives
 import Testing
 
-/// A machine that is shut down takes its time for its containers, and begins none any more.
+/// During a machine shutdown, the agent stops its containers gracefully and starts no new ones.
 @Suite struct MachineEndTests {
     private var agent = Agent() { didSet { agent.assertSound() } }
     private var random = SeededRandom(seed: 7)
@@ -44,7 +44,7 @@ import Testing
         let stopped = agent.onTick(now: start + .seconds(2), wallClock: clock)
         #expect(stopped.last == .stop(task.id, signal: "SIGQUIT", grace: .seconds(10)))
         _ = agent.onExited(task.id, ContainerExit(code: 0, finishedAt: clock), now: start, wallClock: clock)
-        // Not complete: another one takes its place, whatever the restart policy says of programs that are done.
+        // Not `complete`: the task must be replaced, whatever the restart policy says about successful exits.
         let status = try #require(agent[task.id]?.status)
         #expect(status.state == .shutdown && status.error == "stopped: its machine was shut down")
         #expect(agent.isAtRest)
@@ -58,7 +58,7 @@ import Testing
         #expect(!prepare(preparing).contains(.start(preparing.id)))
         let late = assign()
         #expect(agent[late.id]?.phase == .accepted)
-        // What could not be kept from starting ends at once.
+        // A container whose start was already in progress is stopped immediately.
         let started = agent.onStarted(starting.id, .success(container), now: start, wallClock: clock)
         #expect(started.last == .stop(starting.id, signal: "SIGQUIT", grace: .seconds(10)))
         _ = agent.onExited(starting.id, ContainerExit(code: 0, finishedAt: clock), now: start, wallClock: clock)

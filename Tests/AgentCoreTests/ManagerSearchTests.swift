@@ -38,19 +38,19 @@ import Testing
         #expect(next(["a", "b"]) == "a")
     }
 
-    /// One that stands still takes seconds to be given up: nobody goes back to it on hearsay.
+    /// A hung manager takes seconds to time out, so the node does not return to it just because others name it.
     @Test mutating func aManagerThatWasLostIsLeftOutForAFewAttempts() {
         let known = ["a", "b", "c"]
         #expect(next(known) == "a")
         #expect(!waits(after: "a", naming: "c"))
         #expect(next(known) == "c")
         #expect(waits(after: "c", naming: nil))
-        // The others do not know yet that it is lost.
+        // The other managers have not noticed the loss yet.
         for address in ["b", "a", "b"] {
             #expect(next(known) == address)
             #expect(waits(after: address, naming: "c"))
         }
-        // Whoever still names it then may be right.
+        // A manager that still names it after these attempts may be right.
         #expect(next(known) == "a")
         #expect(!waits(after: "a", naming: "c"))
         #expect(next(known) == "c")
@@ -63,7 +63,8 @@ import Testing
         }
     }
 
-    /// R28: a renewal ends the session, and a node without one for long may be taken for another.
+    /// R28: a certificate renewal ends the session, and a node that stays without a session for long may be mistaken
+    /// for another.
     @Test mutating func aManagerThatThisNodeHasCutOffIsAskedAgainAtOnce() {
         #expect(next(["a", "b"]) == "a")
         let pauses = search.onEnded(at: "a", .cutOff)

@@ -11,14 +11,15 @@ import Testing
         silence.onHeartbeat(now: at(5_000))
         #expect(!silence.isTooLong(heartbeatPeriod: .seconds(5), now: at(7_500)))
         #expect(silence.isTooLong(heartbeatPeriod: .seconds(5), now: at(7_501)))
-        // The first one counts that has no answer.
+        // The timeout runs from the first unanswered heartbeat.
         silence.onHeartbeat(now: at(7_501))
         #expect(silence.isTooLong(heartbeatPeriod: .seconds(5), now: at(7_502)))
         silence.onMessage()
         #expect(!silence.isTooLong(heartbeatPeriod: .seconds(5), now: at(60_000)))
     }
 
-    /// With short heartbeats, a manager may take a second; the first message may hold all that a node needs.
+    /// The timeout is at least a second even with short heartbeats, and longer for the first message, which may hold
+    /// all assignments.
     @Test func aManagerHasTimeToAnswer() {
         var silence = ManagerTimeout(now: at(0))
         #expect(!silence.isTooLong(heartbeatPeriod: .seconds(1), now: at(5_000)))

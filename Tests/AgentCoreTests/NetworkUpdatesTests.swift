@@ -20,7 +20,7 @@ import Testing
         #expect(updates.step(to: view(2)) == .apply(view(2)))
     }
 
-    /// R46: nobody has to say anything new, and a kernel that refuses is not asked without end.
+    /// R46: retries need no new assignments, and back off while the kernel keeps returning errors.
     @Test mutating func r46WhatFailedIsTriedAgainByItselfAndEverMoreRarely() throws {
         #expect(updates.step(to: view(1)) == .apply(view(1)))
         updates.onApplied()
@@ -34,7 +34,7 @@ import Testing
             now = next
         }
         #expect(pauses == [250, 500, 1_000, 2_000, 4_000, 8_000, 16_000] + [Int64](repeating: 30_000, count: 5))
-        // What was in force before may be so no more.
+        // After a failure, the previous view may no longer be in effect.
         #expect(updates.step(to: view(1)) == .apply(view(1)))
         updates.onApplied()
         #expect(updates.step(to: view(2)) == .apply(view(2)) && updates.retryAt == nil)

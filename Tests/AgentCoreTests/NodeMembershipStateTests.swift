@@ -4,7 +4,7 @@ import Primitives
 import Testing
 
 extension NodeMembershipState {
-    /// What follows from an answer, in words.
+    /// Returns the step that a manager's answer leads to, as text.
     fileprivate mutating func step(
         _ role: NodeRole, raftID: UInt64, askedAfter known: Int
     ) throws(Failure) -> String {
@@ -14,7 +14,7 @@ extension NodeMembershipState {
 }
 
 @Suite struct NodeMembershipStateTests {
-    /// A manager is known by its name.
+    /// A name stands in for the manager.
     private typealias Standing = NodeMembershipState<String>
 
     private let manager = Standing.Part.manager("first", raftID: 7)
@@ -30,7 +30,7 @@ extension NodeMembershipState {
         return standing
     }
 
-    // MARK: What is due
+    // MARK: Pending role changes
 
     @Test func aRoleIsDueWhereTheNodeIsAnotherThing() {
         #expect(!Standing(.worker).isRoleDue(certified: .worker))
@@ -43,7 +43,7 @@ extension NodeMembershipState {
         #expect(!told(.manager(raftID: 7), manager).isRoleDue(certified: .manager))
     }
 
-    /// A crash or a full disk between the certificate and the manager's beginning or end.
+    /// Caused by a crash or a full disk between storing the certificate and starting or stopping the manager.
     @Test func aRoleIsDueWhereCertificateAndManagerDiffer() {
         #expect(told(.manager(raftID: 7), .waiting(raftID: 7)).isRoleDue(certified: .manager))
         #expect(told(.manager(raftID: 7), manager).isRoleDue(certified: .worker))
@@ -121,7 +121,7 @@ extension NodeMembershipState {
         var standing = told(.manager(raftID: 0), .worker)
         _ = try standing.take(.manager, raftID: 7, askedAfter: 0)
         standing.onMember(7)
-        // Until it is started it may be that it never is.
+        // The role change stays due until the manager has started, because the start may fail.
         #expect(standing.manager == nil && standing.isRoleDue(certified: .manager))
         standing.onStarted("first")
         standing.onTaken(.manager, raftID: 7)
@@ -131,7 +131,7 @@ extension NodeMembershipState {
     @Test func aManagerBecomesAWorkerOnceItsLogIsGone() throws {
         var standing = told(.worker, manager)
         _ = try standing.take(.worker, raftID: 0, askedAfter: 0)
-        // The disk may refuse what is to be kept: then it goes on.
+        // Persisting the change may fail; the manager then keeps running.
         #expect(standing.manager == "first" && !standing.isTaking)
         let ending = standing.onRetirement()
         #expect(ending == "first" && standing.manager == nil && standing.isTaking)
@@ -145,7 +145,7 @@ extension NodeMembershipState {
         #expect(!standing.isRoleDue(certified: .worker))
     }
 
-    /// Two managers of one raft id could vote twice.
+    /// Two managers with the same Raft ID could vote twice.
     @Test func anAnswerToAnEarlierQuestionChangesNothing() throws {
         var standing = Standing(.worker)
         let asked = standing.answersTaken
@@ -180,7 +180,7 @@ extension NodeMembershipState {
         #expect(!standing.isRoleDue(certified: .manager))
     }
 
-    // MARK: A log that is lost
+    // MARK: Lost logs
 
     @Test func aLostLogIsNotBegunAgainUnderItsRaftID() throws {
         var standing = told(.manager(raftID: 7), lost)
@@ -214,7 +214,7 @@ extension NodeMembershipState {
         _ = standing.onRefusal(fence)
         let (ending, again) = (standing.beginSettingAside(loss), standing.beginSettingAside(loss))
         #expect(ending == "first" && again == nil)
-        // As long as it ends, whatever the managers say meanwhile.
+        // No role change is due while the manager stops, whatever the assignments say.
         standing.onAssignments(role: .manager(raftID: 7), trust: [])
         #expect(!standing.isRoleDue(certified: .manager))
         let early = #expect(throws: Failure.self) { try standing.take(.manager, raftID: 8, askedAfter: asked) }
@@ -230,7 +230,7 @@ extension NodeMembershipState {
         #expect(try standing.step(.manager, raftID: 7, askedAfter: asked) == "renew")
     }
 
-    /// The refusal comes while the manager ends that an answer has replaced.
+    /// The rejection arrives while the manager that an answer has replaced is still stopping.
     @Test func r28bACopyBecomesNoOtherMember() throws {
         var standing = told(.manager(raftID: 8), manager)
         _ = try standing.take(.manager, raftID: 8, askedAfter: 0)
@@ -250,7 +250,7 @@ extension NodeMembershipState {
         #expect(standing.isFenced)
     }
 
-    /// Its log may be written at any time: nothing is begun beside it.
+    /// The hung manager may write to its log at any time, so no other manager is started.
     @Test func aManagerThatHangsWhileItEndsLeavesAStartAnewOnly() throws {
         var standing = told(.worker, manager)
         _ = try standing.take(.worker, raftID: 0, askedAfter: 0)

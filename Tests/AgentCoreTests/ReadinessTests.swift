@@ -32,7 +32,7 @@ import Testing
             now: start, wallClock: clock)
     }
 
-    /// Goes on to the next probe, which says this.
+    /// Advances to the next probe and gives it this answer.
     private mutating func answer(_ task: ClusterTask, _ answer: String?, at now: inout Instant) throws
         -> [Agent.Directive]
     {
@@ -51,7 +51,7 @@ import Testing
         #expect(refused.count == 2, "saved and reported: \(refused)")
         #expect(agent[task.id]?.status.error == "not ready: port 5432: connection refused")
         #expect(agent[task.id]?.status.timestamp == clock, "nothing else is new")
-        // The same again is no news.
+        // An unchanged answer is not reported again.
         #expect(try answer(task, "port 5432: connection refused", at: &now) == [])
         let ready = try answer(task, nil, at: &now)
         let status = try #require(agent[task.id]?.status)
@@ -74,7 +74,7 @@ import Testing
         #expect(agent[task.id]?.status.isServing == true)
     }
 
-    /// A text with a time in it would be written by the managers with each probe.
+    /// Otherwise a message that contains a timestamp would cause a write on the managers for every probe.
     @Test mutating func changingTextsAreToldNowAndThen() throws {
         let task = run()
         var now = start
@@ -107,7 +107,7 @@ import Testing
         #expect(agent[task.id]?.status.isServing == false)
     }
 
-    /// Its clients notice nothing of it.
+    /// The task's clients do not notice the restart.
     @Test(arguments: [true, false]) mutating func aRestartedDaemonKnowsWhoWasReady(isReady: Bool) throws {
         let task = run()
         var now = start

@@ -21,7 +21,7 @@ import Testing
         #expect(told.isEmpty)
         let begin = [5, 10].map { meter.begins(now: start + .seconds($0)) }
         #expect(begin == [false, true])
-        // The second one's container ended meanwhile: the kernel counts nothing.
+        // The second task's container has exited meanwhile, so its counter reads zero.
         meter.onReadings([first: reading(105, 9), second: reading(0)], now: start + .seconds(10))
         told = meter.take()
         #expect(told == [TaskUsage(task: first, nanoCPUs: 500_000_000, memoryBytes: 9)])

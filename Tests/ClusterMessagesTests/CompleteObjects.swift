@@ -1,9 +1,10 @@
 import ClusterModel
 import Primitives
 
-/// One object of each kind in which every field says something that no other field says: two fields that change places are seen.
+/// One object of each kind, with a distinct value in every field, so that swapped fields are detected.
 ///
-/// A field that is added later stays as it usually is here. The bytes in ``GoldenBytesTests`` were written by programs that do not know it.
+/// Leave newly added fields at their defaults here: the bytes in ``GoldenBytesTests`` were written by versions without
+/// them.
 enum CompleteObjects {
     static let named: KeyValuePairs<String, ClusterObject> = [
         "cluster": .cluster(cluster), "node": .node(node), "service": .service(service), "task": .task(task),

@@ -5,22 +5,23 @@ import Foundation
 import Primitives
 import Testing
 
-/// What is stored and sent keeps its meaning: bytes written by any released program are read as the same values by all later ones.
+/// Stored and transmitted data keeps its meaning: all later versions decode the bytes of any released version to the
+/// same values.
 ///
-/// If recorded bytes are not read after a change of the model, the change is wrong: clusters could not be upgraded. Where other bytes for the
-/// same values are intended, `RECORD=1` in the environment adds them, and never changes what is there.
+/// If a model change makes recorded bytes unreadable, the change is wrong: clusters could not be upgraded. If a new
+/// encoding of the same values is intended, `RECORD=1` in the environment appends it and never changes existing lines.
 @Suite struct GoldenBytesTests {
     private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .appendingPathComponent("testdata/golden-bytes.txt")
 
-    /// One line each: a name, and the bytes in base64. Of one name the last are what is written today.
+    /// Each line has a name and the bytes in base64. The last line for a name is the current encoding.
     private static func recorded(_ name: String) throws -> [[UInt8]] {
         let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
         let pairs = lines.map { $0.split(separator: " ") }.filter { $0[0] == name }
         return pairs.map { Array(Data(base64Encoded: String($0[1])) ?? Data()) }
     }
 
-    /// Reads all that was recorded under a name, and compares the last with the bytes of now.
+    /// Decodes every recording with this name, and compares the last one with the current encoding.
     private func check<Value: Equatable>(
         _ name: String, _ value: Value, now bytes: [UInt8], read: ([UInt8]) throws -> Value
     ) throws {
@@ -42,7 +43,7 @@ import Testing
         }
     }
 
-    /// In the form for clusters with managers of any version, and in the shorter one for newer managers.
+    /// Covers the format that all manager versions read, and the shorter format for newer managers.
     @Test(arguments: [1, 3] as [UInt8]) func transactions(format: UInt8) throws {
         let task = CompleteObjects.task
         var changes = CompleteObjects.all.map(Change.create)

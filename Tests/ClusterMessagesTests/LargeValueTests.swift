@@ -2,8 +2,8 @@ import ClusterModel
 import Primitives
 import Testing
 
-/// Tasks and their specs have so many fields that the compiler (6.3.1) has lost parts of them on their way through async functions, where a
-/// coroutine (`_read`) gave them: the process crashed in about every second run of this.
+/// Tasks and their specs have so many fields that the compiler (6.3.1) lost parts of them across async functions when a
+/// coroutine (`_read`) yielded them. That crashed about every second run of this suite.
 @Suite struct LargeValueTests {
     private protocol Runtime: Sendable {
         func prepare(_ task: ClusterTask, secrets: [Secret]) async throws -> String

@@ -3,7 +3,7 @@ import ClusterModel
 import Primitives
 import Testing
 
-/// Programs of before would drop these fields without a word: they get them in a format that they refuse.
+/// Older versions would silently drop these fields, so the fields are written in a format that those versions reject.
 @Suite struct NewerFieldTests {
     @Test func autoscalingIsInANewerFormat() throws {
         let spec = ServiceSpec(
@@ -38,7 +38,7 @@ import Testing
         #expect(try Transaction(encoded: transaction.encoded()) == transaction)
     }
 
-    /// Also among tasks, which are written by hand.
+    /// Also covers transactions that contain tasks.
     @Test(arguments: [false, true]) func theCheckForConflictsIsInANewerFormat(hasTask: Bool) throws {
         let task = TaskSpec(container: ContainerSpec(image: "v1"))
         let spec = ServiceSpec(name: "web", task: task, ports: [PortConfig(targetPort: 80)])

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Messages and enums of the protocol files, as far as these use the language.
+/// Messages and enums of the protocol files. Parses only the subset of the language that those files use.
 struct ProtocolFile {
     enum Label { case none, optional, repeated }
 
@@ -14,12 +14,12 @@ struct ProtocolFile {
         var isPacked = true
     }
 
-    /// Fields by ascending number, by the message's name within its file: `Mount.Bind`.
+    /// Fields in ascending order of number, keyed by the message's qualified name, such as `Mount.Bind`.
     private(set) var messages: [String: [Field]] = [:]
-    /// Numbers by the names of values, by the enum's name.
+    /// Numbers of enum values, keyed by enum name and then by value name.
     private(set) var enums: [String: [String: Int]] = [:]
 
-    /// All files in `Protocols/` but those of other projects.
+    /// All files in `Protocols/` except those of other projects.
     static func all() throws -> ProtocolFile {
         let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent(
             "../../Protocols")
@@ -64,7 +64,7 @@ struct ProtocolFile {
             label: label, choice: scope.kind == "oneof" ? scope.name : nil, isPacked: !words.contains("packed"))
     }
 
-    /// Name of a type that `message` mentions: its own types come before those of the file.
+    /// Returns the qualified name of a type used in `message`. Nested types take precedence over top-level ones.
     func resolved(_ type: String, in message: String) -> String {
         var scope = message.split(separator: ".").map(String.init)
         while true {

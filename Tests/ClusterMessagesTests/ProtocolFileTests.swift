@@ -4,9 +4,9 @@ import Consensus
 import Primitives
 import Testing
 
-/// Programs write and read what `Protocols/` describes: each field under its number, with its type and name.
+/// Encoders and decoders match `Protocols/` in each field's number, type and name.
 ///
-/// A new field stands in both places: in `fields(_:)` of its type, and in the protocol file.
+/// Add a new field in both places: in `fields(_:)` of its type, and in the protocol file.
 @Suite struct ProtocolFileTests {
     private let file: ProtocolFile
 
@@ -14,7 +14,7 @@ import Testing
 
     private struct Checked: Sendable {
         var message: String
-        /// Reads a message, and returns what is written of it.
+        /// Decodes a message and returns it re-encoded.
         var copy: @Sendable ([UInt8]) throws -> [UInt8]
 
         init<Value: MessageValue>(_ message: String, _ type: Value.Type) {
@@ -76,7 +76,7 @@ import Testing
 
     @Test func whatTheFilesDescribeIsReadAndWrittenAgain() throws {
         for checked in ProtocolFileTests.all {
-            // Each kind of each choice is in one of them.
+            // These rounds cover every case of every `oneof`.
             for kind in 0..<8 {
                 let bytes = try bytes(of: checked.message, kind: kind)
                 #expect(try checked.copy(bytes) == bytes, "\(checked.message), kind \(kind)")
@@ -89,7 +89,7 @@ import Testing
             for field in try #require(file.messages[checked.message]) {
                 var coder = MessageCoder(writingAfter: try bytes(of: checked.message, kind: 0, before: field.number))
                 let type = file.resolved(field.type, in: checked.message)
-                // A value of a type that the field does not have.
+                // Write a value of the wrong type for the field.
                 if file.messages[type] != nil || ["string", "bytes", "fixed32"].contains(field.type) {
                     coder.write(field.number, 1 as UInt64)
                 } else {
@@ -105,7 +105,7 @@ import Testing
         }
     }
 
-    /// A message that nobody writes is not described either.
+    /// The files describe no unused messages.
     @Test func everyMessageOfTheFilesIsUsed() {
         var used = Set(ProtocolFileTests.all.map(\.message))
         var new = used
@@ -116,7 +116,7 @@ import Testing
             new = Set(types).subtracting(used)
             used.formUnion(new)
         }
-        // Requests with one value, and what links between managers carry: `LinkContentsTests`.
+        // Single-value requests, and the messages on links between managers (see `LinkContentsTests`).
         let others: Set<String> = [
             "FindNetworkRequest", "FindNetworkAnswer", "AttachRequest", "AttachAnswer", "FindImageRequest",
             "ActiveManagersRequest", "BlobPiece", "RaftSnapshotPiece", "RaftStreamEnd", "SnapshotRecord",
@@ -153,7 +153,7 @@ import Testing
         try check("BlockLimit.Kind", BlockLimit.Kind.self)
     }
 
-    /// `startFirst` as protocol files write it: `START_FIRST`.
+    /// Converts a name to the style of protocol files: `startFirst` becomes `START_FIRST`.
     private static func constant(_ name: String) -> String {
         var text = ""
         for (index, letter) in name.enumerated() {
@@ -165,7 +165,7 @@ import Testing
 
     // MARK: Messages as the files describe them
 
-    /// Bytes with the fields of a message, one kind of each choice, each with a value that the type's rules allow.
+    /// Encodes a message with a valid value in each field, and one case of each `oneof`.
     private func bytes(of message: String, kind: Int, before limit: Int = .max) throws -> [UInt8] {
         let fields = try #require(file.messages[message], "\(message) is in no protocol file")
         var coder = MessageCoder()
@@ -199,7 +199,7 @@ import Testing
         }
     }
 
-    /// Fields that say nothing beside others of their message.
+    /// Fields that are ignored when certain other fields of their message are set.
     private static let exclusive: Set<String> = [
         "GenericResource.count", "ContainerAttachment.refusal", "Constraint.value", "Constraint.values",
         "Task.shared_spec", "Transaction.task_specs",

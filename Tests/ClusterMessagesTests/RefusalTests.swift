@@ -47,7 +47,7 @@ import Testing
         #expect(refused > 100)
     }
 
-    /// Agents read on when managers of a later version have more to say.
+    /// Agents keep working when newer managers send additional kinds of assignments.
     @Test func assignmentsOfUnknownKindsAreSkipped() throws {
         var made = RandomObjects(seed: 5)
         let task = made.task()
@@ -100,7 +100,7 @@ import Testing
     }
 
     @Test func whatIsMissingOrDamagedNamesItsPath() {
-        // A transaction that makes a service, field 3 of an object, whose spec has no task.
+        // A transaction that creates a service (field 3 of an object) whose spec has no task.
         var service = MessageCoder()
         service.write(1, ServiceID(value: 1))
         service.write(2, Meta())

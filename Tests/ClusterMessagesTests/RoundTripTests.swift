@@ -27,14 +27,14 @@ import Testing
         }
     }
 
-    /// Once the state holds what older programs do not read, nobody has to read the longer form either.
+    /// Once the state holds data that older versions cannot read, the longer encoding is no longer needed.
     @Test(arguments: 0..<10 as Range<UInt64>) func whatTasksHaveAlikeIsWrittenOnce(seed: UInt64) throws {
         var made = RandomObjects(seed: seed)
         for _ in 0..<30 {
             let transaction = made.transaction()
             #expect(try Transaction(encoded: transaction.encoded(for: 3)) == transaction)
         }
-        // An update ends old tasks, which have their spec from the tables, and makes new ones, each with its own.
+        // An update stops old tasks, which share a spec from the tables, and creates new ones, each with its own copy.
         let (old, new) = (Shared(made.task().spec), made.task().spec)
         var changes: [Change] = []
         for _ in 0..<50 {
@@ -45,7 +45,7 @@ import Testing
         }
         let transaction = Transaction(changes, time: .zero)
         let bytes = transaction.encoded(for: 3)
-        // What the specs use may need a later one.
+        // Features in the specs may require a later format.
         #expect(try #require(bytes.first) >= 3)
         #expect(try Transaction(encoded: bytes) == transaction)
         let context = TransactionContext(sharesSpecs: true)
@@ -53,7 +53,7 @@ import Testing
         #expect(context.specs.count == 2)
     }
 
-    /// What programs of before have removed counted nowhere: snapshots of theirs do not tell it.
+    /// Older versions did not count removals, so their snapshots do not record them.
     @Test func removalsOfOlderProgramsAreToldFromOthers() throws {
         let removal = Transaction([.delete(.config(ConfigID(value: 1)), version: nil)], time: .zero)
         #expect(removal.encoded().first == 2)
@@ -76,7 +76,7 @@ import Testing
         #expect(try Transaction(encoded: transaction.encoded()) == transaction)
     }
 
-    /// A conversion that forgets a field is found only by a value in which the field says something.
+    /// A conversion that omits a field is only detected by a value in which that field is set.
     @Test func everyFieldOfAContainerIsSetInSomeValue() {
         var made = RandomObjects(seed: 3)
         var (container, host, mount, hook) = (Set<String>(), Set<String>(), Set<String>(), Set<String>())
@@ -94,7 +94,7 @@ import Testing
         #expect(hook == FieldCoverage.fields(of: made.containerHook()))
     }
 
-    /// Programs of before read up to 2, and would drop the field.
+    /// Older versions read formats up to 2, and would drop the field.
     @Test func whatOlderProgramsWouldDropIsInAFormatThatTheyRefuse() throws {
         var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "v1")))
         func transaction() -> Transaction {
@@ -210,7 +210,7 @@ import Testing
         var made = RandomObjects(seed: 11)
         let names = (0..<40).map { "label-\($0)" } + ["é", "z", "語"]
         let nodes: [NodeID] = (0..<40).map { _ in made.id() }
-        // Another capacity is another order of iteration.
+        // A different capacity gives a different iteration order.
         func dictionary<Key: Hashable>(_ keys: [Key], capacity: Int) -> [Key: Int] {
             var result = [Key: Int](minimumCapacity: capacity)
             for (value, key) in keys.enumerated() { result[key] = value }

@@ -37,7 +37,7 @@ import Testing
         #expect(elements.first == .header(SnapshotFormatTests.header()))
     }
 
-    /// Whoever writes a snapshot has one piece of it in memory, not all.
+    /// The writer of a snapshot holds only one chunk in memory at a time.
     @Test func piecesAreEncodedWhenTheyAreAskedFor() throws {
         let config = Config(id: ConfigID(value: 1), name: "c", data: [UInt8](repeating: 7, count: 100_000))
         let all = (0..<30).map { _ in ClusterObject.config(config) }
@@ -65,7 +65,7 @@ import Testing
         var encoder = SnapshotEncoder()
         let config = Config(id: ConfigID(value: 1), name: "c", data: [UInt8](repeating: 7, count: 20_000))
         let chunks = (0..<30).map { _ in encoder.append(.config(config)) }.filter { !$0.isEmpty }
-        // Four reach 64 KiB.
+        // Four objects fill a batch of 64 KiB.
         #expect(chunks.count == 7)
         #expect(chunks.allSatisfy { $0.count < 2 * MessageLimits.snapshotBatchBytes })
     }
@@ -87,7 +87,7 @@ import Testing
         #expect(error?.description.contains("format version 9 is newer than 4") == true)
     }
 
-    /// A program that would drop a part of it must not begin with it.
+    /// A version that would drop part of the snapshot must reject it.
     @Test func itHasTheFormatOfTheState() throws {
         for format in [1, 3] as [UInt8] {
             var decoder = SnapshotDecoder()

@@ -12,7 +12,8 @@ import Testing
             status: NodeStatus(state: .ready, address: address))
     }
 
-    /// What it is written as, once more, and whether a node with the labels `zone=EU` and an empty `ssd` satisfies it.
+    /// Each case has the input, its canonical form, and whether a node with the labels `zone=EU` and an empty `ssd`
+    /// satisfies it.
     @Test(
         arguments: [
             ("node.labels.zone==eu", "node.labels.zone==eu", true),
@@ -29,7 +30,7 @@ import Testing
             ("node.labels.ssd exists", "node.labels.ssd exists", true),
             ("node.labels.ssd notexists", "node.labels.ssd notexists", false),
             ("engine.labels.gpu exists", "engine.labels.gpu exists", false),
-            // Names of labels with such words in them are Docker's as before.
+            // Label names that contain these keywords are parsed as in Docker.
             ("node.labels.exists==1", "node.labels.exists==1", false),
             ("node.labels.what exists!=1", "node.labels.what exists!=1", true),
         ] as [(String, String, Bool)])

@@ -21,7 +21,7 @@ import Testing
         ("0 0 29 2 *", "2026-01-01T00:00:00Z", "2028-02-29T00:00"),
         ("30 4 * JAN,jul sun", "2026-02-01T00:00:00Z", "2026-07-05T04:30"),
         ("0 0 * * 7", "2026-01-01T00:00:00Z", "2026-01-04T00:00"),
-        // Both days restricted: either will do. One of them with a star: both must fit.
+        // If day of month and weekday are both restricted, either may match. If one has a star, both must match.
         ("0 0 13 * 5", "2026-01-01T00:00:00Z", "2026-01-02T00:00"),
         ("0 0 */2 * 5", "2026-01-03T00:00:00Z", "2026-01-09T00:00"),
         ("@monthly", "2026-01-01T00:00:00Z", "2026-02-01T00:00"),
@@ -30,7 +30,7 @@ import Testing
         #expect(try next(text, after: after) == expected)
     }
 
-    /// In Berlin the hour from two to three is left out on 29 March 2026, and comes twice on 25 October.
+    /// In Berlin the hour from 02:00 to 03:00 is skipped on 29 March 2026, and repeated on 25 October.
     @Test(arguments: [
         ("0 3 * * *", "2026-03-28T12:00:00Z", ["2026-03-29T01:00", "2026-03-30T01:00"]),
         ("30 2 * * *", "2026-03-28T12:00:00Z", ["2026-03-29T01:30", "2026-03-30T00:30"]),

@@ -14,9 +14,9 @@ import Testing
         #expect(try options(named: "json-file") == limit)
         #expect(try options(["tag": "x"]) == limit.merging(["tag": "x"]) { $1 })
         #expect(try options(driver: "syslog", named: "json-file") == limit)
-        // Whoever has set a size gets that one, and as many files as ever.
+        // An explicit size is used as given, without the default file count.
         #expect(try options(of: ["max-size": "10m"]) == ["max-size": "10m"])
-        // A number of files alone limits nothing, nor does a variable that is not set.
+        // A file count alone sets no limit, nor does an empty size from an unset variable.
         #expect(try options(of: ["max-file": "3"]) == ["max-size": "20m", "max-file": "3"])
         #expect(try options(of: ["max-size": ""]) == limit)
         #expect(try options(["max-size": "-1"]) == ["max-size": "-1"])

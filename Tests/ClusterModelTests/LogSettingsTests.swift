@@ -54,7 +54,7 @@ import Testing
         #expect(chosen == ["tier": "front", "com.x": "1", "SITE": "a=b"])
     }
 
-    /// It was stored by a version that did not look at drivers.
+    /// The driver was stored by a version that did not validate drivers.
     @Test func anUnknownStoredDriverIsAFileWithItsSize() {
         let settings = LogSettings(stored: LogDriver(name: "splunk", options: ["max-size": "2k", "splunk-url": "x"]))
         #expect(settings.destination == .file && settings.rotation.maximumBytes == 2048)

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
-/// What of a task's spec is filled in on its node.
+/// Placeholders in a task's spec, which its node expands.
 @Suite struct PayloadTemplateTests {
     private let node = NodeNames(
         NodeID(value: 9), NodeDescription(hostname: "n1", architecture: "aarch64", resources: Resources()))
@@ -38,7 +38,7 @@ import Testing
     @Test(arguments: [
         ("{{.Node.Platform.OS}}/{{ .Node.Platform.Architecture }}", "linux/aarch64"),
         ("a {{- .Task.Slot -}} b {{.Task.Slot }}", "a3b 3"), (#"{{"{{"}}.Task.Slot}} {{`"`}}"#, #"{{.Task.Slot}} ""#),
-        // What may be meant for the program, and was left to it before.
+        // Unknown placeholders may be meant for the program, and stay unchanged.
         ("{{.Name}} {{- upper .Node.ID -}} {{.Task.Slot", "{{.Name}} {{- upper .Node.ID -}} {{.Task.Slot"),
     ])
     func aServicesTextsHavePlaceholdersToo(text: String, expected: String) {
@@ -75,7 +75,8 @@ import Testing
             ])
     }
 
-    /// Nodes share folders: each is to have its own. Services of versions before keep what they have.
+    /// Nodes may share directories, so each task needs its own name. Services created by older versions keep their
+    /// names.
     @Test func inAGlobalServiceTheSlotIsTheNode() {
         var task = task
         (task.slot, task.nodeID) = (0, node.id)

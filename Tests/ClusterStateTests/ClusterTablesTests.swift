@@ -29,7 +29,7 @@ import Testing
         #expect(tables.index == 7)
     }
 
-    /// A hundred thousand tasks have some hundred specs; each task that is read from the log comes with its own.
+    /// 100,000 tasks have only a few hundred distinct specs, but each task decoded from the log brings its own copy.
     @Test mutating func tasksOfAServiceHaveOneSpecInMemory() throws {
         var tables = ClusterTables()
         let web = service("web")
@@ -61,7 +61,7 @@ import Testing
         #expect(tables.services.count == StateLimits.changesPerTransaction)
     }
 
-    /// Nobody heard that the first attempt was made; by the time of the second somebody has removed what it made.
+    /// The first attempt succeeded but its result was lost, and the object is removed before the second attempt.
     @Test mutating func whatWasRemovedIsNotMadeAgainByItsSecondAttempt() throws {
         var tables = ClusterTables()
         let web = service("web")
@@ -72,17 +72,17 @@ import Testing
         #expect(tables.apply(again, at: 8) == .failure(.exists(.service(web.id))))
         _ = try tables.apply(Transaction([.delete(.service(web.id), version: nil)], time: time), at: 9).get()
         #expect(tables.apply(again, at: 10) == .failure(.perhapsRemoved(.service(web.id))))
-        // Also where another one has its name now.
+        // The same holds if another service now has the name.
         _ = try tables.apply(Transaction([.create(.service(service("web")))], time: time), at: 11).get()
         #expect(tables.apply(again, at: 12) == .failure(.perhapsRemoved(.service(web.id))))
-        // What a snapshot tells a manager makes it judge like the others.
+        // A manager restored from a snapshot decides like the others.
         var restored = ClusterTables(objects: tables.objects, index: tables.index, lastRemoval: tables.lastRemoval)
         #expect(restored.apply(again, at: 13) == .failure(.perhapsRemoved(.service(web.id))))
-        // Nothing was removed since this one's first attempt: it was not made.
+        // Nothing was removed since this transaction's first attempt, so that attempt did not succeed.
         var later = Transaction([.create(.service(service("db")))], time: time)
         later.earlierAttempt = 9
         _ = try tables.apply(later, at: 13).get()
-        // What it removes itself does not count.
+        // The transaction's own removals do not count.
         let old = try #require(tables.service(named: "db"))
         var swap = Transaction([.delete(.service(old.id), version: nil), .create(.service(service("db")))], time: time)
         swap.earlierAttempt = 13
@@ -90,7 +90,7 @@ import Testing
         #expect(tables.lastRemoval == 14)
     }
 
-    /// Also where it was refused: the log holds it.
+    /// A rejected transaction counts too, because it is in the log.
     @Test mutating func theFormatIsThatOfTheNewestTransaction() throws {
         var tables = ClusterTables()
         var web = service("web")
@@ -123,7 +123,7 @@ import Testing
         var nodes = (0..<12).map { _ in Node(id: NodeID(using: &random), spec: NodeSpec(role: .worker)) }
         _ = try tables.apply(Transaction(nodes.map { .create(.node($0)) }, time: time), at: 1).get()
         for index in UInt64(2)...60 {
-            // They come to Raft, leave it, and come back as other members.
+            // Nodes join Raft, leave it, and rejoin with other Raft IDs.
             var node = try #require(tables.nodes.sorted.randomElement(using: &random))
             let isMember = Bool.random(using: &random)
             node.manager = isMember ? ManagerStatus(raftID: .random(in: 1...99, using: &random), address: "a") : nil
@@ -231,7 +231,7 @@ import Testing
         #expect(tables.roster.isRevoked(member: 7) && !tables.roster.isRevoked(node.id))
         _ = try tables.apply(Transaction([.delete(.node(node.id), version: nil)], time: time), at: 3).get()
         #expect(tables.roster.isRevoked(node.id))
-        // A write that is based on the settings before neither fails nor forgets.
+        // A write based on the earlier settings succeeds and keeps the revocations.
         var changed = before
         changed.spec.taskHistoryLimit = 9
         _ = try tables.apply(Transaction([.update(.cluster(changed), bySpec: true)], time: time), at: 4).get()
@@ -257,7 +257,7 @@ import Testing
         #expect(tables.cluster?.revocations.count == StateLimits.revocations)
         #expect(!tables.roster.isRevoked(former.id) && !tables.roster.isRevoked(nodes[0]))
         #expect(tables.roster.isRevoked(nodes[1]))
-        // Who took part in Raft is remembered the longest.
+        // Revocations of Raft members are kept longest.
         #expect(tables.roster.isRevoked(member: 7))
     }
 
@@ -274,7 +274,7 @@ import Testing
         #expect(restored.tasks(of: web.id) == tables.tasks(of: web.id))
     }
 
-    /// Two managers' snapshots of one state are the same bytes.
+    /// Snapshots of the same state are byte-identical on all managers.
     @Test mutating func objectsComeByKindThenByID() throws {
         let services = (0..<20).map { service("service \($0)") }
         let tasks = services.map { task(of: $0, on: NodeID(using: &random)) }

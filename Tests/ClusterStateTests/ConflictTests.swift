@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
-/// What only one object can have, given away by requests that do not see each other.
+/// Concurrent requests that claim the same exclusive resource.
 @Suite struct ConflictTests {
     private var tables = ClusterTables()
 
@@ -55,7 +55,7 @@ import Testing
             apply([.update(.service(one), bySpec: true), .update(.service(two), bySpec: true)], to: &tables) == nil)
     }
 
-    /// Versions before took such services, and all managers have to come to the same state from their logs.
+    /// Older versions accepted such services, and all managers must reach the same state from their logs.
     @Test func olderTransactionsAreNotCheckedAndWhatTheyStoredCanChange() throws {
         var tables = tables
         for id in [1, 2] as [UInt128] {
@@ -80,7 +80,7 @@ import Testing
                 == true)
         #expect(apply([network(3, nil, isIngress: true)], to: &tables) == nil)
         #expect(apply([network(4, nil, isIngress: true)], to: &tables) != nil)
-        // One that is removed gives its subnet to the next, which waits for its last tasks.
+        // A removed network releases its subnet to the next network, which waits for the old one's last tasks.
         let first = try #require(tables.network(named: "n1"))
         #expect(apply([first.removal], to: &tables) == nil)
         #expect(apply([network(5, "10.1.5.0/24")], to: &tables) == nil)

@@ -13,13 +13,14 @@ import Testing
         ProposalAttempts(Transaction([.create(.config(config))], time: .zero), id: id)
     }
 
-    /// It would look like one that may have been made before, and be refused for removals that have nothing to do with it.
+    /// Otherwise it would look like a retry that may already have been applied, and unrelated removals would get it
+    /// rejected.
     @Test func whatWasNeverSentIsProposedAsItIs() {
         var attempts = attempts()
         attempts.begin(applied: 5)
         let isToLook = attempts.fail(Failure(.unavailable, "no leader"))
         #expect(!isToLook && attempts.transaction.earlierAttempt == nil && attempts.uncertainty == nil)
-        // A refusal is one.
+        // With no uncertain attempt before it, a rejection is final.
         attempts.begin(applied: 6)
         let isDoubted = attempts.fail(refused)
         #expect(!isDoubted)
@@ -37,7 +38,8 @@ import Testing
         #expect(attempts.transaction.earlierAttempt == 8)
     }
 
-    /// Two clients write the same, based on the same version, and both lose their leader: one of them has not written.
+    /// Two clients send the same write, based on the same version, and both lose their leader. Only one write is
+    /// applied.
     @Test func whatSomebodyElseHasWrittenIsNotTakenForOnesOwn() throws {
         var tables = ClusterTables()
         var outcomes = RecentOutcomes(after: 0)
@@ -54,14 +56,14 @@ import Testing
         first.begin(applied: tables.index)
         second.begin(applied: tables.index)
         _ = (first.fail(nobodyKnows), second.fail(nobodyKnows))
-        // The first attempt of one has come through after all.
+        // One client's first attempt was applied after all.
         #expect(apply(ProposalAttempts(update, id: 12).transaction))
         #expect(!apply(first.transaction) && !apply(second.transaction))
         let areDoubted = (first.fail(refused), second.fail(refused))
         #expect(areDoubted == (true, true))
         let made = (first.look(outcomes), second.look(outcomes))
         #expect(made == (.notMade, .made(at: 2)))
-        // The next refusal is one, and nobody doubts it.
+        // The next rejection is final.
         first.begin(applied: tables.index)
         #expect(!apply(first.transaction))
         let isDoubted = first.fail(refused)
@@ -81,7 +83,7 @@ import Testing
         #expect(made == .made(at: 6))
     }
 
-    /// Somebody removes another object between two attempts, of which the first is lost.
+    /// The first attempt is lost, and another object is removed before the second.
     @Test func whatWasNeverMadeIsMadeThoughSomethingWasRemoved() throws {
         var tables = ClusterTables()
         let old = Config(id: ConfigID(value: 8), name: "old", data: [])
@@ -101,14 +103,14 @@ import Testing
         _ = try tables.apply(attempts.transaction, at: 4).get()
     }
 
-    /// With a snapshot, or too long ago.
+    /// The outcome is unknown if a snapshot covers the attempt, or if the attempt is too old.
     @Test func nobodyKnowsOfWhatIsNotRemembered() {
         var attempts = attempts()
         attempts.begin(applied: 4)
         _ = attempts.fail(nobodyKnows)
         let made = attempts.look(RecentOutcomes(after: 5))
         #expect(made == .unknown && attempts.uncertainty != nil)
-        // Or by a manager that has applied less.
+        // It is also unknown on a manager that has applied fewer entries.
         #expect(RecentOutcomes(after: 3).outcome(of: attempts.transaction, after: 4) == .unknown)
 
         var outcomes = RecentOutcomes(after: 4)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ClusterState
 
-/// A transaction that is refused at its last change leaves nothing of those before.
+/// A transaction that is rejected at its last change rolls back all its earlier changes.
 @Suite struct RefusedTransactionTests {
     private struct World {
         var tables = ClusterTables()
@@ -38,7 +38,8 @@ import Testing
                 spec: service.spec.task)
         }
 
-        /// Of an object that `changed` does not name yet: a second change would be on an old version.
+        /// Returns a change to an object that is not yet in `changed`: a second change would be based on a stale
+        /// version.
         mutating func change(_ changed: inout Set<ObjectKey>) -> Change {
             let kind = Int.random(in: 0..<10, using: &random)
             if (4...7).contains(kind), let old = pick(tables.tasks.sorted), changed.insert(.task(old.id)).inserted {
@@ -88,7 +89,7 @@ import Testing
                 #expect(world.tables.tasks(on: node.id) == before.tasks(on: node.id))
             }
             #expect(world.tables.slotsWithTasks == before.slotsWithTasks)
-            // The same without what was refused goes through, on the state as it was.
+            // Without the rejected change, the transaction applies as it would have on the original state.
             var other = before
             other.skip(to: index)
             let outcome = world.tables.apply(Transaction(changes, time: .zero), at: index + 1)

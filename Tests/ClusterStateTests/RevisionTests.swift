@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
-/// What the state keeps of former specs.
+/// The history of earlier specs in the cluster state.
 @Suite struct RevisionTests {
     private let web = Service(
         id: ServiceID(value: 1), spec: ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "v1"))))
@@ -27,7 +27,7 @@ import Testing
                 .create(.revision(revision(6, .stack("shop"), 1))),
             ], to: &tables)
         #expect(tables.revisions(of: own).map(\.number) == [1, 2])
-        // An update of the service is no removal.
+        // Updating the service does not remove its revisions.
         let stored = try #require(tables.services[web.id])
         try apply([.update(.service(stored), bySpec: true)], to: &tables)
         #expect(tables.revisions(of: own).count == 2)
@@ -39,7 +39,7 @@ import Testing
         #expect(tables.revisions(of: .stack("shop")).map(\.number) == [1])
     }
 
-    /// From then on no program is let in that would drop them.
+    /// From then on, versions that would drop revisions are not admitted.
     @Test func aRevisionMakesTheStateOneOfItsFormat() throws {
         var tables = ClusterTables()
         try apply([.create(.service(web))], to: &tables)

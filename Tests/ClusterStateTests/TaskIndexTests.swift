@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    /// What the tables tell by their indexes is what a look at every task tells.
+    /// Checks that index lookups match a scan of all tasks.
     private func check(_ tables: ClusterTables, sourceLocation: SourceLocation = #_sourceLocation) {
         let all = tables.tasks.sorted
         for service in (0...5).map({ ServiceID(value: $0) }) {
@@ -60,7 +60,7 @@ import Testing
             #expect(tables.tasks(in: slot) == own, sourceLocation: sourceLocation)
             #expect(tables.taskCount(in: slot) == own.count, sourceLocation: sourceLocation)
         }
-        // Nothing empty is left behind either.
+        // No empty index entries remain.
         #expect(tables.slotsWithTasks == Set(all.map(TaskSlot.init)), sourceLocation: sourceLocation)
         #expect(tables.servicesWithTasks == Set(all.map(\.serviceID)), sourceLocation: sourceLocation)
         #expect(tables.nodesWithTasks == Set(all.compactMap(\.nodeID)), sourceLocation: sourceLocation)
@@ -75,7 +75,7 @@ import Testing
             for number in 0..<Int.random(in: 1...4, using: &random) {
                 if let change = change(tables, index * 10 + number, &random) { changes.append(change) }
             }
-            // Two changes of one task refuse all of the transaction: the indexes go back too.
+            // Two changes to the same task get the whole transaction rejected, which must roll back the indexes too.
             if case .failure = tables.apply(Transaction(changes, time: .zero), at: UInt64(index)) { refused += 1 }
             if index % 10 == 0 { check(tables) }
         }
@@ -106,7 +106,7 @@ import Testing
         }
         let ordered = [slot(1, 0, nil), slot(1, 0, 5), slot(1, 0, 6), slot(1, 1, 9), slot(1, 2, nil), slot(2, 0, 1)]
         #expect(ordered.reversed().sorted() == ordered)
-        // In a numbered slot the node may be another one each time.
+        // A numbered slot is the same slot on any node.
         #expect(slot(1, 1, 3) == slot(1, 1, nil))
     }
 }

@@ -32,7 +32,7 @@ import Testing
         #expect(transactions.map(\.changes.count) == [2, 2, 2, 2, 2, 2])
     }
 
-    /// It is refused where it is proposed, with a reason; it must not stop what comes behind it.
+    /// An oversized unit is rejected with a reason when it is proposed; it must not block the units after it.
     @Test func whatIsTooLargeByItselfGoesAlone() {
         let large = (0..<StateLimits.changesPerTransaction + 1).map { config($0) }
         let units = [[config(1_000)], large, [config(1_001)]]

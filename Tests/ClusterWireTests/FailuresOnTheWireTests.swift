@@ -22,7 +22,7 @@ import Testing
         #expect(RPCError(code: .outOfRange, message: "").failure.code == .internal)
     }
 
-    /// A header that is too large for a frame of HTTP/2 would end the connection, with the agent's session on it.
+    /// A header too large for an HTTP/2 frame would close the connection, and the agent's session with it.
     @Test func aLongTextIsShortenedForItsHeader() {
         let text = Failure(.notFound, "no network " + String(repeating: "x", count: 20_000)).rpc.message
         #expect(text.utf8.count <= ErrorText.headerBytes && text.hasPrefix("no network x"))

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ClusterWire
 
-/// Whom a worker answers.
+/// How a worker decides which peers to accept.
 @Suite struct KnownMembersTests {
     private func peer(_ node: UInt128, _ role: NodeRole) -> PeerIdentity {
         PeerIdentity(node: NodeID(value: node), role: role, cluster: ClusterID(value: 5))
@@ -26,10 +26,10 @@ import Testing
         #expect(members.standing(of: peer(2, .manager)) == .member(.manager))
         #expect(members.standing(of: peer(3, .worker)) == .member(.worker))
         for node in [8, 9] as [UInt128] { #expect(members.standing(of: peer(node, .worker)) == .revoked) }
-        // A cluster that was restored from a backup of before the removal.
+        // The cluster was restored from a backup taken before the removal.
         members.take(message(1, managers: [2], removed: [8]))
         #expect(members.standing(of: peer(9, .worker)) == .member(.worker))
-        // A leader of an earlier version says nothing.
+        // A leader of an older version sends no member lists.
         members.take(message(1, managers: [], removed: []))
         #expect(members.standing(of: peer(1, .manager)) == .member(.manager))
     }

@@ -7,7 +7,7 @@ import Testing
 
 @testable import ClusterWire
 
-/// R26: over real connections, with clocks of the test's own.
+/// R26: certificate expiry over real connections, with clocks that the test controls.
 @Suite struct LapseTests {
     /// Answers each message of a session with the number of messages so far.
     private struct Counting: RegistrableRPCService {
@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    /// One message, or the refusal of it.
+    /// Sends one message and returns the reply's sequence number, or throws the rejection.
     private func ask(_ connections: NodeConnections, _ address: String) async throws -> UInt64 {
         try await ask(try connections.client(to: address))
     }
@@ -47,8 +47,8 @@ import Testing
     ) async throws {
         let connections = NodeConnections(credentials: world.worker)
         defer { connections.close() }
-        // Ends with the process: one that is ended while a connection of the client's is being accepted trips a
-        // precondition of NIO's (NIOAsyncWriter, 2.101).
+        // The server runs until the process exits: stopping it while it accepts a connection trips a precondition in
+        // NIO (NIOAsyncWriter, 2.101).
         Task { try await world.server.serve() }
         try await body(connections)
     }
@@ -63,14 +63,14 @@ import Testing
             #expect(refusal?.message.contains("expired at") == true)
             #expect(refusal?.message.contains("swarmctl join --renew TOKEN") == true)
             world.worker.replace(with: try world.member(2, .worker))
-            // The connection of before still is of the old certificate.
+            // The existing connection still uses the old certificate.
             await #expect(throws: RPCError.self) { try await ask(connections, world.address) }
             connections.close()
             #expect(try await ask(connections, world.address) == 1)
         }
     }
 
-    /// A stream that was begun in time takes no message after that.
+    /// A stream opened before the certificate expired accepts no messages after the expiry.
     @Test func aStreamEndsWithItsCertificate() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [Counting()])
         try await running(world) { connections in
@@ -94,7 +94,7 @@ import Testing
         }
     }
 
-    /// The worker has renewed its certificate, the manager has not: it is shown what is presented now.
+    /// The worker has renewed its certificate and the manager has not. A new handshake checks the current certificates.
     @Test func aConnectionToAnExpiredPeerIsNotKept() async throws {
         let world = try WireWorld(validity: .seconds(400 * 86_400), services: [Counting()])
         try await running(world) { connections in
@@ -116,7 +116,7 @@ import Testing
         }
     }
 
-    /// R27: it was made while a clock was ahead, and its node has no other one.
+    /// R27: the certificate was issued while a clock was ahead, and the node has no other.
     @Test func aMemberWhoseCertificateIsNotValidYetMayAskForAnotherOne() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [Counting(), Renewing()])
         try await running(world) { connections in
@@ -131,13 +131,13 @@ import Testing
                 throw Failure(.internal, "another answer")
             }
             #expect(leader == "\(NodeID(value: 2))")
-            // Nobody renews one that has expired without a token.
+            // An expired certificate cannot be renewed without a token.
             world.clock.move(by: .seconds(3 * 86_400))
             await #expect(throws: RPCError.self) { try await client.ask(NodeCalls.renew, request) }
         }
     }
 
-    /// R27: the other end's certificate is of a time that has not come here.
+    /// R27: the peer's certificate is not yet valid by the local clock.
     @Test func aManagerFromTheFutureIsNamedWithBothClocks() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [Counting()])
         try await running(world) { connections in
@@ -148,7 +148,7 @@ import Testing
         }
     }
 
-    /// Whoever has a worker's key and answers at a manager's address learns nothing, and nothing that it says counts.
+    /// A peer that answers at a manager's address with a worker's key receives no data and is not trusted.
     @Test func aWorkerIsNotTakenForAManager() async throws {
         let world = try WireWorld(validity: .seconds(3600), role: .worker, services: [Counting()])
         try await running(world) { connections in
@@ -176,6 +176,6 @@ import Testing
 }
 
 extension IfKnown<ManagerMessage> {
-    /// Of assignments; 0 for other messages.
+    /// The sequence number of an assignment message; 0 for other messages.
     fileprivate var sequence: UInt64 { if case .assignments(let message) = value { message.sequence } else { 0 } }
 }

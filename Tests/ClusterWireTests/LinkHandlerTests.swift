@@ -7,7 +7,7 @@ import Testing
 
 @testable import ClusterWire
 
-/// The called end of a link without a network: its loop and its clock are the test's.
+/// The accepting side of a link, without a network. The test controls its event loop and clock.
 @Suite struct LinkHandlerTests {
     private final class Books: Sendable {
         let received = Mutex<[UInt64]>([])
@@ -72,7 +72,7 @@ import Testing
         #expect(try sent(channel) == [LinkFrame(LinkControl.welcome)])
     }
 
-    /// Who calls is not known before the hello: nothing else is taken, and nothing large is even read.
+    /// The caller is unknown before the hello, so other frames are rejected and large frames are not even read.
     @Test(arguments: [0, 1, 2]) func nothingComesBeforeTheHello(_ wrong: Int) throws {
         let channel = try channel()
         let large = proposal(1, bytes: WireLimits.helloBytes)
@@ -99,7 +99,7 @@ import Testing
         let channel = try channel()
         try channel.writeInbound(bytes(hello))
         _ = try sent(channel)
-        // NIO's handler tells of both by the machine's own clock.
+        // NIO's idle handler uses the real clock, so the test fires both events itself.
         channel.pipeline.fireUserInboundEventTriggered(IdleStateHandler.IdleStateEvent.write)
         #expect(try sent(channel) == [LinkFrame(bytes: [])] && reason == nil)
         channel.pipeline.fireUserInboundEventTriggered(IdleStateHandler.IdleStateEvent.read)
@@ -107,7 +107,7 @@ import Testing
         #expect(books.ends.withLock { $0 } == 1)
     }
 
-    /// A burst waits in its outbox, where it can still be taken back, not in the channel.
+    /// A burst waits in the outbox, where it can still be withdrawn, not in the channel.
     @Test func whatTheOtherEndDoesNotTakeIsNotTakenOut() throws {
         let channel = try channel()
         try channel.writeInbound(bytes(hello))
@@ -132,7 +132,7 @@ import Testing
         #expect(books.received.withLock { $0.isEmpty } && books.ends.withLock { $0 } == 1)
     }
 
-    // MARK: The bell
+    // MARK: LinkBell
 
     @Test func ringsOfAFormerLinkNeitherReachNorSilenceTheNext() throws {
         let (former, next) = (EmbeddedEventLoop(), EmbeddedEventLoop())

@@ -6,9 +6,9 @@ import Testing
 
 @testable import ClusterWire
 
-/// What stands behind a recognizer hears of its own connections alone, and from their beginning on.
+/// Handlers after a recognizer see only their own connections, and see those from the first byte.
 @Suite struct LinkRecognizerTests {
-    /// In gRPC's place.
+    /// Stands in for gRPC.
     private final class Listener: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
         typealias OutboundOut = ByteBuffer
@@ -34,7 +34,7 @@ import Testing
         func channelInactive(context: ChannelHandlerContext) { heard.append("inactive") }
     }
 
-    /// As TLS does, it says goodbye before it closes, and delivers what comes until that is answered.
+    /// Like TLS, delays the close until the peer answers its close notification, and delivers incoming data until then.
     private final class PoliteHandler: ChannelOutboundHandler {
         typealias OutboundIn = ByteBuffer
 
@@ -64,7 +64,7 @@ import Testing
         #expect(listener.heard.suffix(2) == ["more", "complete"])
     }
 
-    /// Even a hint that something was read starts gRPC's keepalive, which would end the link a few seconds later.
+    /// Even a read-complete event starts gRPC's keepalive, which would close the link a few seconds later.
     @Test func gRPCHearsOfALinksEndAlone() throws {
         let channel = try channel()
         var bytes = ByteBuffer(bytes: Preface.link)
@@ -83,7 +83,7 @@ import Testing
         #expect(listener.heard == ["inactive"])
     }
 
-    /// gRPC takes no connections any more: one that it heard of now would trap.
+    /// gRPC no longer accepts connections, and would trap on a new one.
     @Test func whatComesWhileTheListenerEndsIsNobodys() throws {
         let channel = try channel(behind: [PoliteHandler()])
         channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())

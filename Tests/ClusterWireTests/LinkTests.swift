@@ -9,9 +9,9 @@ import Testing
 
 /// Links between managers, over real connections to a real listener.
 @Suite struct LinkTests {
-    /// Answers each proposal with an outcome of its number, many at once where they come at once.
+    /// Answers each proposal with an outcome of the same number. Proposals that arrive together are answered together.
     private final class Answering: LinkService {
-        /// On a busy machine a caller may have to call twice.
+        /// On a busy machine a caller may have to connect twice.
         let opened = Mutex(0)
         let ended = Mutex(0)
         var hasEndedAll: Bool { opened.withLock { $0 } == ended.withLock { $0 } }
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    /// The calling end: sends what it is given, and tells what comes.
+    /// The calling side: sends the given proposals and publishes the frames that it receives.
     private final class Caller: Sendable {
         let bell = LinkBell()
         private struct State {
@@ -72,7 +72,7 @@ import Testing
                     incoming.yield(frame)
                 },
                 end: { [self] in
-                    // A link that was never welcome is called for again, and everything is sent anew.
+                    // If the link never got a welcome, the caller reconnects and resends everything.
                     let isOver = state.withLock { state in
                         state.sent = 0
                         return state.isWelcome
@@ -86,13 +86,13 @@ import Testing
 
     private func world(validity: Duration = .seconds(3600)) throws -> WireWorld {
         let world = try WireWorld(validity: validity, services: [], links: service)
-        // Ends with the process, as in LapseTests.
+        // The server runs until the process exits, as in LapseTests.
         Task { try await world.server.serve() }
         return world
     }
 
-    /// Calls until the other end has said something of the matter: other tests block every thread for so long that a
-    /// handshake runs out of its time.
+    /// Reconnects until the peer accepts or rejects the link: other tests block all threads long enough for a handshake
+    /// to time out.
     private func keep(
         _ connections: NodeConnections, _ address: String, _ hello: LinkHello, _ bell: LinkBell, _ use: LinkUse
     ) async throws {
@@ -119,7 +119,7 @@ import Testing
         let world = try world()
         let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
         let caller = Caller()
-        // What waits before there is a link is the first to go.
+        // Proposals queued before the link exists are sent first.
         for number in 1...50 { caller.send(UInt64(number), bytes: number * 997) }
         let link = Task { try await keep(connections, world.address, proposals, caller.bell, caller.use) }
         var isWelcome = false
@@ -138,7 +138,7 @@ import Testing
         while service.ended.withLock({ $0 }) == 0 { await Task.yield() }
     }
 
-    /// The reason of a refusal reaches the caller, whoever refuses.
+    /// The caller gets the reason, whether the listener or the service rejects it.
     @Test func aRefusedCallerIsToldWhy() async throws {
         let world = try world()
         let caller = Caller()
@@ -154,7 +154,7 @@ import Testing
         #expect(refused?.code == .alreadyExists && refused?.message.contains("is here already") == true)
     }
 
-    /// A removed node's certificate is good to the handshake, and to nobody who looks into the state.
+    /// A removed node's certificate passes the handshake; only the cluster state shows that it is revoked.
     @Test func aRemovedNodeIsRefused() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [], links: service, standing: { _ in .revoked })
         Task { try await world.server.serve() }
@@ -165,7 +165,7 @@ import Testing
         #expect(failure?.code == .unauthenticated && failure?.message.contains("was removed") == true)
     }
 
-    /// Whoever has a root's key can make a certificate of any node, but not for that node's key.
+    /// The holder of a root key can issue a certificate for any node, but does not have that node's key.
     @Test func aCertificateForAnotherKeyThanTheNodesIsRefused() async throws {
         let own = try WireWorld(validity: .seconds(3600), services: []).member(3, .manager).certificate.keyDigest()
         let world = try WireWorld(
@@ -191,7 +191,7 @@ import Testing
         #expect(ends.withLock { $0 } == 1)
     }
 
-    /// R26: a link takes nothing once the caller's certificate has run out.
+    /// R26: a link accepts no frames once the caller's certificate has expired.
     @Test func aLinkEndsWithItsCallersCertificate() async throws {
         let world = try world()
         let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
@@ -217,12 +217,12 @@ import Testing
         #expect(failure?.message.contains("the limit is \(WireLimits.messageBytes)") == true)
     }
 
-    /// The listener's end waits for all that it has accepted.
+    /// The listener's shutdown waits for all accepted connections.
     @Test func aListenerEndsItsLinksAndThenItself() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [], links: service)
         let serving = Task { try await world.server.serve() }
         let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
-        // One that is over leaves nothing behind that would be waited for.
+        // A closed link leaves nothing for the shutdown to wait for.
         await #expect(throws: Failure.self) {
             try await keep(connections, world.address, LinkHello(lane: .messages), LinkBell(), LinkUse())
         }
@@ -235,7 +235,7 @@ import Testing
         #expect(service.hasEndedAll)
     }
 
-    /// As a node ends.
+    /// This is how a node shuts down.
     @Test func aListenerThatIsCancelledEndsItsLinks() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [], links: service)
         let serving = Task { try await NodeListener.serve(world.server, world.connections) }
@@ -249,7 +249,7 @@ import Testing
         #expect(service.hasEndedAll)
     }
 
-    /// Whoever answers is judged as by every other connection.
+    /// The listener's certificate is verified as on any other connection.
     @Test func aStrangersListenerIsRefused() async throws {
         let (world, other) = (try world(), try world())
         let connections = NodeConnections(credentials: other.store(try other.member(3, .manager)))

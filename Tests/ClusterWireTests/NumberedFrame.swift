@@ -2,7 +2,7 @@ import Primitives
 
 @testable import ClusterWire
 
-/// Frames as managers send them, with the parts that tests of links look at.
+/// The managers' frames, reduced to the fields that the link tests check.
 enum NumberedFrame: ChoiceMessage, Hashable {
     struct Proposal: StructMessage, Hashable {
         var number: UInt64

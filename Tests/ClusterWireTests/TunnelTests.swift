@@ -18,7 +18,7 @@ import Testing
         func add(_ node: NodeID) { known.withLock { $0.append(node) } }
     }
 
-    /// What the managers have told the node.
+    /// The membership that the managers have sent to the node.
     private final class Members: Sendable {
         private let told = Mutex(KnownMembers())
         func standing(of peer: PeerIdentity) -> Standing { told.withLock { $0.standing(of: peer) } }
@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    /// Says back what comes, and how much it was once the other side has said all, or at once where it began with an exclamation mark.
+    /// Echoes its input. Sends the byte count and closes at the end of input, or immediately if a read starts with "!".
     private final class Echo: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
         typealias OutboundOut = ByteBuffer
@@ -95,13 +95,13 @@ import Testing
             validity: .seconds(3600), role: .worker, services: [],
             tunnels: TunnelService(socketPath: folder + "/api") { callers.add($0.node) },
             standing: { members.standing(of: $0) }, callerCheck: .milliseconds(20))
-        // Ends with the process, as in LinkTests.
+        // The server runs until the process exits, as in LinkTests.
         Task { try await world.server.serve() }
         try await body(world, group, callers)
         try await local.close()
     }
 
-    /// Sends it all, then the end of it where that is wanted; returns what came until the other side closed.
+    /// Sends the bytes, then half-closes if `endsSending` is set. Returns everything received until the peer closed.
     private func exchange(
         _ bytes: ByteBuffer, over channel: any Channel, endsSending: Bool = true
     ) async throws -> ByteBuffer {
@@ -120,7 +120,7 @@ import Testing
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
             defer { connections.close() }
             let channel = try await connections.tunnel(to: world.address, of: NodeID(value: 1), on: group.next())
-            // Above what the buffers on the way hold together.
+            // More than all buffers on the path can hold.
             let bytes = ByteBuffer(repeating: 7, count: 24 << 20)
             let answer = try await exchange(bytes, over: channel)
             #expect(answer.readableBytes == (24 << 20) + 9)
@@ -129,7 +129,7 @@ import Testing
         }
     }
 
-    /// As after a program's end, whose client may go on typing.
+    /// This happens when a program exits while its client keeps typing.
     @Test func theEndOfAnAnswerEndsATunnelThatIsStillSentTo() async throws {
         try await withWorld { world, group, _ in
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
@@ -140,7 +140,7 @@ import Testing
         }
     }
 
-    /// People read it, after `docker exec web.2`.
+    /// Users see this error after `docker exec web.2`.
     @Test func aNodeThatIsAwayIsNamedInPlainWords() async throws {
         try await withWorld { world, group, _ in
             let listener = try await ServerBootstrap(group: group).bind(host: "127.0.0.1", port: 0).get()
@@ -155,7 +155,7 @@ import Testing
         }
     }
 
-    /// Its certificate counts for months.
+    /// A former manager's certificate stays valid for months.
     @Test func aManagerIsLetInForAsLongAsItIsOne() async throws {
         let members = Members()
         try await withWorld(members) { world, group, callers in
@@ -166,7 +166,7 @@ import Testing
             async let rest = exchange(ByteBuffer(string: "hello"), over: open, endsSending: false)
             while callers.nodes.isEmpty { await Task.yield() }
             members.take(2, managers: [1])
-            // Nobody has ended it but the node.
+            // The client has not closed the tunnel, so this returns only when the node does.
             _ = try? await rest
             let later = try await connections.tunnel(to: world.address, of: NodeID(value: 1), on: group.next())
             let answer = try? await exchange(ByteBuffer(string: "hello"), over: later)

@@ -9,7 +9,7 @@ import X509
 
 @testable import ClusterWire
 
-/// Wall clocks that a test moves.
+/// A wall clock that the test moves.
 final class TestClock: Sendable {
     private let time: Mutex<Timestamp>
     init(_ time: Timestamp) { self.time = Mutex(time) }
@@ -17,14 +17,14 @@ final class TestClock: Sendable {
     func move(by duration: Duration) { time.withLock { $0 = $0 + duration } }
 }
 
-/// The listener of node 1, a manager if nothing else is said, on the loopback, and what its callers need.
+/// A loopback listener for node 1, a manager by default, with the credentials that its callers need.
 struct WireWorld {
     private static let begin = Timestamp(nanoseconds: 1_800_000_000_000_000_000)
 
     var server: NodeListener.Server
     let connections = AcceptedConnections()
     var address: String
-    /// Of node 2, a worker.
+    /// Credentials of node 2, a worker.
     var worker: CredentialStore
     let clock: TestClock
     private let cluster: Cluster
@@ -49,13 +49,13 @@ struct WireWorld {
         server = try NodeListener.server(
             listener: socket.release(), credentials: manager, acceptsJoiners: { true }, standing: standing,
             onRefusal: { _ in }, services: services, links: links, tunnels: tunnels,
-            // A handshake waits for threads that other tests keep to themselves for a while.
+            // Other tests can block the threads that a handshake needs.
             patience: .seconds(300), callerCheck: callerCheck, connections: connections)
         self.clock = clock
         self.cluster = cluster
     }
 
-    /// Credentials of now.
+    /// Returns credentials issued at the test clock's current time.
     func member(_ node: UInt128, _ role: NodeRole) throws -> Credentials {
         try WireWorld.member(cluster, node, role, at: clock.now)
     }

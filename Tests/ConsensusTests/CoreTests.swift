@@ -44,7 +44,7 @@ import Testing
         #expect(
             three.changed(by: [.addVoter(4), .remove(2)])
                 == .changed(Membership(voters: [1, 3, 4], outgoingVoters: [1, 2, 3])))
-        // One voter alone needs no joint membership, whatever happens to learners.
+        // Changing a single voter needs no joint membership, whatever happens to learners.
         #expect(
             three.changed(by: [.addLearner(4), .addLearner(5), .remove(3)])
                 == .changed(Membership(voters: [1, 2], learners: [4, 5])))
@@ -84,7 +84,7 @@ import Testing
         #expect(!log.isUpToDate(lastIndex: 9, lastTerm: 1))
     }
 
-    /// Paper §5.3: an append that repeats what is there never cuts anything off.
+    /// Paper §5.3: an append that repeats existing entries never truncates the log.
     @Test func mergeKeepsWhatMatches() throws {
         var log = log([1, 1, 2])
         var cut = try log.merge([LogEntry(index: 2, term: 1, kind: .normal)])
@@ -178,7 +178,7 @@ import Testing
         #expect(released == [acknowledgement])
     }
 
-    /// The same index may be written, cut off and written again before the first write completes.
+    /// The same index may be written, truncated and written again before the first write completes.
     @Test func writesOfWhatWasCutOffDoNotCount() {
         var queue = PersistQueue()
         let first = queue.issue(lastIndex: 9, hardState: HardState())

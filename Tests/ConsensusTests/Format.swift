@@ -1,6 +1,6 @@
 import Consensus
 
-/// How the transcripts show things.
+/// Formats values for the transcripts.
 enum Format {
     static func ids(_ ids: [RaftID]) -> String { "[" + ids.map(String.init).joined(separator: " ") + "]" }
 

@@ -6,7 +6,7 @@ import Testing
 @Suite struct ElectionTests {
     private let nothing = KnownCommit(index: 0, term: 0)
 
-    /// Paper §5.2: a member that hears nothing campaigns, after a time drawn from the configured range.
+    /// Paper §5.2: a member that gets no messages campaigns after a timeout drawn from the configured range.
     @Test func silenceLeadsToACampaign() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.tick(1, times: 9)
@@ -19,7 +19,7 @@ import Testing
         #expect(try cluster.status(3).leader == 1)
     }
 
-    /// A single voter needs nobody: it leads when its vote is durable and commits when its log is.
+    /// A single voter needs no peers: it leads once its vote is durable, and commits once its log is.
     @Test func aSingleVoterLeadsAndCommitsByItself() throws {
         var cluster = try TestCluster(voters: [1])
         try cluster.with(1) { $0.node.campaign() }
@@ -36,7 +36,7 @@ import Testing
         #expect(try cluster[1].reads == [ReadState(index: 2, context: 5)])
     }
 
-    /// Paper §5.2: one vote a term, first come first served, and it survives a crash.
+    /// Paper §5.2: one vote per term, first come first served, and the vote survives a crash.
     @Test func aVoteSurvivesACrash() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         let request = RequestVote(isPreVote: false, isTransfer: false, lastIndex: 0, lastTerm: 0, known: nothing)
@@ -55,7 +55,7 @@ import Testing
         #expect(cluster.network.map(\.message.payload) == [.voteResponse(refused)])
     }
 
-    /// Thesis §9.6: an isolated member does not raise its term, and disturbs nobody when it returns.
+    /// Thesis §9.6: an isolated member does not raise its term, and does not disrupt the cluster when it returns.
     @Test func preVoteKeepsTermsQuiet() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
@@ -70,7 +70,7 @@ import Testing
         #expect(try cluster.status(3).leader == 1)
     }
 
-    /// Thesis §6.2: a leader that no majority answers steps down.
+    /// Thesis §6.2: a leader steps down if no majority answers it.
     @Test func aLeaderWithoutContactStepsDown() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
@@ -80,7 +80,7 @@ import Testing
         #expect(throws: ProposalRefused.notLeader(leader: nil)) { try cluster.propose(1, "a") }
     }
 
-    /// Thesis §4.2.3: who hears a leader ignores campaigns, unless the leader asked for them.
+    /// Thesis §4.2.3: a member in contact with a leader ignores vote requests, except in a leadership transfer.
     @Test func votersIgnoreCampaignsWhileTheyHearALeader() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
@@ -106,7 +106,8 @@ import Testing
 }
 
 @Suite struct ReplicationTests {
-    /// Paper §5.4.2, figure 8: an entry of an earlier term is not committed by counting, only below one of the leader's own.
+    /// Paper §5.4.2, figure 8: an entry of an earlier term is not committed by counting replicas, only together with an
+    /// entry of the leader's term.
     @Test func entriesOfEarlierTermsAreNotCommittedByCount() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
@@ -189,7 +190,7 @@ import Testing
         try cluster.propose(1, "a")
     }
 
-    /// Up to 4 GiB each time, to a member that may never be able to take it.
+    /// Each attempt sends up to 4 GiB, to a member that may never be able to accept it.
     @Test func aSnapshotThatFailsIsSentAgainLaterAndLater() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
@@ -207,7 +208,7 @@ import Testing
         #expect(gaps.count >= 10, "sent at \(transfers)")
         for (gap, next) in zip(gaps, gaps.dropFirst()) { #expect(next >= gap, "sent at \(transfers)") }
         #expect(gaps.max() ?? 0 >= 256 && gaps.max() ?? 0 < 262, "sent at \(transfers)")
-        // One that arrives is the end of it.
+        // A successful transfer ends the retries.
         for _ in 0..<300 {
             try cluster.tick(1)
             try cluster.stabilize()
@@ -215,7 +216,7 @@ import Testing
         #expect(try cluster[3].node.appliedIndex == cluster[1].node.appliedIndex)
     }
 
-    /// Paper §5.3: an append vouches for what it covers, not for what an earlier leader left behind it.
+    /// Paper §5.3: an append confirms only the entries that it covers, not later entries from an earlier leader.
     @Test func onlyWhatAnAppendCoversIsAcknowledged() throws {
         let entries = (1...5).map { LogEntry(index: $0, term: 1, kind: .normal) }
         let restored = RestoredState(
@@ -234,7 +235,7 @@ import Testing
         #expect(sent == [Message(from: 1, to: 2, term: 2, payload: .appendResponse(.accepted(match: 2)))])
     }
 
-    /// A follower that lost what it acknowledged says so instead of carrying on.
+    /// A follower that has lost acknowledged entries reports an error instead of continuing.
     @Test func aLostLogIsNoticed() throws {
         var cluster = try TestCluster(voters: [1, 2])
         try cluster.elect(1)
@@ -244,7 +245,7 @@ import Testing
         }
     }
 
-    /// Its log may be shorter than what is committed here, and must not count as equal to it.
+    /// The leader's log may be shorter than the follower's committed log, and must not count as matching it.
     @Test func aLeaderThatLacksWhatIsCommittedIsNoticed() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
@@ -307,7 +308,8 @@ import Testing
         for id: RaftID in 1...3 { #expect(try cluster[id].node.membership.learners == [4]) }
     }
 
-    /// A joiner knows nobody until the leader tells it: the entries carry the whole membership.
+    /// A joining member knows no peers until the leader replicates to it: membership entries carry the whole
+    /// membership.
     @Test func aJoinerLearnsTheMembershipFromTheLog() throws {
         var cluster = try TestCluster(voters: [1, 2])
         try cluster.elect(1)
@@ -350,7 +352,7 @@ import Testing
         cluster.isolate(4)
         _ = try cluster.with(1) { try $0.node.proposeMembership([.addLearner(3), .addLearner(4)]) }
         try cluster.stabilize()
-        // Of 4 nothing is known.
+        // The leader has never heard from member 4.
         #expect(try cluster[1].node.followers(lackingAtMost: 0) == [2, 3])
         #expect(try cluster[2].node.followers(lackingAtMost: 100) == [])
         cluster.isolate(3)
@@ -362,7 +364,7 @@ import Testing
         #expect(try cluster[1].node.followers(lackingAtMost: 3) == [])
     }
 
-    /// What follows a snapshot on its way stays, so that the member needs no other one.
+    /// Entries after an in-flight snapshot are retained, so that the member does not need another snapshot.
     @Test func theLogIsKeptBehindASnapshotOnItsWay() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
@@ -391,7 +393,7 @@ import Testing
         try cluster.with(1) { $0.compact(trailing: 0) }
         #expect(try cluster[1].node.firstIndex == 3)
         #expect(try cluster[1].disk.snapshot.index == 4)
-        // Not for ever: a slow receiver would fill the leader's memory.
+        // Retention is limited: a slow receiver would otherwise fill the leader's memory.
         var slow = cluster
         let large = [UInt8](repeating: 7, count: RaftLimits.maximumEntryBytes)
         for _ in 0...RaftLimits.maximumHeldBytes / (8 * large.count) {
@@ -407,7 +409,7 @@ import Testing
         }
         #expect(try cluster[3].machine == cluster[1].machine)
         #expect(try cluster[3].disk.snapshot.index == 2)
-        // Once nobody needs them they go.
+        // The entries are compacted once no member needs them.
         try cluster.propose(1, "d")
         try cluster.stabilize()
         try cluster.with(1) { $0.compact(trailing: 0) }
@@ -442,7 +444,7 @@ import Testing
         #expect(try cluster[3].disk.snapshot.index == 2)
     }
 
-    /// Who is heard is known at any time, also just after the quorum was checked.
+    /// The leader always knows which members are active, even just after a quorum check.
     @Test func aLeaderKnowsWhomItHears() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)

@@ -1,13 +1,13 @@
 import Consensus
 import Primitives
 
-/// Several servers and a network on which nothing moves unless the test says so.
+/// Several servers and a network that delivers messages only when the test says so.
 struct TestCluster {
     var servers: [RaftID: TestServer] = [:]
     var network: [Envelope] = []
-    /// Directed links that lose everything.
+    /// Directed links that drop all messages.
     var cuts: Set<[RaftID]> = []
-    /// What happened, when it is recorded.
+    /// The directives of all servers, formatted for transcripts.
     var trace: [String] = []
     private var restarts: UInt64 = 0
 
@@ -29,7 +29,7 @@ struct TestCluster {
         }
     }
 
-    /// The server; the test fails with a message instead of a trap when there is none.
+    /// Throws for an unknown ID, so that the test fails with a message instead of a trap.
     subscript(id: RaftID) -> TestServer {
         get throws {
             guard let server = servers[id] else { throw UnknownServer(id: id) }
@@ -79,7 +79,7 @@ struct TestCluster {
         try with(envelope.message.from) { $0.node.onSnapshotSent(to: envelope.message.to, succeeded: false) }
     }
 
-    /// Loses what is under way between these, or all.
+    /// Drops the in-flight messages between these members; nil matches any member.
     mutating func drop(from: RaftID? = nil, to: RaftID? = nil) throws {
         let lost = network.filter {
             (from ?? $0.message.from) == $0.message.from && (to ?? $0.message.to) == $0.message.to
@@ -88,7 +88,7 @@ struct TestCluster {
         for envelope in lost { try lose(envelope) }
     }
 
-    /// Delivers what is under way to `id`, in order.
+    /// Delivers the in-flight messages for `id`, in order.
     @discardableResult
     mutating func deliver(_ id: RaftID, from: RaftID? = nil) throws -> Bool {
         let due = network.filter { $0.message.to == id && (from ?? $0.message.from) == $0.message.from }
@@ -102,7 +102,7 @@ struct TestCluster {
         return !due.isEmpty
     }
 
-    /// Lets everything happen, on these servers, until nothing is left to do.
+    /// Runs these servers, or all, until no work is left.
     mutating func stabilize(_ only: [RaftID]? = nil) throws {
         let chosen = only ?? ids
         for _ in 0..<1000 {
@@ -122,7 +122,7 @@ struct TestCluster {
         throw Restless()
     }
 
-    /// Each snapshot under way is lost, and `onLoss` called.
+    /// Like `stabilize`, but drops each in-flight snapshot and calls `onLoss`.
     mutating func stabilizeLosingSnapshots(_ onLoss: () -> Void) throws {
         for _ in 0..<1000 {
             var isBusy = false

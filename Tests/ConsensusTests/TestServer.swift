@@ -11,7 +11,7 @@ struct Machine: Hashable {
         applied = entry.index
         mix(entry.index)
         mix(entry.term)
-        // Large entries stand for their size alone: all of their bytes would take minutes.
+        // Only the size and a prefix are hashed: hashing all bytes of large entries would take minutes.
         mix(UInt64(entry.data.count))
         for byte in entry.data.prefix(Machine.mixedBytes) { mix(UInt64(byte)) }
         for id in entry.membershipIDs { mix(id) }
@@ -36,7 +36,7 @@ struct Envelope {
     var machine: Machine?
 }
 
-/// Stable storage: what a crash leaves.
+/// Stable storage, which survives a crash.
 struct Disk {
     var hardState = HardState()
     var snapshot = SnapshotMetadata()
@@ -64,7 +64,7 @@ struct Disk {
     }
 }
 
-/// A member with the simplest shell: each write, each application and each message is one step that the test orders.
+/// A member with a minimal shell: each write, apply and message is one step that the test triggers.
 struct TestServer {
     let id: RaftID
     var node: RaftNode
@@ -74,7 +74,7 @@ struct TestServer {
     var pendingApplication: Directive?
     var outgoing: [Envelope] = []
     var reads: [ReadState] = []
-    /// In milliseconds; a suspended machine's second clock is ahead.
+    /// In milliseconds. `boottime` is ahead of `monotonic` after the machine was suspended.
     var clock = (monotonic: 1_000, boottime: 1_000)
     private let configuration: RaftConfiguration
     private var received: [SnapshotMetadata: Machine] = [:]
@@ -107,7 +107,7 @@ struct TestServer {
         try node.step(envelope.message)
     }
 
-    /// Takes the directives and files them.
+    /// Takes the node's directives and queues their work.
     mutating func process() -> [Directive] {
         let directives = node.ready()
         for directive in directives {
@@ -137,7 +137,7 @@ struct TestServer {
         if let last { node.onPersisted(last) }
     }
 
-    /// Completes the application under way; returns the entries applied.
+    /// Completes the pending apply, and returns the applied entries.
     mutating func apply() -> [LogEntry] {
         defer { pendingApplication = nil }
         switch pendingApplication {
@@ -153,10 +153,10 @@ struct TestServer {
         return []
     }
 
-    /// Takes a snapshot and keeps `trailing` entries behind it.
+    /// Takes a snapshot and keeps the last `trailing` entries that it covers.
     mutating func compact(trailing: UInt64) {
         guard let metadata = node.appliedMetadata, metadata.index > disk.snapshot.index else { return }
-        // Storage orders its work: the log is compacted behind the writes that are under way.
+        // Storage works in order: compaction runs only after the pending writes.
         guard pendingWrites.isEmpty else { return }
         disk.snapshot = metadata
         disk.machine = machine
@@ -165,7 +165,7 @@ struct TestServer {
         disk.entries.removeAll { $0.index < compacted }
     }
 
-    /// Loses all that is not on disk; of the writes under way the oldest `survivors` got there unnoticed.
+    /// Loses everything that is not on disk. The oldest `survivors` pending writes reach the disk unacknowledged.
     mutating func crash(survivors: Int = 0, seed: UInt64) throws {
         for request in pendingWrites.prefix(survivors) { disk.write(request, snapshots: received) }
         pendingWrites = []

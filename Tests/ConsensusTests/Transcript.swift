@@ -16,7 +16,7 @@ struct Transcript {
         cluster = try TestCluster()
     }
 
-    /// The same text with the output that the commands print now.
+    /// Returns the transcript with each command's current output.
     static func rewritten(_ text: String) throws -> String {
         var transcript = try Transcript()
         var result: [String] = []
@@ -136,7 +136,7 @@ struct Transcript {
         _ = try cluster.with(id) { try $0.node.proposeMembership(change) }
     }
 
-    /// `+4` a voter, `~4` a learner, `-4` gone.
+    /// `+4` adds a voter, `~4` adds a learner, `-4` removes a member.
     private func change(_ word: String, _ line: String) throws -> MembershipChange {
         let id = try required(RaftID(word.dropFirst()), line)
         switch word.first {

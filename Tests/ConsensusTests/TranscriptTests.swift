@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Golden transcripts: `REWRITE=1` in the environment writes them anew, and the difference is reviewed.
+/// Golden transcripts. `REWRITE=1` in the environment regenerates them; review the diff afterwards.
 @Suite struct TranscriptTests {
     static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent(
         "testdata")

@@ -4,7 +4,8 @@ import Primitives
 import Testing
 
 @Suite struct ContainerSettingTests {
-    /// `docker inspect` of a task says what `docker run` is told. Services have tests of their whole spec.
+    /// `docker inspect` of a task shows each setting in the field that `docker run` sends. Services have separate tests
+    /// for their whole spec.
     @Test func aTaskHasEachSettingWhereAPlainContainerHasIt() throws {
         var spec = TaskSpec(container: try Samples.fullSpec().task.container)
         spec.container.host = HostSettings()

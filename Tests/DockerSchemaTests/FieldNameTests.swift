@@ -5,12 +5,12 @@ import Testing
 
 @testable import DockerSchema
 
-/// The names of fields are matched as Go's encoding/json does, which Docker's clients count on.
+/// Field names are matched as in Go's encoding/json, which Docker's clients rely on.
 @Suite struct FieldNameTests {
-    /// The fields that hold maps, whose keys are the user's.
+    /// Fields that hold maps with user-defined keys.
     private static let maps: Set = ["Labels", "Options", "Sysctls"]
 
-    /// The same text with the case of fields' names changed at random.
+    /// Returns the same JSON with the case of field names changed at random.
     private static func respelled(
         _ text: JSONText, isMap: Bool = false, using random: inout SeededRandom
     ) -> JSONText {
@@ -65,7 +65,7 @@ import Testing
         #expect(after?.Replicated != nil && after?.Global == nil)
     }
 
-    /// Where two fields differ in case alone.
+    /// Matters when two fields differ only in case.
     @Test func theExactNameIsPreferred() throws {
         struct Pair: Decodable, Equatable {
             var small: Int?

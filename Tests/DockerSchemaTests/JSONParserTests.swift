@@ -58,7 +58,7 @@ import Testing
         #expect(throws: Failure.self) { try read("1e999", as: Double.self) }
     }
 
-    /// A client meets daemons of earlier versions.
+    /// A client may talk to older daemons.
     @Test func whatAnAnswerLacksIsEmpty() throws {
         let text = #"[{"Id":"a","Names":null,"State":"running","Labels":{"x":"y"}}]"#
         let summary = try #require(try DockerJSON.decode([Docker.ContainerSummary].self, answer: text.utf8).first)
@@ -75,7 +75,7 @@ import Testing
         #expect(other?.message == "[0].Id: expected a string")
     }
 
-    /// Nothing that is sent ends the daemon, or is read otherwise once it is written again.
+    /// No input crashes the daemon, and accepted input decodes to the same value after re-encoding.
     @Test(arguments: 0..<200 as Range<UInt64>) func aDamagedTextIsReadOrRefused(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let text = Array(

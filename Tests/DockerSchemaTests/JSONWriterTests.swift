@@ -2,7 +2,7 @@ import DockerSchema
 import Foundation
 import Testing
 
-/// What is written is byte for byte what Foundation writes: clients, records and golden files know that.
+/// The output is byte-identical to Foundation's, which clients, stored records and golden files rely on.
 @Suite struct JSONWriterTests {
     private struct Everything: Encodable {
         struct Nothing: Encodable {}
@@ -20,7 +20,7 @@ import Testing
         var nothing = Nothing()
     }
 
-    /// As a container's definition does, whose parts stand side by side.
+    /// Encodes several parts into one object, as a container's definition does.
     private struct Twice: Encodable {
         private enum First: CodingKey { case b, a }
         private enum Second: CodingKey { case b, c, d }

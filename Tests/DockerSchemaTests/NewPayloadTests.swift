@@ -5,7 +5,7 @@ import Testing
 @testable import DockerSchema
 
 @Suite struct NewPayloadTests {
-    /// What is read in one go is what the general way reads.
+    /// The single-pass parser gives the same result as the general decoder.
     @Test(arguments: [
         (#"{"Name":"a","Data":"YWJj"}"#, true), (#" { "Data" : "YWJjZA==" , "Name" : "b" } "#, true),
         (#"{"Name":"a","Labels":{"x":"y"},"Data":"YWJj"}"#, false), (#"{"Name":"a\u0062","Data":"YWJj"}"#, false),

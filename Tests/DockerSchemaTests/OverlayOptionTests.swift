@@ -3,7 +3,7 @@ import DockerSchema
 import Primitives
 import Testing
 
-/// What `docker network create -d overlay` asks for holds, or is refused by its name.
+/// Each option of `docker network create -d overlay` either takes effect or is rejected by name.
 @Suite struct OverlayOptionTests {
     private func spec(_ fields: String) throws -> NetworkSpec {
         let request = try DockerJSON.decode(
@@ -23,11 +23,11 @@ import Testing
         let asked = try spec(
             #""EnableIPv6":true,"IPAM":{"Config":[{"Subnet":"fd00:1::/64"},{"Subnet":"10.7.0.0/24"}]}"#)
         #expect(asked.ipv6Subnet == IPv6Network("fd00:1::/64") && asked.subnet == IPv4Network("10.7.0.0/24"))
-        // Some subnet, which is chosen when the network is made.
+        // Without a subnet, one is chosen when the network is created.
         let any = try spec(#""EnableIPv6":true"#)
         #expect(any.hasIPv6 && any.ipv6Subnet == nil)
         #expect(try !spec(#""EnableIPv6":false"#).hasIPv6)
-        // As the example of Docker's documentation has it.
+        // The example from Docker's documentation.
         let gateways =
             #"{"Subnet":"172.16.238.0/24","Gateway":"172.16.238.1"},{"Subnet":"fd00::/64","Gateway":"fd00::1"}"#
         #expect(try spec(#""EnableIPv6":true,"IPAM":{"Config":[\#(gateways)]}"#).ipv6Subnet == IPv6Network("fd00::/64"))
@@ -51,7 +51,7 @@ import Testing
         #expect(try told.IPAM.Config.map { try $0.map { try DockerJSON.text($0) } } == [config])
     }
 
-    /// It would be made, and no task of it would ever start.
+    /// Otherwise the network would be created, but no task could ever start in it.
     @Test func aSubnetWithoutRoomForATaskIsRefused() throws {
         #expect(try spec(#""IPAM":{"Config":[{"Subnet":"10.7.0.0/30"}]}"#).subnet?.prefixLength == 30)
         #expect(throws: Failure.self) { try spec(#""IPAM":{"Config":[{"Subnet":"10.7.0.0/31"}]}"#) }

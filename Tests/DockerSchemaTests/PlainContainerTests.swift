@@ -3,7 +3,7 @@ import DockerSchema
 import Primitives
 import Testing
 
-/// What `docker run` sends, as a container has it.
+/// Conversion of `docker run` requests to a container's settings.
 @Suite struct PlainContainerTests {
     private func read(_ json: String) throws -> Docker.ContainerCreate {
         try DockerJSON.decode(Docker.ContainerCreate.self, from: json.utf8)
@@ -29,7 +29,7 @@ import Testing
         }
     }
 
-    /// A backup with the database's own image reads the database's volume, not a new and empty one.
+    /// A backup container with the database's image reads the database's volume, not a new, empty one.
     @Test func anothersMountsAreHiddenByThisContainersOwnOnly() throws {
         func volume(_ name: String, _ target: String) -> Docker.Mount {
             Docker.Mount(mountType: "volume", Source: name, Target: target)
@@ -69,7 +69,7 @@ import Testing
         #expect(throws: Failure.self) { try Docker.SecurityOptions(["writable-cgroups=true"]) }
     }
 
-    /// A part of each would have no effect, or none that anybody wants.
+    /// In each case, a setting would have no effect or an unwanted one.
     @Test(arguments: [
         (#""WorkingDir":"data""#, "the working directory 'data' is invalid, it needs to be an absolute path"),
         (#""HostConfig":{"MaskedPaths":["etc"]}"#, "MaskedPaths: \"etc\" is not an absolute path"),
@@ -134,7 +134,7 @@ import Testing
         }
     }
 
-    /// As Docker's clients write "all addresses".
+    /// The ways in which Docker's clients write "all addresses".
     @Test func aPortOfAllAddressesIsPublishedOnThoseThatThereAre() throws {
         func container(_ address: String) throws -> Docker.ContainerCreate {
             try read(

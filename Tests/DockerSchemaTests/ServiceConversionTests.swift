@@ -24,7 +24,7 @@ import Testing
         var network = Network(
             id: id, spec: NetworkSpec(name: "front"),
             allocation: NetworkAllocation(vni: 4097, subnet: subnet, gateway: IPv4Address(10, 0, 1, 1), mtu: 1398))
-        // Docker tells one for each, and its clients count on that.
+        // Docker reports one virtual IP per network, and its clients rely on that.
         network.spec.ipv6Subnet = IPv6Network("fd00:1::/64")
         let service = Service(
             id: ServiceID(value: 1), spec: try Samples.fullSpec(),
@@ -44,7 +44,7 @@ import Testing
             try driver(#"{"Options":{"max-size":"1m"}}"#) == LogDriver(name: "json-file", options: ["max-size": "1m"]))
     }
 
-    /// Nil is a fault.
+    /// An expected value of nil means an error.
     @Test(arguments: [
         (#"{"Name":"local"}"#, VolumeDefinition()),
         (
@@ -193,7 +193,7 @@ import Testing
         #expect(try Samples.read(text).spec == spec)
     }
 
-    /// Docker's client counts a job's slots from 0, and waits for ever where one is left out.
+    /// Docker's client counts a job's slots from 0, and waits forever if one is missing.
     @Test func aJobsTasksAreToldAsDockerTellsThem() {
         func told(_ slot: UInt64, _ desired: TaskState, _ state: TaskState) -> Docker.Task {
             let task = ClusterTask(
@@ -237,7 +237,7 @@ enum Samples {
         return (try ServiceSpec(body.value, resolving: references), try body.warnings())
     }
 
-    /// Every field away from its default.
+    /// Every field has a non-default value.
     static func fullHost() -> HostSettings {
         var host = HostSettings()
         host.isPrivileged = true
@@ -266,7 +266,7 @@ enum Samples {
         return host
     }
 
-    /// Every field of the model away from its default.
+    /// Every field of the model has a non-default value.
     static func fullSpec() throws -> ServiceSpec {
         var container = ContainerSpec(image: "nginx@sha256:aa")
         container.labels = ["a": "b"]

@@ -4,7 +4,7 @@ import Primitives
 import TestSupport
 import Testing
 
-/// What the containers of services have of their nodes.
+/// Host settings of a service's containers.
 @Suite struct ServiceHostTests {
     private func read(_ host: HostSettings) throws -> HostSettings {
         var spec = try Samples.fullSpec()
@@ -22,7 +22,7 @@ import Testing
 
     @Test func everyFieldSurvivesTheWayThroughJSON() throws {
         var host = Samples.fullHost()
-        // These go with no hostname, and with no limit of processors.
+        // These settings conflict with a hostname and with a CPU limit, so the sample omits them.
         (host.sharesHostname, host.cpuQuota, host.cpuPeriod) = (true, -1, 50_000)
         #expect(FieldCoverage.differences(host, HostSettings()) == FieldCoverage.fields(of: host))
         #expect(try read(host) == host)
@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    /// One path from what is asked for to a container: what `docker run` sends means the same.
+    /// Services and plain containers share one conversion, so a `HostConfig` from `docker run` means the same.
     @Test func aPlainContainersHostConfigIsReadLikeAServices() throws {
         var host = Samples.fullHost()
         (host.sharesHostname, host.cpuQuota, host.cpuPeriod) = (true, -1, 50_000)
@@ -42,7 +42,7 @@ import Testing
         create.HostConfig?.SecurityOpt = ["seccomp={\"defaultAction\":\"SCMP_ACT_ERRNO\"}", "no-new-privileges"]
         let spec = try TaskSpec(create, mounts: []).container
         #expect(spec.host == host && spec.noNewPrivileges)
-        // Whose namespaces these are is no part of it.
+        // Sharing another container's namespaces is not a host setting.
         create.HostConfig?.PidMode = "container:db"
         #expect(try TaskSpec(create, mounts: []).container.host.sharesProcesses == false)
     }
@@ -94,7 +94,7 @@ import Testing
         #expect(failure?.message.contains(message) == true, "\(failure?.message ?? "")")
     }
 
-    /// As people copy it from `docker inspect`.
+    /// Users copy such default values from `docker inspect`.
     @Test func whatSaysNothingIsTaken() throws {
         let json = """
             "HostConfig":{"Binds":null,"NetworkMode":"","ConsoleSize":[],"CgroupParent":"","Privileged":false,"Devices":[],
@@ -111,13 +111,13 @@ import Testing
         return (try ServiceSpec(body.value, resolving: Samples.references).task, body.value.TaskTemplate)
     }
 
-    /// Docker's clients drop what is not in their schema.
+    /// Docker's clients drop fields that are not in their schema.
     @Test func anUpdateThatLeavesItOutKeepsIt() throws {
         let current = try Samples.fullSpec().task
         var (spec, asked) = try task(#","Privileges":{"Seccomp":{"Mode":"unconfined"}}"#)
         try spec.keepHost(of: current, asked: asked, client: nil)
         var expected = current.container.host
-        // It has a place in Docker's schema.
+        // The seccomp setting is in Docker's schema, so the update changes it.
         expected.systemCalls = .all
         #expect(spec.container.host == expected)
         #expect(spec.container.startHooks == current.container.startHooks)
@@ -128,7 +128,8 @@ import Testing
         #expect(spec.container == ContainerSpec(image: "b"))
     }
 
-    /// A client of 1.41 would mount a whole volume where a part of it was, and lift what confines the programs.
+    /// Otherwise a client of API 1.41 would replace a subpath mount with the whole volume, and remove security
+    /// restrictions.
     @Test func whatIsNewerThanAClientStays() throws {
         var current = TaskSpec(container: ContainerSpec(image: "a"))
         let volume = ClusterModel.Mount.Source.volume(name: "v", copiesImageContent: true)

@@ -20,7 +20,7 @@ private let none = "not a mode of services; use Replicated, Global, ReplicatedJo
         #expect(failure?.code == .invalidArgument)
     }
 
-    /// Go's clients write `{}` where their caller chose none.
+    /// Go clients send `{}` if their caller chose no mode.
     @Test(arguments: ["{}", "null", #"{"Global":null}"#, #"{"replicated":{}}"#])
     func withoutAModeThereIsOneReplica(mode: String) throws {
         let json = #"{"TaskTemplate":{"ContainerSpec":{"Image":"a"}},"Mode":\#(mode)}"#

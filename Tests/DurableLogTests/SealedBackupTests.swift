@@ -30,7 +30,7 @@ import Testing
         (0..<count).map { _ in UInt8.random(in: .min ... .max, using: &random) }
     }
 
-    /// Sizes around the border of a chunk.
+    /// Sizes around a chunk boundary.
     @Test(arguments: [0, 1, (256 << 10) - 1, 256 << 10, (256 << 10) + 1, 600_000])
     mutating func aBackupReadsBackFromPiecesOfAnySize(count: Int) throws {
         let text = bytes(count)
@@ -49,7 +49,7 @@ import Testing
             changed[position] ^= 0x10
             #expect(throws: Failure.self) { try opened(changed, by: 65_536, with: key) }
         }
-        // At the border of a chunk, in one, and in the header.
+        // Truncate at a chunk boundary, inside a chunk, and inside the header.
         for count in [46 + (256 << 10) + 20, 100_000, 46, 20, 0] {
             #expect(throws: Failure.self) { try opened(Array(file.prefix(count)), by: 65_536, with: key) }
         }

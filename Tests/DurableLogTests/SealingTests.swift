@@ -38,7 +38,7 @@ import Testing
             sourceLocation: sourceLocation)
     }
 
-    /// Where the batches of a segment stand.
+    /// Returns the header and byte range of each batch in a segment.
     private func batches(_ bytes: [UInt8]) -> [(header: BatchHeader, range: Range<Int>)] {
         var found: [(BatchHeader, Range<Int>)] = []
         var offset = Segment.headerBytes
@@ -49,7 +49,7 @@ import Testing
         return found
     }
 
-    /// A batch with its checksums right, whatever was done to it.
+    /// Builds a batch with valid checksums around any content.
     private func checked(_ number: UInt64, _ sealed: [UInt8]) -> [UInt8] {
         var writer = ByteWriter()
         writer.write(bytes: Array("BTCH".utf8))
@@ -86,12 +86,13 @@ import Testing
             #expect(failure?.message.hasPrefix(start) == true)
             #expect(failure?.message.contains("`swarmctl join --renew TOKEN`") == true)
             #expect(files.files.mapValues(\.bytes) == contents)
-            // A snapshot alone is refused with its own key, too.
+            // A snapshot without its log is rejected even with the right key.
             if prefix == "log-" { #expect(throws: Never.self) { _ = try open(files) } }
         }
     }
 
-    /// A disk's error: checksums find it without the key. In the last batch, too, which was acknowledged like the others.
+    /// Checksums detect disk errors without the key. This includes the last batch, which was acknowledged like the
+    /// others.
     @Test func turnedBitIsRefusedWhereverItIs() throws {
         let files = try written()
         for name in try files.list() {
@@ -109,7 +110,7 @@ import Testing
         #expect(throws: Never.self) { _ = try open(files) }
     }
 
-    /// Somebody who can write the files but has no key: checksums are made right again.
+    /// Simulates an attacker who can write the files and fix the checksums, but has no key.
     @Test func whatIsChangedOnPurposeIsRefused() throws {
         let files = try written()
         let name = try name(files, "log-")
@@ -135,7 +136,7 @@ import Testing
         #expect(try open(files).recovered.entries.count == 3)
     }
 
-    /// Also with the number that is due there.
+    /// The swap is detected even if the batches get the expected numbers.
     @Test func batchesOfTwoSegmentsCannotBeSwapped() throws {
         let files = try written(segmentBytes: Segment.headerBytes + 150)
         let names = try files.list().filter { $0.hasPrefix("log-") }.sorted()
@@ -155,7 +156,7 @@ import Testing
                     "raft/\(names[0]) fails authentication at byte \(Segment.headerBytes):"))
             for (name, content) in zip(names, contents) { files.files[name]?.bytes = content }
         }
-        // Whole files under one another's names.
+        // Swap the contents of whole files.
         for (here, there) in [(0, 1), (1, 0)] { files.files[names[here]]?.bytes = contents[there] }
         #expect(try refusal(files).message.contains("raft/\(names[0]) is damaged at byte 0"))
     }
@@ -169,7 +170,7 @@ import Testing
         )
     }
 
-    /// The last chunk is a whole one in the first case, an empty one never.
+    /// With 96 bytes the last chunk is full. It is never empty.
     @Test(arguments: [96, 100]) func snapshotThatLacksChunksIsRefused(bytes: Int) throws {
         let files = try written(snapshotBytes: bytes)
         let name = try name(files, "snapshot-")
@@ -215,7 +216,7 @@ import Testing
             var (log, _) = try open(files)
             let bytes = (0..<count).map { UInt8(truncatingIfNeeded: $0) }
             var aside = log.asideSnapshot(index: 9, term: 2, metadata: [])
-            // In pieces of other sizes than the chunks.
+            // Write pieces whose size differs from the chunk size.
             let pieces = stride(from: 0, to: count, by: 45).map { Array(bytes[$0..<min($0 + 45, count)]) }
             #expect(try aside.write(pieces) == count)
             try log.adoptSnapshot(index: 9, term: 2)
@@ -230,14 +231,14 @@ import Testing
         }
     }
 
-    /// Nobody needs more memory for a snapshot than one piece and one chunk.
+    /// Writing a snapshot needs memory for only one piece and one chunk.
     @Test func piecesAreWrittenAsTheyCome() throws {
         let files = TornFiles()
         var (log, _) = try open(files)
         var aside = log.asideSnapshot(index: 1, term: 1, metadata: [])
         let name = AsideSnapshot<TornFiles>.name(index: 1, term: 1)
         let pieces = (0..<10).lazy.map { piece in
-            // What came before is in the file, but for a chunk.
+            // Earlier pieces are already in the file, except for at most one chunk.
             let written = files.files[name]?.bytes.count ?? 0
             #expect(written >= (piece - 1) * 50)
             return [UInt8](repeating: UInt8(piece), count: 50)
@@ -245,7 +246,7 @@ import Testing
         #expect(try aside.write(pieces) == 500)
     }
 
-    /// A tail is lost, and other content takes its number: again and again.
+    /// Repeatedly loses the last batch, so that different content reuses its number.
     @Test func noNonceIsUsedTwice() throws {
         var nonces: Set<[UInt8]> = []
         var keys: Set<[UInt8]> = []
@@ -262,7 +263,7 @@ import Testing
                     Array(whole[name]?[(batch.range.lowerBound + BatchHeader.bytes)...].prefix(Seal.nonceBytes) ?? [])
                 }
             }
-            // Three are new; the last one was lost before.
+            // Three batches are new; the previous round's last batch was lost.
             for nonce in found.suffix(3) { #expect(nonces.insert(nonce).inserted) }
             let snapshot = try #require(whole[SnapshotFileHeader.name(index: 1, term: 1)])
             #expect(keys.insert(Array(snapshot.prefix(SnapshotFileHeader.bytes))).inserted)

@@ -52,9 +52,9 @@ import Testing
                 for offset in sector { torn.files[name]?.bytes[offset] = 0 }
             }
             var (again, recovered) = try open(torn)
-            // Nothing of it counts, also where all of an entry is there.
+            // The whole batch is discarded, even if one of its entries is complete.
             #expect(recovered.entries == [entry(1)])
-            // And the log goes on from there.
+            // The log continues from there.
             try again.append(LogBatch(entries: [entry(2, "after")]))
             #expect(try open(torn).recovered.entries == [entry(1), entry(2, "after")])
         }
@@ -92,7 +92,7 @@ import Testing
         }
     }
 
-    /// The power may go while a segment is made; a header that was whole once is another matter.
+    /// A power failure may interrupt the creation of a segment. Damage to a once-complete header is an error.
     @Test func onlyASegmentThatHoldsNothingMayLackItsHeader() throws {
         let files = TornFiles()
         var (log, _) = try open(files, segmentBytes: 100)
@@ -122,7 +122,7 @@ import Testing
         }
     }
 
-    /// A process that is killed leaves in memory what it had not synced; who reads it takes it for durable.
+    /// A killed process leaves unsynced data in the page cache, and the next process treats what it reads as durable.
     @Test(arguments: 0..<30) func whatIsFoundIsDurable(operations: Int) throws {
         for seed in 0..<8 {
             var random = SeededRandom(seed: UInt64(seed))
@@ -158,7 +158,7 @@ import Testing
         #expect(recovered.snapshot == StoredSnapshot(index: 4, term: 1, metadata: [1], bytes: [2, 3]))
     }
 
-    /// Its writer may have failed before there was a file.
+    /// The snapshot's writer may have failed before it created the file.
     @Test func whatThereIsOfAFailedSnapshotIsRemoved() throws {
         let files = TornFiles()
         var (log, _) = try open(files)
@@ -174,7 +174,8 @@ import Testing
         #expect(try files.list().sorted() == before)
     }
 
-    /// R25: power lost at each operation between a snapshot's first byte and the removal of the last segment behind it.
+    /// R25: loses power at each operation between a snapshot's first byte and the removal of the last segment that it
+    /// covers.
     @Test(arguments: 0..<30) func r25ACrashBetweenSnapshotAndCompactionLosesNothing(operations: Int) throws {
         var random = SeededRandom(seed: UInt64(operations))
         let files = TornFiles()
@@ -193,7 +194,7 @@ import Testing
         #expect(recovered.snapshot == nil || recovered.snapshot == snapshot)
         let behind = recovered.snapshot == nil ? 0 : 9
         #expect(recovered.entries.suffix(12 - behind) == entries.suffix(12 - behind))
-        // What was not done is done now.
+        // Complete the interrupted work.
         try again.saveSnapshot(snapshot)
         try again.compact(through: 9)
         let last = try open(survivor, segmentBytes: 300).recovered
@@ -201,7 +202,7 @@ import Testing
         #expect(segments > 3)
     }
 
-    /// Loses power at the N-th operation, for every N: what was acknowledged is there again.
+    /// Loses power at the N-th operation, for every N. All acknowledged writes must be recovered.
     @Test(arguments: 0..<60) func whatWasAcknowledgedSurvivesAPowerCut(operations: Int) throws {
         var random = SeededRandom(seed: UInt64(operations))
         let files = TornFiles()
@@ -229,7 +230,7 @@ import Testing
         #expect((recovered.snapshot?.index ?? 0) >= snapshotIndex)
     }
 
-    /// The member ends and is started again; then the power goes. What was read in between was acknowledged.
+    /// The member exits and restarts, then the power fails. The entries that it read in between have been acknowledged.
     @Test func whatASyncFailedForIsWrittenAgainBeforeItCounts() throws {
         for isFirst in [true, false] {
             let files = TornFiles()
@@ -245,7 +246,7 @@ import Testing
         }
     }
 
-    /// It would vote twice, and deny what it acknowledged.
+    /// Otherwise the member could vote twice and lose acknowledged entries.
     @Test func aSnapshotWithoutItsLogIsNoBeginning() throws {
         let files = TornFiles()
         var (log, _) = try open(files)

@@ -4,7 +4,7 @@ import Testing
 @testable import Consensus
 @testable import DurableLog
 
-/// A member with its storage, told by leaders what to do, until the power goes.
+/// A member with its storage, driven by messages from leaders until the power fails.
 private struct Member {
     static let segmentBytes = 500
     private static let founders: [RaftID] = [1, 2, 3]
@@ -13,9 +13,9 @@ private struct Member {
     var storage: SegmentedStorage<TornFiles>
     /// The snapshot that a restart found.
     let snapshot: [UInt8]?
-    /// The terms that a restart may find: of what is durable and of the write under way.
+    /// The terms that a restart may find at each index: those of durable entries and of the write in progress.
     private(set) var possible: [LogIndex: Set<Term>] = [:]
-    /// What was reported as durable: terms of entries, and the rest.
+    /// State reported as durable: entry terms, hard state and snapshot index.
     private(set) var durable: [LogIndex: Term] = [:]
     private(set) var durableState = HardState()
     private(set) var durableSnapshot: LogIndex = 0
@@ -62,7 +62,7 @@ private struct Member {
     private mutating func perform(_ request: PersistRequest) throws {
         for entry in request.entries { possible[entry.index, default: []].insert(entry.term) }
         if request.snapshot != nil || request.truncatesFrom != nil {
-            // From here on the old may be gone.
+            // From here on, the old entries may be gone.
             durable = durable.filter { $0.key < request.truncatesFrom ?? 0 }
         }
         if let metadata = request.snapshot { try save(metadata) }
@@ -92,33 +92,33 @@ private struct Member {
         try storage.compact(through: node.compact(through: metadata.index - kept, snapshot: metadata))
     }
 
-    /// All that a log can go through.
+    /// Runs every kind of log operation.
     mutating func live() throws {
         for batch in UInt64(0)..<4 {
-            // The commit index names entries of the same write.
+            // The commit index points to entries of the same write.
             try append(term: 1, after: (batch * 5, batch == 0 ? 0 : 1), 5, commit: batch * 5 + 5)
         }
         try takeSnapshot(keeping: 8)
         try append(term: 1, after: (20, 1), 10, commit: 20)
-        // Entries from 26 on are cut off.
+        // Truncates the entries from index 26 on.
         try append(from: 3, term: 3, after: (25, 1), 7, commit: 26)
         let known = KnownCommit(index: 0, term: 0)
         let vote = RequestVote(isPreVote: false, isTransfer: true, lastIndex: 40, lastTerm: 3, known: known)
         try step(from: 2, term: 4, .requestVote(vote))
-        // Behind what a leader still has.
+        // The member is behind the leader's first entry, so it gets a snapshot.
         let membership = Membership(voters: Member.founders, learners: [4])
         try step(
             from: 2, term: 5, .installSnapshot(SnapshotMetadata(index: 100, term: 5, membership: membership)))
         try append(term: 5, after: (100, 5), 10, commit: 105)
         try takeSnapshot(keeping: 2)
         try append(term: 5, after: (110, 5), 20, commit: 105)
-        // The log reaches past the snapshot, on another branch.
+        // The log extends past the snapshot, but with conflicting entries.
         try step(
             from: 3, term: 6, .installSnapshot(SnapshotMetadata(index: 120, term: 6, membership: membership)))
         try append(from: 3, term: 6, after: (120, 6), 3, commit: 123)
     }
 
-    /// What this one reported as durable is there after a restart.
+    /// Checks that everything this member reported as durable is present in the restarted member.
     func expect(in next: Member, sourceLocation: SourceLocation = #_sourceLocation) {
         let node = next.node
         #expect(node.term >= durableState.term, sourceLocation: sourceLocation)
@@ -141,7 +141,7 @@ private struct Member {
         }
     }
 
-    /// Takes two entries more, which are there again after another restart, and another.
+    /// Appends two more entries, and checks that they survive a restart and then a power failure.
     mutating func goOn(_ files: TornFiles, _ random: inout SeededRandom) throws {
         try append(term: 9, after: (node.lastIndex, node.log.lastTerm), 2, commit: node.lastIndex + 2)
         let again = try Member(files)
@@ -154,7 +154,7 @@ private struct Member {
 }
 
 @Suite struct SegmentedStorageTests {
-    /// Operations that a whole life takes.
+    /// Returns the number of file operations in a complete run of `live`.
     private func operations() throws -> Int {
         let files = TornFiles()
         files.operationsLeft = .max
@@ -195,7 +195,7 @@ private struct Member {
         }
     }
 
-    /// The process is killed instead, and the power goes once the next one has read what was left.
+    /// Kills the process instead, and cuts the power after the next process has read the files.
     @Test func whatAKilledMemberFindsIsDurable() throws {
         for operation in 0..<(try operations()) {
             var random = SeededRandom(seed: UInt64(operation))
@@ -211,14 +211,14 @@ private struct Member {
         }
     }
 
-    /// Hard state, truncation and entries count together or not at all.
+    /// Hard state, truncation and entries are persisted atomically.
     @Test func aTornWriteCountsInNoPart() throws {
         for sectors in 0..<20 {
             var random = SeededRandom(seed: UInt64(sectors))
             let files = TornFiles()
             var member = try Member(files, segmentBytes: 4096)
             try member.append(term: 1, after: (0, 0), 3, commit: 1)
-            // Write, then sync.
+            // The write succeeds; the power fails at the sync.
             files.operationsLeft = 1
             #expect(throws: Failure.self) { try member.append(from: 3, term: 2, after: (1, 1), 60, commit: 5) }
             let disk = files.afterPowerCut(random: &random, sectors: sectors)
@@ -250,7 +250,7 @@ private struct Member {
         #expect(try snapshot?.readAll() == [7])
     }
 
-    /// A log that no crash leaves is refused, and stays as it is.
+    /// A log that no crash could have produced is rejected and left unchanged.
     @Test func aContradictionIsRefused() throws {
         let gap = [LogEntry(index: 7, term: 1, kind: .normal)]
         let branch = (1...7).map { LogEntry(index: $0, term: 1, kind: .normal) }

@@ -6,7 +6,7 @@ import Synchronization
 extension LogSealing {
     private static let openings = Atomic<UInt64>(0)
 
-    /// A key that follows from its number, and a salt that no other opening has.
+    /// Returns a key derived from `number`, with a salt that is unique to this call.
     static func test(key number: UInt64 = 1) -> LogSealing {
         let salt = openings.wrappingAdd(1, ordering: .relaxed).newValue
         return LogSealing(key: .test(number), salt: UInt128(salt))
@@ -35,7 +35,7 @@ extension SegmentedLog {
     }
 }
 
-/// All that was there when a log was opened, the snapshot read to its end.
+/// The contents of a log when it was opened, including the whole snapshot.
 struct ReadLog {
     var hardState: StoredHardState?
     var entries: [StoredEntry]

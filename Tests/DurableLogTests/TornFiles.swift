@@ -2,12 +2,12 @@ import Primitives
 
 @testable import DurableLog
 
-/// Files in memory that lose what was not synced when the power goes.
+/// In-memory files that lose unsynced data in a power failure.
 ///
-/// Each write since the last sync reaches the disk in whole, in some of its sectors or not at all, whatever happens to the others;
-/// each name in the folder does or does not.
+/// Each write since the last sync independently reaches the disk completely, in some of its sectors, or not at all.
+/// Each directory entry independently survives or not.
 final class TornFiles: LogFiles {
-    /// A file, whatever its names are.
+    /// A file's content, independent of its names, like an inode.
     final class Content {
         var bytes: [UInt8] = []
         fileprivate var durable: [UInt8] = []
@@ -21,7 +21,7 @@ final class TornFiles: LogFiles {
 
     fileprivate enum Change {
         case write([UInt8], offset: Int)
-        /// Cut off, or made longer with zeros.
+        /// Truncates the file, or extends it with zeros.
         case resize(Int)
 
         func apply(to bytes: inout [UInt8]) {
@@ -38,12 +38,12 @@ final class TornFiles: LogFiles {
 
     private(set) var files: [String: Content] = [:]
     private var durableNames: [String: Content] = [:]
-    /// Operations until the power goes; nil: never.
+    /// Operations left until the power fails; nil for never.
     var operationsLeft: Int?
-    /// The disk refuses it, and the kernel takes what is in memory for written from then on.
+    /// The next sync fails, and the kernel then treats the cached data as written.
     var failsNextSync = false
 
-    /// Durable files.
+    /// Creates files whose content is already durable.
     init(_ files: [String: [UInt8]] = [:]) {
         self.files = files.mapValues { Content($0) }
         durableNames = self.files
@@ -55,9 +55,9 @@ final class TornFiles: LogFiles {
         operationsLeft = left - 1
     }
 
-    /// What may be on the disk after a power cut.
+    /// Returns one possible state of the disk after a power failure.
     ///
-    /// - Parameter sectors: how many of each write that was not synced got there; nil leaves to chance how many, and which.
+    /// - Parameter sectors: how many sectors of each unsynced write reach the disk; nil picks a random subset.
     func afterPowerCut(random: inout SeededRandom, sectors: Int? = nil) -> TornFiles {
         var survivors: [String: [UInt8]] = [:]
         for name in Set(files.keys).union(durableNames.keys).sorted() {
@@ -83,7 +83,7 @@ final class TornFiles: LogFiles {
         return TornFiles(survivors)
     }
 
-    /// A range of a file as the disk takes it: whole sectors, but for its ends.
+    /// Splits a byte range at sector boundaries. Only the first and last parts can be partial sectors.
     static func sectors(of range: Range<Int>) -> [Range<Int>] {
         var parts: [Range<Int>] = []
         while let start = parts.last?.upperBound ?? range.first, start < range.upperBound {

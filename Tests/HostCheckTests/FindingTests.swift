@@ -18,7 +18,7 @@ import Testing
 
     private typealias Change = (inout HostReadings) -> Void
 
-    /// Each of them alone, so that none hides behind another.
+    /// Tests each problem alone, so that none masks another.
     @Test func whatHurtsIsSaid() {
         let cases: [(String, Change)] = [
             ("problem kernel", { $0.kernel = KernelVersion(5, 10) }),
@@ -64,7 +64,7 @@ import Testing
                 host.interfaces = [lan]
                 host.sockets = [.init(.tcp, 2377, program: "swarmd"), .init(.udp, 4789, program: "swarm-network")]
             } == [])
-        // Who is not root does not see whose it is.
+        // A non-root user cannot see which program owns the socket.
         #expect(
             subjects { host in
                 host.interfaces = [lan]
@@ -73,7 +73,7 @@ import Testing
             } == [])
     }
 
-    /// Those of before its cluster was made with others are nobody's business.
+    /// The default ports do not matter if the cluster was created with other ports.
     @Test func aMemberIsJudgedByItsClustersPorts() throws {
         let settings =
             "listen=[::]:2400\nadvertise=192.0.2.1:2400\ndata-path=192.0.2.1\ndata-path-port=4790\nraft-id=0\n"
@@ -98,7 +98,7 @@ import Testing
                 host.membership = .init(address: address, nodePort: 2377, dataPort: 4789)
             }
         }
-        // Which way others take is decided for a member.
+        // A member already has an advertised address, so several interfaces are not ambiguous.
         #expect(subjects(.v4(IPv4Address(10, 0, 0, 1))) == [])
         #expect(subjects(.v4(IPv4Address(127, 0, 0, 1))) == [])
         #expect(subjects(.v4(IPv4Address(10, 0, 0, 2))) == ["problem addresses"])
@@ -127,7 +127,7 @@ import Testing
         #expect(host.firewallFindings.count == 1)
         #expect(finding.message.contains("4789/udp"))
         #expect(finding.remedy.contains("nft insert rule inet filter input udp dport 4789 accept"))
-        // As firewalld has it: the last rule decides, not the policy.
+        // As with firewalld: the last rule decides, not the policy.
         host.ruleset = FindingTests.closed.replacing("policy drop", with: "policy accept")
             .replacing(
                 "tcp dport { 22, 2377 } accept", with: "counter packets 3 bytes 120 reject with icmpx admin-prohibited")

@@ -29,7 +29,7 @@ import Testing
         directives.count(where: isMeant)
     }
 
-    /// Whoever writes them asks until there are none: two at once would write the same.
+    /// The writer takes batches until none is left. Two concurrent writers would write the same reports.
     @Test mutating func reportsAreWrittenOneBatchAtATime() {
         let isCall = { (directive: LeaderDuties.Directive) in
             if case .writeReports = directive { true } else { false }
@@ -46,7 +46,7 @@ import Testing
         #expect(count(register(node), isCall) == 1)
     }
 
-    /// One that nobody can write must not keep the others back.
+    /// An unwritable report must not block the others.
     @Test mutating func aReportThatCannotBeWrittenIsGivenUpAlone() {
         for node in [node, NodeID(value: 6)] { _ = register(node) }
         var lost: [Change] = []
@@ -86,7 +86,7 @@ import Testing
         #expect(duties.hasEnded && duties.takeReports(at: .zero) == nil)
     }
 
-    /// Managers of before would drop it, and come to another state.
+    /// Older managers would drop the port, and their state would diverge.
     @Test mutating func aNodesPortIsStoredOnceEveryNodeReadsIt() throws {
         let version = StoredFeature.agentPort.since.description
         let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version, agentPort: 2378)
@@ -112,7 +112,7 @@ import Testing
         #expect(storedPort(second) == 2378)
     }
 
-    /// A database that has run for a year was not used last.
+    /// A volume that a database has had mounted for a year has an old `usedAt`.
     @Test func servicesVolumesAreStoredBeforeOthers() {
         let other = (0..<1_000).map {
             NodeVolume(name: "x\($0)", usedAt: Timestamp(nanoseconds: Int64($0) + 2))

@@ -52,7 +52,7 @@ import Testing
         #expect(queue.takeBatch() == [.observeTask(awaited, status(.ready))])
     }
 
-    /// Half of what agents tell of a task that starts is old before it could be written.
+    /// Half of an agent's reports about a starting task are outdated before they could be written.
     @Test mutating func thatATaskIsPreparedRestsForAMoment() {
         let (quick, slow) = (TaskID(using: &random), TaskID(using: &random))
         var now = Instant(nanoseconds: 1)
@@ -65,14 +65,14 @@ import Testing
         queue.add([.observeTask(quick, status(.starting))])
         #expect(queue.takeBatch() == [.observeTask(quick, status(.starting))])
         queue.onWritten()
-        // Looks that come at once are no turns.
+        // Repeated calls at the same instant do not count as turns.
         for _ in 0..<3 { queue.turn(at: now) }
         #expect(queue.isEmpty)
         now = now + LeaderLimits.preparationReportDelay
         queue.turn(at: now)
         #expect(queue.takeBatch() == [.observeTask(slow, status(.preparing))])
         queue.onWritten()
-        // Somebody has to look at what is wrong.
+        // An error is written immediately, because a user has to see it.
         queue.add([.observeTask(slow, status(.preparing, error: "no such image"))])
         #expect(queue.takeBatch().count == 1 && queue.isEmpty)
     }
@@ -112,7 +112,7 @@ import Testing
         #expect(queue.takeBatch().count == 200)
     }
 
-    /// One report that can never be written must not hold up the others for ever.
+    /// One report that can never be written must not block the others forever.
     @Test mutating func whatCannotBeWrittenIsFoundAndGivenUp() {
         let bad = TaskID(using: &random)
         var queue = ObservationQueue()

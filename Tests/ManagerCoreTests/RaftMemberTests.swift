@@ -7,7 +7,7 @@ import Testing
 
 @testable import ManagerCore
 
-/// Notes what it was asked for.
+/// Records the calls that it receives.
 private struct NotingStorage: MemberStorage {
     var asked: [String] = []
 
@@ -17,7 +17,7 @@ private struct NotingStorage: MemberStorage {
     mutating func compact(through index: LogIndex) { asked.append("compact \(index)") }
 }
 
-/// What was told to those who waited.
+/// Records the results passed to completion handlers.
 private final class Answers: Sendable {
     private let all = Mutex<[String]>([])
     var told: [String] { all.withLock { $0 } }
@@ -44,7 +44,7 @@ private final class Answers: Sendable {
             pace: SnapshotPace(entries: 3, growth: 0, entriesKept: 1))
     }
 
-    /// As a shell does that is never interrupted.
+    /// Performs all directives, like a shell that is never interrupted.
     private mutating func performAll() throws {
         while case let directives = member.ready(), !directives.isEmpty {
             for directive in directives {
@@ -95,7 +95,7 @@ private final class Answers: Sendable {
         #expect(tables.configs.count == 2 && member.proposalsUnderWay == 0)
     }
 
-    /// Others may have committed it by then.
+    /// Other members may have committed the proposal by then.
     @Test mutating func whoLosesTheLeadDoesNotKnowWhatBecomesOfProposals() throws {
         try lead()
         propose("write", [config(1)])
@@ -104,7 +104,8 @@ private final class Answers: Sendable {
         #expect(answers.told == ["write: outcome unknown", "read: unavailable"])
     }
 
-    /// Until it is durable the log stays whole, and a second one would be written to its place.
+    /// The log is not compacted until the snapshot is durable. A second snapshot meanwhile would be written to the same
+    /// place.
     @Test mutating func theLogIsCutBehindASnapshotThatIsDurable() throws {
         try lead()
         for number in 1...3 as ClosedRange<UInt128> { propose("\(number)", [config(number)]) }
@@ -149,7 +150,7 @@ private final class Answers: Sendable {
         try member.endReceived(in: &storage) { _ in }
         #expect(tables.index == 50 && member.snapshotIndex == 50 && !member.isReceiving)
         #expect(storage.asked.contains("adopt 50") && !storage.asked.contains("discard 50"))
-        // One that is older is of no use.
+        // An older snapshot is ignored.
         let old = SnapshotMetadata(index: 40, term: 1, membership: Membership(voters: [1, 2]))
         let late = Message(from: 2, to: 1, term: 1, payload: .installSnapshot(old))
         #expect(try member.receive(sent, late, answers.hear("late")) == nil)

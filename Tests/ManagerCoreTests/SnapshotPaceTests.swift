@@ -11,7 +11,7 @@ import Testing
         #expect(!SnapshotPace().isDue(entries: 20_000, bytes: 19, lastSnapshot: 10))
         #expect(SnapshotPace().isDue(entries: 20_000, bytes: 20, lastSnapshot: 10))
         #expect(SnapshotPace().isDue(entries: 600, bytes: 256 << 20, lastSnapshot: 0))
-        // Or a state that grows would be written as often as it has these 256 MiB.
+        // Otherwise a growing state would be rewritten after every 256 MiB of log.
         #expect(!SnapshotPace().isDue(entries: 20_000, bytes: 256 << 20, lastSnapshot: 1 << 30))
         #expect(SnapshotPace().isDue(entries: 20_000, bytes: 1 << 30, lastSnapshot: 1 << 30))
     }

@@ -33,7 +33,7 @@ import Testing
         #expect(survey.mtu(tables, now: start) == NetworkAllocation.mtu(underlay: 1_300))
     }
 
-    /// The former leader's node may be gone with it.
+    /// The previous leader's node may be down and never answer.
     @Test func itWaitsNoLongerThanItsLimitAndAsksNoNodeTwice() throws {
         let tables = try tables([.ready, .ready])
         var survey = UnderlaySurvey(own: 1_398)

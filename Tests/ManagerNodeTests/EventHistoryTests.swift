@@ -19,7 +19,7 @@ import Testing
         history.record(numbers.map(change), ClusterTables().roster, at: time)
     }
 
-    /// Of what is kept, then of what comes until the stream's end.
+    /// Returns the names in the stored events, then those in the streamed events until the stream ends.
     private func names(_ events: (past: [ClusterEvent], coming: EventHistory.Stream)) async throws -> [String] {
         var names = events.past.map { $0.attributes["name"] ?? "" }
         for try await event in events.coming { names.append(event.attributes["name"] ?? "") }

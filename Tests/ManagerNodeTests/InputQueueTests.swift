@@ -31,7 +31,7 @@ import Testing
             ])
     }
 
-    /// What makes earlier proposals count must not wait for company.
+    /// Messages that commit earlier proposals must not wait for the batching delay.
     @Test func messagesComeThroughWhileProposalsWait() {
         let release = Clock.now + .seconds(60)
         #expect(queue.push(proposal) && queue.push(message))
@@ -49,7 +49,7 @@ import Testing
         #expect(Clock.now >= release && Clock.now < start + .seconds(50))
     }
 
-    /// Their time would be long, but nobody else is expected.
+    /// The batching delay is long, but no more proposals are expected.
     @Test func proposalsDoNotWaitOnceTheirCompanyIsThere() throws {
         let (queue, proposal) = (queue, proposal)
         let start = Clock.now
@@ -64,7 +64,7 @@ import Testing
         #expect(Clock.now < start + .seconds(50))
     }
 
-    /// Pushed while nobody was to be woken for them: the next look must not wait for another signal.
+    /// These proposals were pushed without a wake-up, so the next `take` must not wait for another signal.
     @Test func proposalsThatCameWhileOthersWereHeldAreNotForgotten() {
         let release = Clock.now + .seconds(60)
         #expect(queue.push(message))
@@ -74,7 +74,7 @@ import Testing
         #expect(Clock.now < release)
     }
 
-    /// Each push comes while the thread waits, or is about to: none is slept through.
+    /// Each push arrives while the thread waits or is about to. No wake-up may be lost.
     @Test func whoWaitsIsWokenForEachInput() throws {
         let (queue, proposal) = (queue, proposal)
         let hasTaken = ThreadSignal()
@@ -101,7 +101,8 @@ import Testing
         #expect(!queue.push(message))
     }
 
-    /// Large ones are few: each is in memory. Raft's messages make room for them.
+    /// Queued proposals are held in memory, so few large ones fit. Raft messages are still accepted, because they let
+    /// the queue drain.
     @Test func proposalsAreRefusedByTheirBytesToo() {
         let size = 1 << 20
         let data = [UInt8](repeating: 0, count: size)
@@ -114,7 +115,7 @@ import Testing
         #expect(queue.push(proposal))
     }
 
-    /// Nobody would say them again.
+    /// These inputs would never be resent.
     @Test func aFullQueueTakesWhatIsSaidOnce() {
         while queue.push(message) {}
         #expect(!queue.push(proposal))

@@ -7,7 +7,7 @@ import Testing
 @testable import ManagerNode
 
 @Suite struct LeaderCallTests {
-    /// What was under way may have been made; what was not sent was not, nor what comes afterwards.
+    /// A proposal in flight may have been applied. Unsent and later proposals were not.
     @Test func anEndLeavesTheOutcomeOpenAndTakesNothingMore() async throws {
         let call = LeaderCall(to: "192.0.2.1:2377")
         let pending = Task { try await call.propose([1]) }
@@ -25,7 +25,7 @@ import Testing
         #expect(refusal?.code == .unavailable)
     }
 
-    /// Only what was made for certain, or not made for certain, is said to be so.
+    /// A change is reported as applied, or as not applied, only if that is certain.
     @Test func eachAnswerSaysWhetherTheChangeWasMade() async throws {
         let call = LeaderCall(to: "192.0.2.1:2377")
         func answer(_ result: ForwardedOutcome.Result) async throws -> LogIndex {

@@ -21,7 +21,7 @@ import Testing
         return id == nil ? nil : events
     }
 
-    /// It does not know that others lead, who would call its agents' nodes down.
+    /// The stuck leader does not know that another has taken over, which would mark the nodes of its agents down.
     @Test func aLeaderWhoseDiskHangsLetsItsAgentsGo() async throws {
         var tables = ClusterTables()
         _ = try tables.apply(Transaction([.create(.node(node))], time: .zero), at: 1).get()

@@ -6,7 +6,7 @@ import Testing
 
 @testable import ManagerNode
 
-/// What managers tell each other by their links.
+/// The messages that managers exchange over their links.
 @Suite struct LinkContentsTests {
     private static let entries = [
         LogEntry(index: 8, term: 2, kind: .normal, data: [UInt8](repeating: 5, count: 300)),
@@ -55,7 +55,7 @@ import Testing
         #expect(read.map { "\($0)" } == outcomes.map { "\($0)" })
     }
 
-    /// R24: a peer's bytes end its link at the worst.
+    /// R24: malformed bytes from a peer at worst close its link.
     @Test func aFrameThatIsCutShortIsAnErrorOrShorter() throws {
         let whole = LinkFrame(LinkContent.messages(Self.messages)).bytes
         for count in 0..<whole.count {

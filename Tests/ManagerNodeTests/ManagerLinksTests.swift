@@ -5,7 +5,7 @@ import Testing
 @testable import ManagerNode
 
 struct ManagerLinksTests {
-    /// A manager that has just started knows nobody yet: the other one asks again.
+    /// A manager that has just started knows no peers yet, so it lets the caller retry.
     @Test func nobodyIsSentAwayForGoodBeforeTheOthersAreKnown() {
         let node = NodeID(value: 1)
         guard case .notLeader? = ManagerLinks.refusal(of: node, Replica.View()) else {

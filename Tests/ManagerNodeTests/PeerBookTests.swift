@@ -8,7 +8,7 @@ import Testing
 
 @testable import ManagerNode
 
-/// R25b: what a member says of itself counts until the state says something newer.
+/// R25b: the address that a member announces is used until the cluster state has a newer one.
 @Suite struct PeerBookTests {
     @Test func aJoinersAddressesCountUntilTheStateHasOne() {
         let book = PeerBook([7: "10.0.0.7:2377"])
@@ -23,11 +23,11 @@ import Testing
         #expect(book.announce(7, at: "b:1", stored: "a:1"))
         #expect(!book.announce(7, at: "b:1", stored: "a:1"))
         #expect(book.address(of: 7, stored: "a:1") == "b:1")
-        // The leader has written it down.
+        // The leader has stored the new address.
         #expect(book.address(of: 7, stored: "b:1") == "b:1")
-        // It moved again, and told others.
+        // The member moved again, and announced that to other managers.
         #expect(book.address(of: 7, stored: "c:1") == "c:1")
-        // And back.
+        // The member moves back.
         #expect(book.announce(7, at: "b:1", stored: "c:1"))
         #expect(book.address(of: 7, stored: "c:1") == "b:1")
     }
@@ -41,7 +41,7 @@ import Testing
         book.endLink(7, at: "a:1")
         #expect(!book.beginLink(7, at: "b:1"))
         book.endLink(7, at: "a:1")
-        // It has moved.
+        // The member has moved.
         #expect(book.beginLink(7, at: "b:1"))
         #expect(!book.beginLink(7, at: "a:1"))
     }
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    /// Addresses change hands, certificates do not.
+    /// An address can pass to another node; a certificate cannot.
     @Test func aMessageIsTakenFromTheNodeOfItsRaftIDAlone() throws {
         var random = SeededRandom(seed: 3)
         let nodes = [NodeID(using: &random), NodeID(using: &random)]
@@ -75,11 +75,11 @@ import Testing
         #expect(code(1, to: 2, sender: nodes[0]) == nil)
         #expect(code(1, to: 2, sender: nodes[1]) == .permissionDenied)
         #expect(code(1, to: 1, sender: nodes[0]) == .failedPrecondition)
-        // Not in this manager's state yet.
+        // Member 9 is not in this manager's state yet.
         #expect(code(9, to: 2, sender: nodes[0]) == nil)
     }
 
-    /// Its certificate is still in order.
+    /// The removed member's certificate is still valid.
     @Test func aMemberThatWasTakenOutIsNotHeardAnyMore() throws {
         var random = SeededRandom(seed: 3)
         let cluster = Cluster(id: ClusterID(using: &random), addressPools: [])
@@ -98,7 +98,7 @@ import Testing
             return rule.refusal(of: message, from: node.id)?.code
         }
         #expect(code(Membership(voters: [1, 2])) == .permissionDenied)
-        // Raft has not taken it out yet: it may have to lead that change.
+        // The member is still in Raft's membership, and may have to lead its own removal.
         #expect(code(Membership(voters: [1, 2, 3])) == nil)
     }
 }

@@ -30,7 +30,7 @@ import Testing
         #expect(unwanted.withLock { $0 } == [7])
     }
 
-    /// Before it has asked, nothing is asked; later the answer is nobody's.
+    /// A caller cancelled before the request sends nothing. If it is cancelled later, the answer goes to `whenLate`.
     @Test func whoIsCancelledWaitsNoMore() async throws {
         let answers = PendingAnswers()
         let asked = Mutex<RaftCompletion<Int>?>(nil)

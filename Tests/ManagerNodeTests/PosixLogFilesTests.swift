@@ -9,7 +9,7 @@ import Testing
 @testable import ManagerNode
 
 @Suite struct PosixLogFilesTests {
-    /// An open descriptor keeps a removed file's space.
+    /// An open descriptor keeps a removed file's space allocated.
     @Test func snapshotsThatAreWrittenAsideLeaveNothingOpen() async throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("raft-\(UUID().uuidString)").path
         defer { try? FileManager.default.removeItem(atPath: folder) }
@@ -29,7 +29,7 @@ import Testing
                 try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")
             }.filter { $0.hasPrefix(folder) && $0.contains(part) }
         }
-        // What is removed is let go of by a thread.
+        // A background thread closes removed files.
         try await eventually { try open("snapshot").isEmpty }
         storage.close()
         #expect(try open("") == [])
@@ -37,7 +37,7 @@ import Testing
             try FileManager.default.contentsOfDirectory(atPath: folder).filter { $0.contains("snapshot") }.count == 1)
     }
 
-    /// The next segment's room is written before it is needed; whoever needs it sooner has it reserved.
+    /// The next segment's space is written in advance. If a segment is needed sooner, its space is only reserved.
     @Test func roomForASegmentIsFilledAhead() async throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("raft-\(UUID().uuidString)").path
         defer { try? FileManager.default.removeItem(atPath: folder) }
@@ -57,13 +57,13 @@ import Testing
         try files.sync("second")
         #expect(try files.read("second").prefix(3) == [1, 2, 0])
         try await eventually { files.hasSpare }
-        // One of another size is of no use.
+        // A spare file of a different size is not used.
         try files.create("third", bytes: 10)
         #expect(try files.read("third") == [UInt8](repeating: 0, count: 10))
         files.close()
     }
 
-    /// A follower may need longer for it than the next snapshot takes.
+    /// Sending a snapshot to a follower may take until after the next snapshot is written.
     @Test func snapshotIsReadToItsEndWhenANewerOneTakesItsPlace() throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("raft-\(UUID().uuidString)").path
         defer { try? FileManager.default.removeItem(atPath: folder) }
@@ -84,7 +84,7 @@ import Testing
         storage.close()
     }
 
-    /// A snapshot's place is that of the one before, whose blocks a thread is freeing.
+    /// A new snapshot needs the space of the previous one, whose blocks a background thread is freeing.
     @Test(.enabled(if: geteuid() == 0, "mounts a small file system: needs root"))
     func fullDiskWaitsForWhatIsBeingRemoved() async throws {
         try await onDisk(megabytes: 100) { files in
@@ -93,13 +93,13 @@ import Testing
                 try files.remove("\(name - 1)")
                 try files.create("\(name)", bytes: 90 * megabyte)
             }
-            // What nobody removes is waited for by nobody.
+            // With no removal pending, a full disk fails immediately.
             #expect(throws: Failure.self) { try files.create("more", bytes: 90 * megabyte) }
             #expect(try files.list() == ["20"])
         }
     }
 
-    /// The manager would end without the next segment, and can do without the snapshot.
+    /// The manager cannot run without the next segment, but can run without the snapshot.
     @Test(.enabled(if: geteuid() == 0, "mounts a small file system: needs root"))
     func snapshotThatFillsTheDiskLeavesTheNextSegmentItsRoom() async throws {
         try await onDisk(megabytes: 30) { files in
@@ -121,7 +121,7 @@ import Testing
 
     private let megabyte = 1 << 20
 
-    /// In a file system of that size.
+    /// Runs `body` in a file system of the given size.
     private func onDisk(
         megabytes: Int, _ body: @escaping @Sendable (inout PosixLogFiles) throws -> Void
     ) async throws {
@@ -137,7 +137,7 @@ import Testing
         }
     }
 
-    /// On a thread with mounts of its own, which end with it.
+    /// Runs `body` on a thread with its own mount namespace, whose mounts disappear with the thread.
     private func inOwnMounts(_ body: @escaping @Sendable () throws -> Void) async throws {
         try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Void, any Error>) in
             do {

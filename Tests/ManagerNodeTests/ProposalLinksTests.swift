@@ -9,7 +9,7 @@ import Testing
     private let one = NodeID(value: 1)
     private let other = NodeID(value: 2)
 
-    /// What an older one delivers late was given up, and may have been said again and undone.
+    /// A late proposal from an older link was abandoned by its sender, and may since have been retried and undone.
     @Test func theNewestLinkOfAManagerCountsInItsTerm() {
         let first = links.begin(from: one, in: 4)
         let another = links.begin(from: other, in: 4)

@@ -11,20 +11,21 @@ import Testing
 
 @testable import ManagerNode
 
-/// Keeps nothing; notes what it was asked to keep.
+/// Stores nothing; only records the calls that it receives.
 private struct NotingStorage: RaftStorage, Sendable {
     final class Notes: Sendable {
         let begunBehind = Mutex<[LogIndex]>([])
-        /// Snapshots whose writing has begun, whose writing may end, and that took their place.
+        /// Snapshots whose write has begun. Writes block until `mayEnd` is set; `adopted` lists the snapshots put in
+        /// place.
         let begun = Mutex<[LogIndex]>([])
         let mayEnd = Mutex(false)
         let ended = Mutex<[LogIndex]>([])
-        /// Snapshots that were still written when the storage was closed.
+        /// The number of snapshots still being written when the storage was closed.
         let begunWhenClosed = Mutex<Int?>(nil)
         let adopted = Mutex<[LogIndex]>([])
         let compacted = Mutex<[LogIndex]>([])
         let discarded = Mutex<[LogIndex]>([])
-        /// Why the next snapshot cannot be written.
+        /// The error with which the next snapshot write fails.
         let problem = Mutex<Failure?>(nil)
         let holdsClose = Mutex(false)
         let holdsPersist = Mutex(false)
@@ -42,7 +43,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         { [notes] pieces in
             notes.begun.withLock { $0.append(metadata.index) }
             if let problem = notes.problem.withLock({ $0 }) { throw problem }
-            // Without a piece: it is given up.
+            // If there are no more pieces, the snapshot was cancelled.
             while !notes.mayEnd.withLock({ $0 }), pieces.contains(where: { _ in true }) { usleep(1_000) }
             notes.ended.withLock { $0.append(metadata.index) }
             return 0
@@ -67,7 +68,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         )
     }
 
-    /// The only voter: it leads soon.
+    /// Starts the only voter, which soon becomes leader.
     private func startAlone(
         _ thread: RaftThread, _ storage: NotingStorage = NotingStorage(),
         schedule: @escaping @Sendable (SchedulingPolicy) -> Void = { _ in },
@@ -79,7 +80,7 @@ private struct NotingStorage: RaftStorage, Sendable {
             schedule: schedule, warn: warn)
     }
 
-    /// The threads outlive this one: they must not keep what was right for its crowd.
+    /// The other threads outlive the Raft thread, and must not keep the scheduling policy chosen for its load.
     @Test func threadsAreScheduledAsACrowdUntilTheEnd() async throws {
         let thread = RaftThread()
         let policies = Mutex<[SchedulingPolicy]>([])
@@ -95,7 +96,8 @@ private struct NotingStorage: RaftStorage, Sendable {
         #expect(policies.withLock { $0.last } == .normal)
     }
 
-    /// `recover` keeps it, so whoever asks what will be kept hears of it: after a restart nobody may know what was committed.
+    /// `recover` keeps these entries, so `holdings` must include them. After a restart, the commit index may be
+    /// unknown.
     @Test func whatTheLogHoldsIsFoundWithoutAMajority() async throws {
         let thread = RaftThread()
         let network = Network(id: NetworkID(value: 7), spec: NetworkSpec(name: "kept"))
@@ -125,7 +127,7 @@ private struct NotingStorage: RaftStorage, Sendable {
             tables, Message(from: 2, to: 1, term: 1, payload: .installSnapshot(metadata)), completion)
     }
 
-    /// What would cost the quorum is found out before, on what was known then.
+    /// The quorum check runs before the change, against the membership known at that time.
     @Test func managersAreChangedOnlyFromTheMembershipThatWasJudged() async throws {
         let thread = RaftThread()
         try startAlone(thread)
@@ -165,7 +167,7 @@ private struct NotingStorage: RaftStorage, Sendable {
 
     private let dueEntries = Int(MemberLimits.entriesBetweenSnapshots) + 10
 
-    /// A lone member that has so many entries that it writes a snapshot.
+    /// Starts a single member and proposes enough entries to trigger a snapshot.
     private func beginSnapshot(
         _ thread: RaftThread, _ storage: NotingStorage, warn: @escaping @Sendable (String) -> Void = { _ in }
     ) async throws {
@@ -176,7 +178,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         try await eventually { !storage.notes.begun.withLock { $0 }.isEmpty }
     }
 
-    /// A slow disk under a snapshot must not hold up writes; the log is cut only behind a snapshot that is durable.
+    /// A slow snapshot write must not block proposals. The log is compacted only once the snapshot is durable.
     @Test func writesGoOnWhileASnapshotIsWritten() async throws {
         let thread = RaftThread()
         let storage = NotingStorage()
@@ -194,7 +196,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         #expect(storage.notes.compacted.withLock { $0 } == [index - MemberLimits.entriesKeptBehindSnapshot])
     }
 
-    /// Its folder may be another member's next.
+    /// Another member may use the same directory next.
     @Test func whoIsStoppedWritesNoMoreOfItsSnapshot() async throws {
         let thread = RaftThread()
         let storage = NotingStorage()
@@ -204,7 +206,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         #expect(storage.notes.begunWhenClosed.withLock { $0 } == 0)
     }
 
-    /// What became of snapshots that were received, in the order of their ends.
+    /// The results of received snapshots, in order of completion.
     private final class Outcomes: Sendable {
         let all = Mutex<[(LogIndex, Result<Void, Failure>)]>([])
 
@@ -218,7 +220,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         thread.push(snapshot(index) { result in outcomes.all.withLock { $0.append((index, result)) } })
     }
 
-    /// It takes as long as the disk needs; the others need answers meanwhile, and elections voters.
+    /// The write takes as long as the disk needs. Meanwhile the member must answer its peers and vote in elections.
     @Test func aReceivedSnapshotIsWrittenBesideRaft() async throws {
         let (thread, storage, outcomes) = (RaftThread(), NotingStorage(), Outcomes())
         let answers = Mutex(0)
@@ -232,7 +234,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         let heartbeat = Heartbeat(commit: 0, readRound: 0)
         thread.push(.message(Message(from: 2, to: 1, term: 1, payload: .heartbeat(heartbeat))))
         try await eventually { answers.withLock { $0 } > 0 }
-        // Two at once would be written to one place.
+        // Two concurrent snapshots would be written to the same place.
         push(10, to: thread, outcomes)
         try await eventually { outcomes.codes == [.unavailable] }
         #expect(thread.replica.view.index == 0 && storage.notes.adopted.withLock { $0 }.isEmpty)
@@ -240,7 +242,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         try await eventually { outcomes.codes == [.unavailable, nil] }
         #expect(thread.replica.view.index == 10)
         #expect(storage.notes.adopted.withLock { $0 } == [10] && storage.notes.begunBehind.withLock { $0 } == [10])
-        // An older one is of no use, and takes nobody's place.
+        // An older snapshot is ignored and replaces nothing.
         push(5, to: thread, outcomes)
         try await eventually { outcomes.codes == [.unavailable, nil, nil] }
         #expect(storage.notes.begun.withLock { $0 } == [10] && storage.notes.discarded.withLock { $0 }.isEmpty)
@@ -263,7 +265,7 @@ private struct NotingStorage: RaftStorage, Sendable {
             "the first began and failed")
     }
 
-    /// The question, or the answer, was lost on the way: whoever asked can ask again.
+    /// The request or its response was lost. The read fails so that the caller can retry.
     @Test func aReadThatNobodyConfirmsEnds() async throws {
         final class Outcome: Sendable { let result = Mutex<Result<LogIndex, Failure>?>(nil) }
         let outcome = Outcome()
@@ -273,7 +275,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         try start(thread)
         defer { thread.push(.stop) }
         try await eventually {
-            // The leader goes on speaking: it is no change of leaders that ends the read, unless the machine is too slow.
+            // The leader keeps sending heartbeats, so no leader change ends the read, unless the machine is too slow.
             let heartbeat = Heartbeat(commit: 0, readRound: 0)
             thread.push(.message(Message(from: 2, to: 1, term: 1, payload: .heartbeat(heartbeat))))
             return outcome.result.withLock { $0 } != nil
@@ -283,7 +285,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         #expect(failure?.code == .unavailable)
     }
 
-    /// An answer that was under way when the member restarted must not fit a new read.
+    /// A response that was in flight when the member restarted must not match a new read.
     @Test func readsOfTwoLivesHaveDifferentNumbers() async throws {
         final class Contexts: Sendable { let seen = Mutex<[UInt64]>([]) }
         let contexts = Contexts()
@@ -303,7 +305,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         #expect(Set(contexts.seen.withLock { $0 }).count == 2)
     }
 
-    /// Somebody waits for each of them.
+    /// A caller is waiting for each of these inputs.
     @Test func whatComesWithTheStopIsAnswered() async throws {
         let thread = RaftThread()
         let outcomes = Mutex<[Result<LogIndex, Failure>]>([])
@@ -320,7 +322,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         #expect(throws: Failure.self) { try #require(isKept.withLock { $0 }).get() }
     }
 
-    /// A disk without room for a snapshot may have room for many entries.
+    /// A disk without space for a snapshot may still have space for many entries.
     @Test func aSnapshotThatCannotBeWrittenEndsNoManager() async throws {
         let thread = RaftThread()
         let storage = NotingStorage()
@@ -336,11 +338,11 @@ private struct NotingStorage: RaftStorage, Sendable {
         thread.push(.propose(Proposal(Transaction(time: .zero))) { _ in })
         try await eventually { thread.replica.view.index > before }
         #expect(thread.replica.view.failure == nil)
-        // Each entry would be a reason for another attempt.
+        // Without a backoff, each new entry would trigger another attempt.
         #expect(storage.notes.begun.withLock { $0.count } == 1)
     }
 
-    /// Whoever looks after the manager hears of its end though the disk hangs, and that it may still write.
+    /// Even if the disk hangs, the manager's owner learns that it has stopped, and that it may still write.
     @Test func anEndIsToldBeforeTheDiskIsWaitedFor() async throws {
         let thread = RaftThread()
         let storage = NotingStorage()
@@ -353,7 +355,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         try await eventually { thread.hasEnded }
     }
 
-    /// No change is missed, and none comes that the state holds already.
+    /// No change is missed, and none is delivered that the initial state already contains.
     @Test func aWatchIsAStateAndEveryChangeBehindIt() async throws {
         let thread = RaftThread()
         try startAlone(thread)

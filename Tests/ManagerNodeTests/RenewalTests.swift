@@ -9,19 +9,19 @@ import Testing
 @Suite struct RenewalTests {
     private let start = Instant(nanoseconds: 1_000_000_000)
 
-    /// After a new root every node asks at once: the rest of them asks again.
+    /// After a root rotation, all nodes request a renewal at once. Those over the limit retry.
     @Test func renewalsAreLetThroughAtABoundedRate() {
         let gate = RenewalGate()
         let first = (0..<1_000).count { _ in gate.take(at: start) }
         #expect(first == ManagerLimits.renewalsAtOnce)
         let second = (0..<1_000).count { _ in gate.take(at: start + .seconds(1)) }
         #expect(second == ManagerLimits.renewalsPerSecond)
-        // Never more than at once, however long nobody came.
+        // The burst limit holds however long the gate was idle.
         let later = (0..<1_000).count { _ in gate.take(at: start + .seconds(1000)) }
         #expect(later == ManagerLimits.renewalsAtOnce)
     }
 
-    /// Who has the key of an earlier root makes certificates for whatever node he likes.
+    /// The holder of an earlier root's key can issue certificates for any node.
     @Test func certificatesForOtherKeysOrOfEarlierRootsAreFoundOut() {
         var description = NodeDescription(hostname: "n1", resources: Resources())
         description.certificate = CertificateInfo(keyDigest: [7])
@@ -45,7 +45,7 @@ import Testing
         #expect(tables([]).roster.root(for: peer(2)) == nil)
     }
 
-    /// A join that failed on its way is tried again with the same key.
+    /// A join that failed partway is retried with the same key.
     @Test func aNodeThatNeverJoinedIsKnownByTheKeyOfItsMachine() {
         func node(_ id: UInt128, _ key: [UInt8], _ state: NodeState) -> Node {
             var description = NodeDescription(hostname: "n\(id)", resources: Resources())
@@ -56,12 +56,12 @@ import Testing
         }
         let nodes = [node(1, [1], .ready), node(2, [2], .unknown), node(3, [3], .down), node(4, [], .down)]
         let roster = ClusterTables(objects: nodes.map { .node($0) }, index: 1).roster
-        // One that is up has a copy of the key: it stays.
+        // A node with this key that is up is not a leftover: the key was copied.
         #expect(roster.leftover(ofKey: [1]) == nil && roster.leftover(ofKey: [9]) == nil)
         #expect(roster.leftover(ofKey: [2]) == NodeID(value: 2) && roster.leftover(ofKey: [3]) == NodeID(value: 3))
     }
 
-    /// R28: the rotation stays open for a node that has not told of its certificate, or of an earlier one.
+    /// R28: the rotation stays open for a node that has reported no certificate, or an outdated one.
     @Test func nodesWithoutTheNewestIssuerAreWaitedFor() {
         func node(_ id: UInt128, _ issuer: [UInt8]?) -> Node {
             var description = NodeDescription(hostname: "n\(id)", resources: Resources())

@@ -9,13 +9,13 @@ struct RoleChangeGateTests {
         #expect(gate.enter() == nil)
         first.end()
         let second = try #require(gate.enter())
-        // The first one's end does not let a third one in beside the second.
+        // Ending the first change again does not admit a third while the second is active.
         first.end()
         #expect(gate.enter() == nil)
         second.end()
     }
 
-    /// Its caller was cancelled before Raft was asked: nobody tells an outcome.
+    /// The caller was cancelled before it proposed to Raft, so no outcome ever arrives.
     @Test func aChangeThatNobodyProposedKeepsNobodyOut() {
         let gate = RoleChangeGate()
         func giveUp() { _ = gate.enter() }

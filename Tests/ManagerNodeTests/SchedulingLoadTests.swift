@@ -10,7 +10,7 @@ import Testing
         var crowd = SchedulingLoad()
         crowd.onBatch(underWay: limit)
         #expect(crowd.look() == .batch)
-        // Fewer in a batch than at its beginning: it stays.
+        // Hysteresis: the policy stays `batch` down to half of the limit.
         crowd.onBatch(underWay: limit / 2)
         #expect(crowd.look() == nil)
         crowd.onBatch(underWay: limit / 2 - 1)
@@ -31,7 +31,7 @@ import Testing
         #expect(crowd.look() == nil)
     }
 
-    /// It is forgotten after two looks, when the others have gone.
+    /// A peak is forgotten after two calls of `look`, once the other writers are gone.
     @Test func halfOfThoseWhoWriteGoTogether() {
         var crowd = SchedulingLoad()
         #expect(crowd.company == 0)

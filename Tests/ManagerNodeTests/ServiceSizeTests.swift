@@ -5,9 +5,10 @@ import Orchestration
 import Primitives
 import Testing
 
-/// What may be made may be changed: an update has the former spec beside the new one, in the service and in its revisions.
+/// Any service that can be created can be updated, although an update stores both the old and new spec, in the service
+/// and in its revisions.
 @Suite struct ServiceSizeTests {
-    /// - Parameter character: another one makes another spec of the same size.
+    /// - Parameter character: a different character gives a different spec of the same size.
     private func spec(labels: Int, environment: Int, _ character: Character) -> ServiceSpec {
         var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web:1")))
         spec.labels = Dictionary(

@@ -39,33 +39,33 @@ import Testing
         #expect(Set(sole.lost(besides: nodes[0].id).map(\.id)) == [nodes[1].id, nodes[2].id])
         let after = try sole.successor(staying: survivor(), at: .zero)
         #expect(after.index == 12)
-        // Those that go on without it tell by this that their state is another one.
+        // Managers that continue without the survivor detect from the lineage that their state has diverged.
         #expect(after.cluster?.lineage == 77)
         #expect(after.nodes[nodes[0].id]?.manager == ManagerStatus(raftID: 77, address: "10.9.9.9:2377"))
         for lost in nodes[1...2] {
             #expect(after.nodes[lost.id]?.manager == nil && after.nodes[lost.id]?.spec.role == .worker)
         }
         #expect(after.secret(named: "hush")?.data == [1, 2, 3])
-        // Nobody answers for the places that the four had in Raft.
+        // The previous Raft IDs are revoked.
         for member in [1, 2, 3] as [RaftID] { #expect(after.roster.isRevoked(member: member)) }
         #expect(!after.roster.isRevoked(member: 77))
         for node in nodes { #expect(!after.roster.isRevoked(node.id)) }
     }
 
-    /// Its tasks would be taken from it after three heartbeats, which it cannot send.
+    /// Otherwise its tasks would be rescheduled after three missed heartbeats, which it cannot send.
     @Test func aWorkerThatKnowsNoAddressOfTheManagerIsNotTakenForAlive() throws {
         let worker = nodes[3].id
         let moved = try SoleManager(tables).successor(staying: survivor(), at: .zero)
         #expect(moved.nodes[worker]?.status.state == .disconnected)
         #expect(moved.nodes[worker]?.spec == nodes[3].spec)
-        // It looks for managers wherever there was one.
+        // The worker tries every address that had a manager.
         var other = nodes[0]
         other.manager = ManagerStatus(raftID: 77, address: "10.0.0.2:2377")
         let found = try SoleManager(tables).successor(staying: other, at: .zero)
         #expect(found.nodes[worker] == tables.nodes[worker])
     }
 
-    /// A manager that left before it restored its backup is forgotten by the workers, though the backup names its address.
+    /// Workers forget a manager that left before restoring its backup, although the backup contains its address.
     @Test func afterARestoreNoWorkerIsTakenForOneThatKnowsTheAddress() throws {
         let restored = Node(
             id: NodeID(value: 99), spec: NodeSpec(role: .manager),
@@ -114,7 +114,7 @@ import Testing
         #expect(throws: Failure.self) { try cut.finish() }
     }
 
-    /// Entries that are not known to be committed are kept, and the log that follows has one voter.
+    /// Entries that are not known to be committed are kept, and the new log has one voter.
     @Test func aLogIsReplacedByAStateWithOneVoter() throws {
         let folder = "/tmp/swarm-test-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: folder) }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Tasks beside those of other services, or apart from them.
+/// Placing tasks on the same nodes as other services' tasks, or on different ones.
 @Suite struct AffinityTests {
     private static func labels(_ affinity: Affinity, _ names: String) -> [String: String] { [affinity.label: names] }
 
@@ -17,7 +17,7 @@ import Testing
         #expect(
             try world.stored(task).status.error
                 == "no suitable node (affinity to other services not satisfied on 3 nodes); there is no service db")
-        // In one round the other one's task comes first, though its service is the newer one.
+        // Within a round, the task of `db` is scheduled first, although its service is newer.
         let db = try world.service("db")
         let other = try world.task(of: db, .pending)
         let second = try world.task(of: web, slot: 2, .pending)
@@ -60,7 +60,7 @@ import Testing
             try world.stored(third).status.error
                 == "no suitable node (1 node not available for new tasks; affinity to other services not satisfied on 1 node)"
         )
-        // It is looked at again when the service no longer minds.
+        // The task is reconsidered when the service's anti-affinity is removed.
         var loop = SchedulingLoop()
         _ = loop.run(world.tables, changes: nil, now: world.now, random: &world.random)
         _ = loop.run(world.tables, changes: [], now: world.now, random: &world.random)
@@ -87,7 +87,7 @@ import Testing
             try world.run(.scheduling)
             nodes.append(try world.stored(task).nodeID)
         }
-        // It never costs the spread over nodes.
+        // A preference never overrides spreading across nodes.
         #expect(nodes == [world.nodeIDs[2], world.nodeIDs[1], world.nodeIDs[0], world.nodeIDs[2]])
     }
 
@@ -115,7 +115,7 @@ import Testing
                 == "none of web, db, cache could be placed first: each is only to be where the next one is")
     }
 
-    /// Whatever services ask of each other, no task is where it must not be, and none waits that has a place.
+    /// For any affinities, no task is placed in violation of them, and no task stays pending if a node fits.
     @Test(arguments: 0..<60 as Range<UInt64>) func noTaskIsWhereItMustNotBe(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var world = try World(nodes: Int.random(in: 1...6, using: &random))
@@ -124,7 +124,7 @@ import Testing
         for number in 0..<count {
             var labels: [String: String] = [:]
             for affinity in Affinity.allCases where Int.random(in: 0..<3, using: &random) == 0 {
-                // Nobody waits for somebody who waits for him.
+                // Avoid cycles of required affinities.
                 let others = (0..<count).filter { affinity == .with ? $0 < number : $0 != number }
                 labels[affinity.label] = others.filter { _ in Bool.random(using: &random) }.map { "s\($0)" }
                     .joined(separator: ",")

@@ -36,7 +36,7 @@ import Testing
         #expect(Set(identifiers).count == 5 && identifiers.allSatisfy { $0 >= 4096 })
     }
 
-    /// Containers would look for machines with such addresses in their own network.
+    /// Containers would look for such addresses in their own network, and not reach the machines.
     @Test func noNetworkHasTheAddressOfANode() throws {
         var world = try World(pools: [try #require(IPv4Network("10.0.0.0/16"))])
         var node = Node(id: NodeID(value: 77), spec: NodeSpec(role: .worker))
@@ -76,7 +76,7 @@ import Testing
     @Test func automaticSubnetsAvoidTheNodesOwnLinks() throws {
         var world = try World(pools: [try #require(IPv4Network("169.254.56.0/22"))])
         let ids = try ["a", "b"].map { try network(&world, $0) }
-        // One of before such subnets were refused goes on.
+        // A network stored before such subnets were rejected keeps working.
         let stored = try network(&world, "stored") { $0.subnet = IPv4Network("224.0.0.0/24") }
         try world.settle(.allocation)
         let subnets = (ids + [stored]).map { world.tables.networks[$0]?.allocation?.subnet.description }
@@ -87,7 +87,7 @@ import Testing
         var world = try World()
         let plain = try network(&world, "plain")
         let small = try network(&world, "small") { $0.driverOptions = [NetworkSpec.mtuOption: "1200"] }
-        // A version of before stored any text.
+        // Older versions stored any text.
         let wrong = try network(&world, "wrong") { $0.driverOptions = [NetworkSpec.mtuOption: "many"] }
         var loop = AllocationLoop(mtu: NetworkAllocation.mtu(underlay: 1_460))
         let output = loop.run(world.tables, changes: nil, now: world.now, random: &world.random)
@@ -97,7 +97,7 @@ import Testing
         #expect(NetworkAllocation.mtu(underlay: 0) == 576)
     }
 
-    /// It has an address of each node.
+    /// The ingress network needs an address for each node.
     @Test(arguments: [("10.0.0.0/8", "10.0.0.0/20"), ("10.0.0.0/22", "10.0.0.0/24")])
     func theIngressNetworkIsLargeWhereThePoolIs(pool: String, subnet: String) throws {
         var world = try World(pools: [try #require(IPv4Network(pool))])
@@ -156,7 +156,7 @@ import Testing
         #expect(world.active(web).first?.status.state == .pending)
     }
 
-    /// Its tasks talk until they have ended.
+    /// The network's tasks use it until they exit.
     @Test func aRemovedNetworkGoesWithItsLastTask() throws {
         var world = try World(nodes: 1)
         let old = try network(&world, "net") { $0.subnet = IPv4Network("10.1.0.0/24") }
@@ -256,7 +256,7 @@ import Testing
         #expect(world.active(other).first?.status.state == .pending)
     }
 
-    /// While a service's ports are still to be chosen, others can get the number that was chosen for it before.
+    /// While a service has ports waiting for allocation, another service can claim the number allocated to it earlier.
     @Test func aChosenPortIsReplacedIfAnotherServiceHasAskedForItSince() throws {
         var world = try World(nodes: 1)
         let web = try world.service("web") { $0.ports = [PortConfig(targetPort: 80)] }
@@ -269,7 +269,7 @@ import Testing
         #expect(try world.stored(other).ports.map(\.publishedPort) == [30_000])
     }
 
-    /// Old clients, and those of UDP that keep their port, are led to the task until it has ended.
+    /// Existing connections, and UDP clients that keep their source port, are routed to the task until it exits.
     @Test func aPortIsFreeOnceTheLastTaskThatHasItHasEnded() throws {
         var world = try World(nodes: 2)
         _ = try network(&world, "ingress") { $0.isIngress = true }
@@ -277,7 +277,7 @@ import Testing
         try world.settle(.replicas, .allocation, .scheduling)
         try world.playAgents()
         let old = try #require(world.active(web).first)
-        // With it the old task stops at once.
+        // With an older manager in the cluster, the old task stops immediately.
         try world.earlierManager()
         try world.update(web) { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8081)] }
         world.wait(.seconds(1))
@@ -292,7 +292,7 @@ import Testing
                 + "still have it")
         var loop = AllocationLoop(mtu: 1398)
         _ = loop.run(world.tables, changes: nil, now: world.now, random: &world.random)
-        // Nobody waits for a task that is lost.
+        // A lost task does not hold the port.
         let node = try #require(old.nodeID)
         let lost = try world.apply([.observeNode(node, NodeStatus(state: .down), nil)])
         let output = loop.run(world.tables, changes: lost, now: world.now, random: &world.random)
@@ -464,7 +464,7 @@ import Testing
             } == "config not found: c")
     }
 
-    /// It would be a line of its own in the containers' resolv.conf.
+    /// The value would inject a line into the containers' resolv.conf.
     @Test func aNameServerThatIsNoneIsRefusedUnlessItIsStored() throws {
         let dns = DNSConfig(nameservers: ["9.9.9.9\nnameserver 10.0.0.9"])
         let text = #"ContainerSpec: DNS server "9.9.9.9\nnameserver 10.0.0.9" is not an IP address"#
@@ -477,7 +477,7 @@ import Testing
         #expect(try message { $0.task.container.hosts = ["10.0.0.1 a\n10.0.0.2 b"] } != "")
     }
 
-    /// Versions before took any: their services go on, and only what is new is refused.
+    /// Older versions accepted any driver. Their services keep working, and only new values are rejected.
     @Test func aLogDriverThatIsNotThereIsRefusedUnlessItIsStored() throws {
         let splunk = LogDriver(name: "splunk", options: ["splunk-url": "https://10.0.0.9"])
         let text =

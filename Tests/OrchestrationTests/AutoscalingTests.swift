@@ -20,7 +20,7 @@ import Testing
         try world.apply([.observeNode(node.id, node.status, description)])
     }
 
-    /// Its tasks are to use half a processor each.
+    /// Creates a service with a target of half a CPU per task.
     private mutating func web(_ replicas: UInt64, most: Int = 10, change: (inout ServiceSpec) -> Void = { _ in }) throws
         -> Service
     {
@@ -39,7 +39,7 @@ import Testing
         return count
     }
 
-    /// A quarter of a minute passes, in which each task has used so much.
+    /// Advances by 15 seconds, in which each task uses `nanoCPUs`.
     private mutating func pass(_ service: Service, using nanoCPUs: Int64?) throws {
         world.wait(.seconds(15))
         let node = world.nodeIDs[0]
@@ -66,7 +66,7 @@ import Testing
 
     @Test mutating func replicasComeAtOnceAndGoOnceTheyWereTooManyForAWhile() throws {
         let web = try web(2)
-        // What a program does at its start does not count.
+        // Usage during a program's startup is ignored.
         #expect(try pass(web, using: 2 * Self.half, times: 2) == [2])
         #expect(try pass(web, using: 2 * Self.half, times: 1) == [4])
         let status = try #require(try world.stored(web).autoscale)
@@ -74,14 +74,14 @@ import Testing
         #expect(
             status.message
                 == "from 2 to 4 replicas: its tasks use 1.00 processors each, the target is 0.50 processors")
-        // Five minutes, and not a step less.
+        // Scaling down waits the full five minutes.
         #expect(try pass(web, using: 0, times: 20) == [4])
         #expect(try pass(web, using: 0, times: 10) == [2, 1])
         #expect(try world.stored(web).autoscale?.asked == 2)
         #expect(world.active(web).count == 1)
     }
 
-    /// It knows nothing of the minutes before.
+    /// A new leader has no usage history.
     @Test mutating func aNewLeaderTakesNothingAwayAtOnce() throws {
         let web = try web(8)
         #expect(try pass(web, using: 0, times: 19) == [8])
@@ -94,7 +94,7 @@ import Testing
         let web = try web(3)
         #expect(try pass(web, using: nil, times: 40) == [3])
         #expect(try pass(web, using: 0, times: 4) == [3])
-        // The node is not heard of any more: its last word does not count for ever.
+        // The node stops reporting, and its last report expires.
         #expect(try pass(web, using: nil, times: 40) == [3])
     }
 
@@ -116,7 +116,7 @@ import Testing
         #expect(try pass(web, using: nil, times: 2) == [1])
     }
 
-    /// Who goes back to a former image does not go back to a former load.
+    /// Rolling back the image does not roll back the load.
     @Test mutating func aRollbackKeepsTheNumber() throws {
         let web = try web(2)
         try world.update(web) { $0.task.container.image = "v2" }
@@ -165,12 +165,12 @@ import Testing
         #expect(refusal { $0.mode = .replicated(11) }.contains("it has 1 to 10 replicas, or 0 while it is stopped"))
         #expect(refusal { $0.mode = .replicated(0) } == "")
         #expect(refusal({ $0.mode = .replicated(11) }, existing: web).contains("not 11"))
-        // The number follows by itself.
+        // The replica count is adjusted automatically.
         #expect(refusal({ $0.labels["swarm.autoscale.min"] = "3" }, existing: web) == "")
     }
 }
 
-/// The parts of a decision, whatever they are given.
+/// Properties of an autoscaling decision that hold for any input.
 @Suite struct AutoscaleDecisionTests {
     private static func rule(cpu: String? = "0.5", memory: String? = nil) throws -> AutoscaleRule {
         var labels = [AutoscaleRule.Label.maximum.name: "1000"]
@@ -191,7 +191,7 @@ import Testing
         let sum = used.reduce(0.0) { $0 + Double($1.nanoCPUs) }
         let wish = try #require(AutoscaleRecommendation(rule, current: current, used: used))
         if wish.replicas == current {
-            // Within the tolerance, or the whole number above.
+            // The usage is within the tolerance, or rounds up to the current count.
             #expect(sum <= target * Double(current) * 1.1001)
             #expect(sum >= target * Double(current) * 0.8999 || (sum / target).rounded(.up) == Double(current))
         } else {
@@ -203,7 +203,7 @@ import Testing
         used[index].nanoCPUs += .random(in: 0...1_000_000_000, using: &random)
         let more = try #require(AutoscaleRecommendation(rule, current: current, used: used))
         #expect(more.replicas >= min(wish.replicas, current))
-        // Tasks of which nothing is known call for no company, and are not taken for idle.
+        // Tasks without usage data cause no scale-up, and do not count as idle.
         let some = Array(used.prefix(Int.random(in: 1...used.count, using: &random)))
         let partly = try #require(AutoscaleRecommendation(rule, current: current, used: some))
         let known = some.reduce(0.0) { $0 + Double($1.nanoCPUs) } / target
@@ -235,7 +235,7 @@ import Testing
         #expect(count == wanted || count == 1, "\(wanted)")
     }
 
-    /// Against a list of all wishes.
+    /// Compares the window with a list of all recommendations.
     @Test(arguments: 0..<100 as Range<UInt64>) func theWindowKnowsTheHighestWish(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var window = AutoscaleWindow()
@@ -250,7 +250,7 @@ import Testing
             let expected = all.filter { $0.at + length >= now }.map(\.replicas).max()
             #expect(window.highest(of: length, until: now) == expected)
         }
-        // The clock is put back by an hour.
+        // The clock is set back by an hour.
         now = now - .seconds(3600)
         #expect(window.highest(of: length, until: now) != nil)
         window.note(1, at: now + length + .seconds(1))

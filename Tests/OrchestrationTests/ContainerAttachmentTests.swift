@@ -18,7 +18,7 @@ import Testing
         return id
     }
 
-    /// What a node's containers get, by container.
+    /// Requests attachments for a node's containers, and returns the outcomes by container.
     @discardableResult
     private mutating func want(
         _ wishes: [(container: Int, network: NetworkID, asked: IPv4Address?)], on number: Int = 0
@@ -65,7 +65,7 @@ import Testing
                 ))
         #expect(
             others[5] == .refused("no configured subnet contains IP address 10.9.0.1: network open has 10.1.0.0/29"))
-        // It keeps its own when it asks again, and the other one gets it once it is given back.
+        // A container that asks again keeps its address. The other one gets the address once it is released.
         #expect(try want([(1, open, nil)]) == [1: .given(fifth)])
         try want([])
         #expect(try want([(3, open, fifth)], on: 1) == [3: .given(fifth)])
@@ -84,7 +84,7 @@ import Testing
         #expect(world.tables.networks[open] == nil)
     }
 
-    /// Whatever tasks and containers come and go.
+    /// Holds for any sequence of created and removed tasks and containers.
     @Test(arguments: 1...20 as ClosedRange<UInt64>) mutating func noAddressIsGivenTwice(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let open = try network("open", "10.1.0.0/27")
@@ -108,7 +108,7 @@ import Testing
             #expect(places.allSatisfy { $0.outcome != .waiting })
             for place in places {
                 guard let address = place.address else { continue }
-                // What was given stays while nobody asks for another one.
+                // An allocated address stays unless the container requests a specific one.
                 if let former = held[place.container], place.asked == nil { #expect(former == address) }
             }
             held = Dictionary(places.compactMap { place in place.address.map { (place.container, $0) } }) { $1 }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Drained nodes, and services that want the new task before the old one stops.
+/// Drained nodes, and services that start the new task before the old one stops.
 @Suite struct DepartureTests {
     /// A service whose only task serves on the first node, which is drained.
     private func draining(
@@ -52,7 +52,7 @@ import Testing
         try settle(&world)
         let new = try #require(world.active(web).first { $0.id != old.id })
         #expect(new.nodeID == world.nodeIDs[1] && new.awaitsPredecessor)
-        // Its image takes a while.
+        // Pulling the new task's image takes a while.
         try world.observe(new, .preparing)
         world.wait(.seconds(300))
         try settle(&world)
@@ -66,7 +66,7 @@ import Testing
         #expect(try world.stored(new).desiredState == .running)
     }
 
-    /// One loop, as a leader has it: it looks again when the successor serves.
+    /// Uses one long-lived loop, as a leader does. The loop rechecks the task when its successor serves.
     @Test func itIsLookedAtWhenItsSuccessorServes() throws {
         var (world, web, old) = try draining(World(nodes: 2)) { $0.update.monitor = .zero }
         var loop = NodesLoop()
@@ -100,7 +100,7 @@ import Testing
         #expect(try drained.stored(old).desiredState == .shutdown)
     }
 
-    /// Successors that fail do not prolong it.
+    /// Failing successors do not extend the handover timeout.
     @Test func failingSuccessorsHaveTheSameTimeAltogether() throws {
         var (world, web, old) = try draining(World(nodes: 2))
         var loop = NodesLoop()
@@ -178,7 +178,7 @@ import Testing
         #expect(world.active(web).map(\.id) == [new.id])
     }
 
-    /// What the update has paused for would fail there as well.
+    /// The spec that paused the update would fail on the new node as well.
     @Test func duringAPausedUpdateTheSuccessorIsAsTheOldOneWas() throws {
         var (world, web, old) = try draining(World(nodes: 2))
         try world.update(web) { $0.task.container.image = "v2" }

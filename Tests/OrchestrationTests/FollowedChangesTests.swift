@@ -5,13 +5,14 @@ import Testing
 
 @testable import Orchestration
 
-/// Loops look at what has changed alone. Where they are done, one that has just begun and looks at everything has nothing to do either.
+/// Loops process only what has changed. Once they are done, a fresh loop that scans everything must find no work
+/// either.
 @Suite struct FollowedChangesTests {
     private struct Leader {
         var world: World
         private var schedule = LoopSchedule(hostRoutes: [], mtu: 1398)
         private var loads = NodeLoads()
-        /// Of which `loads` has not heard.
+        /// Changes not yet passed to `loads`.
         private var untold: [StateChange] = []
         private let instant = Instant(nanoseconds: 1)
         private let net = NetworkID(value: 500)
@@ -19,7 +20,7 @@ import Testing
         init(seed: UInt64) throws {
             world = try World(nodes: 4)
             world.random = SeededRandom(seed: seed)
-            // Six addresses for tasks: some wait for one that is freed.
+            // Only six addresses for tasks, so some tasks wait for one to be released.
             let spec = NetworkSpec(name: "net", subnet: IPv4Network("10.9.0.0/29"))
             try world.create(.network(Network(id: net, spec: spec)))
         }
@@ -30,9 +31,9 @@ import Testing
             untold += applied
         }
 
-        /// What the scheduler keeps of all nodes, and what a look at every task tells.
+        /// Returns the node loads that the scheduler tracks incrementally, and those computed from all tasks.
         mutating func countedLoads() -> (followed: [String], counted: [String]) {
-            // The state may be newer than what was told.
+            // The state may be newer than the changes that `loads` has seen.
             if Bool.random(using: &world.random) { _ = loads.all(world.tables) }
             loads.follow(untold)
             untold = []
@@ -89,7 +90,7 @@ import Testing
             try apply([.update(.service(ServiceUpdates.updated(service, to: spec, now: world.now)), bySpec: true)])
         }
 
-        /// What agents say of some of their tasks.
+        /// Simulates agents' status reports for some of their tasks.
         private mutating func report() throws {
             for task in world.tables.tasks.sorted where !task.isUnassigned && !task.status.state.isTerminal {
                 guard number(0...2) > 0 else { continue }
@@ -127,7 +128,7 @@ import Testing
             }
         }
 
-        /// Those that go by the state alone.
+        /// Returns the work found by fresh instances of the loops that depend only on the state.
         func leftToDo() -> [ControlLoopKind: Transaction] {
             var random = SeededRandom(seed: 1)
             var found: [ControlLoopKind: Transaction] = [:]

@@ -50,7 +50,7 @@ import Testing
         #expect(ImageSearch("web@\(new)", for: nodes[0].id, in: world.tables)?.users == [])
     }
 
-    /// Its registry may ask for an account.
+    /// The image's registry may require credentials.
     @Test mutating func anotherRegistrysImageIsToldOfToThoseThatRunIt() throws {
         let image = "registry:5000/db:1@\(new)"
         try run(image, on: nodes[1])
@@ -68,7 +68,7 @@ import Testing
         let service = try world.service { $0.task.container.image = "web:1@\(old)" }
         _ = try world.service("db") { $0.task.container.image = "registry:5000/db@\(old)" }
         #expect(world.tables.imagesToKeep == ["web@\(old)", "web@\(new)"])
-        // For a rollback.
+        // The old image is kept for a rollback.
         try world.update(service) { $0.task.container.image = "web:2@\(new)" }
         #expect(world.tables.imagesToKeep == ["web@\(old)", "web@\(new)"])
     }

@@ -5,12 +5,12 @@ import Testing
 
 @testable import Orchestration
 
-/// Jobs that a schedule starts.
+/// Jobs that run on a schedule.
 @Suite struct JobScheduleTests {
     private var world: World
     private let job: Service
 
-    /// At half past two, in a job that is due at three.
+    /// Starts at 02:30, with a job that is due at 03:00.
     init() throws {
         world = try World(nodes: 1)
         world.now = try #require(Timestamp(rfc3339: "2026-01-01T02:30:00Z"))
@@ -66,7 +66,7 @@ import Testing
         try wait(until: "2026-01-02T03:00:00Z")
         #expect(live.map(\.id) == [first.id])
         try world.observe(first, .complete)
-        // It is left out, not put off.
+        // The run is skipped, not postponed.
         try wait(until: "2026-01-02T04:00:00Z")
         #expect(live.isEmpty)
         try wait(until: "2026-01-03T03:00:00Z")
@@ -94,14 +94,14 @@ import Testing
         }
         #expect(live.count == OrchestrationLimits.runsAtOnce)
         let oldest = try #require(live.min { $0.serviceVersion < $1.serviceVersion })
-        // A run that fails is tried again as what it was.
+        // A failed task is retried as part of its original run.
         try world.observe(oldest, .failed)
         try settle()
         #expect(live.count == OrchestrationLimits.runsAtOnce)
         #expect(live.contains { $0.serviceVersion == oldest.serviceVersion && $0.id != oldest.id })
     }
 
-    /// Nothing that is stored tells it from one that was stopped.
+    /// The stored state does not distinguish such a run from one that was stopped.
     @Test mutating func anEarlierRunGoesOnElsewhereWhenItsNodeIsDrained() throws {
         try set(.allow)
         var loop = JobsLoop { _ in .utc }
@@ -152,7 +152,7 @@ import Testing
         try world.update(job) { $0.task.forceUpdate += 1 }
         try settle()
         #expect(live.map(\.spec.container.image) == ["v2"])
-        // What was due before the schedule was another one is nothing to this one.
+        // Times before the schedule was changed do not trigger a run.
         try world.observe(live[0], .complete)
         world.now = try #require(Timestamp(rfc3339: "2026-01-01T05:00:00Z"))
         try world.update(job) { $0.labels["swarm.job.schedule"] = "0 4 * * *" }
@@ -160,7 +160,7 @@ import Testing
         #expect(live.isEmpty)
     }
 
-    /// Its successor would start nothing for as long as it was ahead.
+    /// Otherwise the next leader would start nothing until its own clock had caught up.
     @Test mutating func aLeaderWhoseClockWasAheadHoldsNothingUp() throws {
         try wait(until: "2027-01-01T03:00:00Z")
         try world.observe(try #require(live.first), .complete)
@@ -183,7 +183,7 @@ import Testing
         try run { _ in nil }
         #expect(try world.stored(job).job?.obstacle.contains("the time zone Europe/Berlin") == true)
         #expect(live.isEmpty)
-        // Three o'clock there was half an hour before the service was made.
+        // 03:00 in Berlin was half an hour before the service was created.
         let berlin = try #require(TimeZoneRules(rule: "CET-1"))
         try run { $0 == "Europe/Berlin" ? berlin : nil }
         #expect(try world.stored(job).job?.obstacle == "")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Jobs that are run, tried again, and run anew.
+/// Running, retrying and rerunning jobs.
 @Suite struct JobsTests {
     private var world: World
 
@@ -21,7 +21,7 @@ import Testing
         JobProgress(try world.stored(job), in: world.tables)
     }
 
-    /// Lets the tasks that run end, and those that wait begin.
+    /// Ends the running tasks, and lets the waiting ones start.
     private mutating func end(_ job: Service, as state: TaskState, slots: Set<UInt64> = []) throws {
         for task in live(job) where slots.isEmpty || slots.contains(task.slot) {
             try world.observe(task, state, error: state == .failed ? "task: non-zero exit (1)" : "")
@@ -42,7 +42,7 @@ import Testing
         #expect(started == [["job.0", "job.1"], ["job.2", "job.3"], ["job.4"]])
         let progress = try progress(job)
         #expect(progress.complete == 5 && progress.isOver && progress.failure == nil)
-        // What is done stays done, whoever leads.
+        // Completed tasks are not rerun, under any leader.
         #expect(world.tables.tasks(of: job.id).count == 5)
         world.wait(.seconds(86_400))
         try settle()
@@ -63,7 +63,7 @@ import Testing
             try settle()
             #expect(live(job).map(\.desiredState) == [.running])
         }
-        // The other one is not held up.
+        // The failed slot does not block the other one.
         #expect(live(job).map(\.slot) == [2])
         #expect(try progress(job).failure?.slot == 1)
         #expect(try !progress(job).isOver)
@@ -110,12 +110,12 @@ import Testing
         let first = try #require(live(job).first)
         try world.observe(first, .running)
         let node = try #require(first.nodeID.flatMap { world.tables.nodes[$0] })
-        // It is to stop, but has not: the next one waits.
+        // The task is told to stop but still runs, so its successor waits.
         try world.update(node) { $0.spec.availability = .drain }
         try settle()
         let second = try #require(live(job).first)
         #expect(second.id != first.id && second.desiredState == .ready)
-        // It came to its end before it heard of that.
+        // The task completed before it received the stop order.
         try world.observe(first, .complete)
         try settle()
         #expect(live(job).isEmpty)
@@ -131,7 +131,7 @@ import Testing
         #expect(live(job).map(\.nodeID) == [nodes[0].id])
         try end(job, as: .complete)
         #expect(try progress(job).isOver)
-        // One that could not take it then does so later, one that is new is not meant.
+        // A node that was unavailable runs the job later; a node that joined afterwards does not.
         world.wait(.seconds(10))
         try world.node("n3")
         try world.update(nodes[1]) { $0.spec.availability = .active }
@@ -144,7 +144,7 @@ import Testing
         #expect(live(job).count == 3)
     }
 
-    /// The manager that let it in had a clock ahead of the one that makes the job.
+    /// The manager that admitted the node had a clock ahead of the manager that creates the job.
     @Test mutating func aNodeThatCameByAnotherClockIsNotLeftOut() throws {
         world.wait(.seconds(300))
         try world.node("n3")

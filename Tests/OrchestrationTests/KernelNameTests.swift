@@ -5,7 +5,7 @@ import Testing
 @testable import Orchestration
 
 @Suite struct KernelNameTests {
-    /// Versions before left it to the nodes, which refused the tasks.
+    /// Older versions left this check to the nodes, which rejected the tasks.
     @Test func `Unknown capabilities and limits are refused where they are new`() throws {
         var world = try World(nodes: 1)
         let stored = try world.service("old") {

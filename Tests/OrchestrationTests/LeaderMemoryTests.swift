@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// What is given out stands in the state alone: a leader that has just begun knows it as well as the former one did.
+/// All allocations are recorded in the cluster state, so a new leader knows them as well as the previous one.
 @Suite struct LeaderMemoryTests {
     private var world: World
     private let net = NetworkID(value: 500)
@@ -24,7 +24,7 @@ import Testing
         try world.create(.network(Network(id: ingress, spec: NetworkSpec(name: "ingress", isIngress: true))))
     }
 
-    /// Every address that is given out, of gateways, nodes, tasks and services.
+    /// All allocated addresses: of gateways, nodes, tasks and services.
     private var addresses: [String] {
         let networks = world.tables.networks.sorted.flatMap { network -> [String] in
             guard let allocation = network.allocation else { return [] }
@@ -40,11 +40,11 @@ import Testing
             world.wait(.milliseconds(1))
             let former = Set(addresses)
             let web = try world.service("s\(number)", mode: .replicated(3)) { [net] in
-                // Some say nothing of it, as older clients do.
+                // Some services set no endpoint mode, as with older clients.
                 if number % 3 > 0 { $0.endpointMode = number % 3 == 1 ? .vip : .dnsrr }
                 $0.task.networks = [NetworkAttachmentSpec(network: net)]
             }
-            // Each run is of a loop that has seen nothing.
+            // Each run uses a fresh loop.
             try world.settle(.replicas, .allocation, .scheduling)
             #expect(world.active(web).allSatisfy { $0.networks.count == 1 })
             #expect(

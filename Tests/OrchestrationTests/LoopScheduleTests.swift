@@ -10,7 +10,7 @@ import Testing
     private var schedule = LoopSchedule(hostRoutes: [], mtu: 1398)
     private var instant = Instant(nanoseconds: 1_000_000_000)
 
-    /// A service without tasks, which the Replicas loop wants.
+    /// Creates a service without tasks, which gives the Replicas loop work.
     init() throws {
         world = try World(nodes: 1)
         try world.service(mode: .replicated(2))
@@ -20,7 +20,7 @@ import Testing
         schedule.work(world.tables, now: world.now, instant: instant, random: &world.random)
     }
 
-    /// What it writes is applied, and the loops are told.
+    /// Applies the work's transactions and notifies the loops.
     private mutating func make(_ work: LoopSchedule.Work) throws {
         for transaction in work.transactions { schedule.onChanges(try world.apply(transaction.changes)) }
         schedule.onOutcomes(of: work, refused: 0, at: instant)
@@ -30,7 +30,7 @@ import Testing
         #expect(work() == nil)
     }
 
-    /// On the state without them, it would make the tasks again.
+    /// Otherwise a loop would see the state without those transactions, and create the tasks again.
     @Test mutating func nothingIsRunWhileTransactionsHaveNoOutcome() throws {
         schedule.beginPass()
         let tasks = try #require(work())
@@ -40,11 +40,11 @@ import Testing
         schedule.beginPass()
         #expect(work() == nil)
         try make(tasks)
-        // The pass goes on behind the loop that it stood at.
+        // The pass resumes after the loop at which it stopped.
         #expect(try #require(work()).kind == .scheduling)
     }
 
-    /// A network keeps the MTU that it got.
+    /// A network's MTU cannot change once it is allocated.
     @Test mutating func networksWaitUntilTheMTUIsKnown() throws {
         schedule.give(mtu: nil)
         for (id, options) in [(21, [:]), (22, [NetworkSpec.mtuOption: "1200"])] as [(UInt128, [String: String])] {
@@ -67,7 +67,7 @@ import Testing
         return [21, 22].map { world.tables.networks[NetworkID(value: $0)]?.allocation?.mtu }
     }
 
-    /// What a loop wanted to wake for would come a day late.
+    /// Otherwise a loop's wake-up would come a day late.
     @Test mutating func r27AClockThatIsPutBackMakesAllLoopsLookAgain() throws {
         for _ in 0..<5 {
             schedule.beginPass()
@@ -92,7 +92,7 @@ import Testing
         }
         #expect(kinds == [.replicas, .scheduling])
         #expect(world.tables.tasks.sorted.allSatisfy { $0.nodeID != nil })
-        // Without a change no loop is run: it would see this one's service.
+        // No loop runs without a change notification; otherwise it would see this service.
         try world.service("unseen", mode: .replicated(1))
         schedule.beginPass()
         #expect(work() == nil)
@@ -101,21 +101,21 @@ import Testing
         #expect(try #require(work()).kind == .replicas)
     }
 
-    /// Another loop's change may have come between: the first times it looks again at once.
+    /// Another loop's change may have caused the rejection, so the first retries are immediate.
     @Test mutating func aLoopWhoseWorkIsRefusedAgainAndAgainRests() throws {
         let (gaps, refusals) = try attempts(12) { $0.transactions.count }
         #expect(gaps == [0, 0, 100, 200, 400, 800, 1600, 3200, 6400, 6400, 6400].map(Duration.milliseconds))
         #expect(refusals == Array(1...12))
-        // One that goes through is the end of it.
+        // One success resets the backoff.
         instant = instant + .seconds(10)
         #expect(try attempts(1) { _ in 0 }.refusals == [0])
         schedule.onChanges(nil)
         #expect(try attempts(3) { $0.transactions.count }.gaps == [.zero, .zero])
     }
 
-    /// Where some of it went through the next look has less to do.
+    /// If part of the work was applied, the next run has less to do.
     @Test mutating func aLoopThatGetsOnDoesNotRest() throws {
-        // More than one transaction holds.
+        // Too much for a single transaction.
         try world.service("large", mode: .replicated(400)) {
             $0.task.container.labels = ["text": String(repeating: "x", count: 10_000)]
         }
@@ -123,8 +123,8 @@ import Testing
         #expect(gaps.allSatisfy { $0 == .zero } && refusals == Array(1...8))
     }
 
-    /// Runs of the Replicas loop of whose work so much is refused, and nothing made: the time between them, and how many in a
-    /// row the schedule counts.
+    /// Runs the Replicas loop `count` times, applying nothing and reporting `refused` transactions as rejected. Returns
+    /// the intervals between the runs, and the schedule's counts of consecutive rejections.
     private mutating func attempts(
         _ count: Int, refused: (LoopSchedule.Work) -> Int
     ) throws -> (gaps: [Duration], refusals: [Int]) {

@@ -25,7 +25,7 @@ import Testing
         try world.apply([.observeNode(node.id, node.status, description)])
     }
 
-    /// An overlay there would hide what the nodes reach.
+    /// An overlay with that subnet would hide hosts that the nodes can reach.
     @Test mutating func itsSubnetIsThatOfTheNodes() throws {
         var loop = AllocationLoop(hostRoutes: [subnet], mtu: 1398)
         for transaction in loop.run(world.tables, changes: nil, now: world.now, random: &world.random).transactions {

@@ -4,12 +4,12 @@ import Primitives
 
 @testable import Orchestration
 
-/// Watches every change from outside, and remembers what must never be.
+/// Observes every state change, and records violated invariants.
 struct MiniChecker {
     private(set) var violations: [String] = []
-    /// How many tasks a service may have a moment after it was scaled.
+    /// The maximum task count of each service for a short time after it was scaled.
     private var ceilings: [ServiceID: (until: Timestamp, count: Int)] = [:]
-    /// What their tasks have done nobody knew for a while.
+    /// Nodes that were lost at some point, so that their tasks' results were unknown for a while.
     var nodesOnceLost: Set<NodeID> = []
 
     mutating func allow(_ id: ServiceID, old: ServiceSpec, new: ServiceSpec, now: Timestamp) {
@@ -21,7 +21,7 @@ struct MiniChecker {
         }
     }
 
-    /// Tasks that were about to leave a node stay there after all, and their successors have been made.
+    /// Raises the ceilings for tasks that stay on their node after all, although their successors were already created.
     mutating func allowSuccessors(_ tables: ClusterTables, now: Timestamp) {
         for service in tables.services.sorted where service.spec.update.order == .startFirst {
             guard case .replicated(let replicas) = service.spec.mode else { continue }
@@ -48,7 +48,7 @@ struct MiniChecker {
         for service in tables.services.sorted { checkSlots(service, tables, now: now) }
     }
 
-    /// What a job has done is not done again.
+    /// Completed work of a job is not repeated.
     private mutating func checkJob(_ change: StateChange, _ tables: ClusterTables) {
         guard case .task(let task) = change.after, task.isOfJob, task.desiredState == .running else { return }
         if case .task(let before) = change.before, before.desiredState == .running { return }
@@ -82,7 +82,7 @@ struct MiniChecker {
     }
 
     private mutating func checkSlots(_ service: Service, _ tables: ClusterTables, now: Timestamp) {
-        // One more may be prepared for each slot.
+        // Each slot may have one additional prepared task.
         let active = tables.tasks(of: service.id).filter { $0.isActive && !$0.awaitsPredecessor }
         let prepared = tables.tasks(of: service.id).filter(\.awaitsPredecessor)
         if Set(prepared.map(\.slotKey)).count < prepared.count { note("two tasks are prepared for one slot") }
@@ -94,12 +94,12 @@ struct MiniChecker {
         }
         var limit = MiniChecker.limit(service.spec)
         if let ceiling = ceilings[service.id], ceiling.until >= now { limit = max(limit, ceiling.count) }
-        // Where nodes are drained or lost, successors come before the tasks there have gone.
+        // On drained or lost nodes, the old tasks may still exist when their successors are created.
         let staying = active.count { $0.nodeID.map { tables.nodes[$0]?.isAvailable ?? false } ?? true }
         if staying > limit { note("\(service.spec.name) has \(staying) tasks, \(limit) are the most") }
     }
 
-    /// What an update stops must leave enough that serves, in the state that it decided on.
+    /// An update must leave enough serving tasks, judged by the state on which it based its decision.
     mutating func checkUpdate(_ transactions: [Transaction], _ tables: ClusterTables) {
         var stopped: [ServiceID: Set<TaskID>] = [:]
         for case .update(.task(let task), _) in transactions.flatMap(\.changes) where !task.isActive {

@@ -5,13 +5,13 @@ import Testing
 
 @testable import Orchestration
 
-/// All loops on one set of tables, with transactions that take their time, and agents that carry tasks forward, fail
-/// and get lost. Everything follows from the seed.
+/// All loops on one set of tables, with delayed transactions, and agents that advance tasks, fail and get lost. The
+/// seed determines the whole run.
 struct MiniCluster {
     private struct Runner {
         let kind: ControlLoopKind
         var loop: any ControlLoop
-        /// nil: the first run of a term.
+        /// nil for the first run of a term.
         var changes: [StateChange]?
         var isDue = true
         var wakeAt: Timestamp?
@@ -25,9 +25,9 @@ struct MiniCluster {
     private var runners: [Runner] = []
     private var timers: [TaskID: Timestamp] = [:]
     private(set) var lostNodes: Set<NodeID> = []
-    /// Chances in a thousand, at each step of a task.
+    /// Failure probability per thousand, at each step of a task.
     var failuresPerMille = 0
-    /// Chances in a thousand that a transaction is lost on its way.
+    /// Probability per thousand that a transaction is lost in flight.
     var lossPerMille = 0
     private(set) var checker = MiniChecker()
     private(set) var appliedByLoops = 0
@@ -55,7 +55,7 @@ struct MiniCluster {
 
     mutating func chance(_ perMille: Int) -> Bool { Int.random(in: 0..<1000, using: &random) < perMille }
 
-    /// A new leader: the loops begin anew, and what the old one had in flight is lost or not.
+    /// Simulates a leader change: the loops start fresh, and each in-flight transaction is either lost or committed.
     mutating func elect() {
         let flying = runners.flatMap(\.inFlight)
         runners = ControlLoopKind.allCases.map { kind in
@@ -70,7 +70,7 @@ struct MiniCluster {
         observe(result)
     }
 
-    // MARK: What users and the world do
+    // MARK: User actions and faults
 
     mutating func create(_ service: Service) throws { try propose([.create(.service(service))]) }
 
@@ -79,7 +79,7 @@ struct MiniCluster {
         var spec = service.spec
         change(&spec)
         checker.allow(id, old: service.spec, new: spec, now: now)
-        // It finds tasks beside those that they are to follow.
+        // During a rebalance, the update finds successors running alongside the tasks that they replace.
         if service.rebalance?.state == .moving { checker.allowSuccessors(tables, now: now) }
         try propose([.update(.service(ServiceUpdates.updated(service, to: spec, now: now)), bySpec: true)])
     }
@@ -118,7 +118,7 @@ struct MiniCluster {
 
     // MARK: Time
 
-    /// Carries on until nothing is left to do but waiting for a loop's wake-up beyond `deadline`, or the deadline.
+    /// Runs all events up to `deadline`, then advances the clock to it.
     mutating func run(until deadline: Timestamp) throws {
         while true {
             runLoops()
@@ -260,7 +260,7 @@ struct MiniCluster {
         }
     }
 
-    /// What fresh loops would still do.
+    /// Returns the transactions that fresh loops would still propose.
     func leftToDo() -> [ControlLoopKind: [Transaction]] {
         var random = SeededRandom(seed: 1)
         var result: [ControlLoopKind: [Transaction]] = [:]

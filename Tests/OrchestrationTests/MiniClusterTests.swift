@@ -24,7 +24,8 @@ import Testing
         }
         spec.update = config([.pause, .continue, .rollback])
         spec.rollback = config([.pause, .continue])
-        // Continuing past failures piles start-first tasks up beyond the parallelism: a failed one is still wanted.
+        // With `continue`, start-first tasks would accumulate beyond the parallelism, because a failed task is still
+        // desired.
         if spec.update.failureAction == .continue { spec.update.order = .stopFirst }
         if spec.rollback.failureAction == .continue { spec.rollback.order = .stopFirst }
         if number == 0 { spec.ports = [PortConfig(targetPort: 80)] }
@@ -74,7 +75,8 @@ import Testing
         }
     }
 
-    /// Chaos, then calm: what must never be never is, and in the end everything is as it was asked for.
+    /// Injects faults, then lets the cluster settle. No invariant may be violated, and all services must converge to
+    /// their specs.
     private static func play(
         seed: UInt64, rebalancing: Bool = false,
         _ service: (Int, inout SeededRandom) -> Service = MiniClusterTests.service
@@ -142,7 +144,7 @@ import Testing
         return problems
     }
 
-    /// `SEEDS=n` runs the first n.
+    /// `SEEDS=n` runs the first n seeds.
     private static let seeds = ProcessInfo.processInfo.environment["SEEDS"].flatMap { UInt64($0) } ?? 200
     private static let parts: UInt64 = 8
 
@@ -194,7 +196,7 @@ import Testing
                 if let end { try world.observe(task, end) }
             }
             if cycle % 25 == 24 {
-                // One is gone for good, with what ran there.
+                // One node is removed permanently, with the tasks that ran on it.
                 try world.apply([.delete(.node(try #require(world.nodeIDs.first)), version: nil)])
                 try world.node("later\(cycle)")
                 try world.settle(.nodes)

@@ -24,7 +24,7 @@ import Testing
         #expect(world.active(web).map(\.nodeID) == [world.nodeIDs[1]])
     }
 
-    /// A node that comes back in time goes on with its tasks.
+    /// A node that returns in time keeps its tasks.
     @Test func r30AServiceMayWaitForItsNode() throws {
         var world = try World(nodes: 2)
         let web = try world.service { $0.labels = [Disconnect.replaceAfter.label: "5m"] }
@@ -47,7 +47,7 @@ import Testing
         #expect(world.active(web).map(\.nodeID) == [world.nodeIDs[1]])
     }
 
-    /// The old task runs on there until its node stops it by itself.
+    /// The old task keeps running on the lost node until that node stops it.
     @Test func anUpdateStartsNothingBesideATaskThatIsWaitedFor() throws {
         var world = try World(nodes: 2)
         let web = try world.service {
@@ -56,7 +56,7 @@ import Testing
         let old = try world.task(of: web, on: world.nodeIDs[0], .running)
         let since = world.now
         try world.apply([.observeNode(world.nodeIDs[0], NodeStatus(state: .down, since: since), nil)])
-        // Nor do fewer replicas and then more.
+        // Scaling down and up again starts no second task either.
         var scaled = world
         for replicas in [0, 1] as [UInt64] {
             try scaled.update(web) { $0.mode = .replicated(replicas) }
@@ -144,7 +144,7 @@ import Testing
         try world.update(node) { $0.spec.labels = [:] }
         try world.settle(.nodes, .updates)
         #expect(try world.stored(task).isActive)
-        // Once it is wanted again, the task is outdated.
+        // Once the constraint is restored, the task is outdated.
         try world.update(web) { $0.task.placement.constraints = [constraint] }
         #expect(try world.stored(web).isOutdated(try world.stored(task), on: world.tables.nodes[node.id]))
     }
@@ -200,7 +200,7 @@ import Testing
             ended.append(try world.task(of: web, on: world.nodeIDs[0], .failed) { $0.desiredState = .shutdown }.id)
         }
         try world.task(of: web, on: world.nodeIDs[0], .running)
-        // The back-off needs them while failures are recent.
+        // The backoff needs these tasks while their failures are recent.
         let output = try world.run(.reaping)
         #expect(output == LoopOutput(wakeAt: world.now + OrchestrationLimits.failureWindow))
         world.wait(OrchestrationLimits.failureWindow)
@@ -208,7 +208,7 @@ import Testing
         #expect(world.tables.tasks(of: web.id).filter { !$0.isActive }.map(\.id) == ended.suffix(5).sorted())
     }
 
-    /// Its node would let a prune take the volumes that the next task waits for.
+    /// Otherwise the node would let a prune remove the volumes that the next task needs.
     @Test func withoutHistoryTheLastTaskStaysUntilTheNextOneHasItsVolumes() throws {
         var world = try World(nodes: 1)
         var cluster = try #require(world.tables.cluster)
@@ -257,7 +257,7 @@ import Testing
         #expect(world.tables.tasks.count == 10)
     }
 
-    /// `service scale web=1` takes nobody's logs away.
+    /// `service scale web=1` does not remove the logs of the stopped tasks.
     @Test func ofSlotsThatAreGoneTheLastTasksAreKept() throws {
         var world = try World(nodes: 1)
         let web = try world.service(mode: .replicated(1))
@@ -275,7 +275,7 @@ import Testing
         try world.settle(.reaping)
         let kept = world.tables.tasks(of: web.id).filter { !$0.isActive }
         #expect(kept.map(\.id).sorted() == stopping.suffix(5).map(\.id).sorted())
-        // They are the slot's history when it comes back.
+        // These tasks are the slots' history when the service is scaled up again.
         try world.update(web) { $0.mode = .replicated(8) }
         try world.settle(.replicas, .reaping)
         #expect(world.active(web).count == 8 && world.tables.tasks(of: web.id).count == 13)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Addresses that people choose: of services with one task, and of networks.
+/// User-specified addresses of single-task services and of networks.
 @Suite struct OwnAddressTests {
     private var world: World
     private let back = NetworkID(value: 500)
@@ -55,7 +55,7 @@ import Testing
         let first = try #require(world.active(database).first)
         try world.update(database) { $0.task.container.image = "v2" }
         try settle()
-        // The former one still has it.
+        // The old task still holds the address.
         let second = try #require(world.active(database).first { $0.id != first.id })
         #expect(second.status.state == .new && second.status.error.hasPrefix("Address already in use: 10.1.0.2 in"))
         try world.observe(first, .shutdown)
@@ -65,7 +65,7 @@ import Testing
         #expect(addresses(others).count == 4)
     }
 
-    /// For 24 hours nobody else would have it.
+    /// Otherwise the address would be unavailable for 24 hours.
     @Test mutating func itGoesOverFromATaskThatIsLostWithItsNode() throws {
         let database = try service("db", at: address)
         try settle()
@@ -104,13 +104,13 @@ import Testing
         #expect(given.sorted() == ["10.2.0.64", "10.2.0.66", "10.2.0.67"])
         let waiting = try #require(world.active(web).first { $0.status.state == .new })
         #expect(waiting.status.error.contains("no free address: all 4 of 10.2.0.64/30 are in use"))
-        // Outside of it is what was asked for.
+        // An explicitly requested address may lie outside the range.
         var book = AddressBook(world.tables, cursors: [:])
         #expect(try book.take(IPv4Address(10, 2, 0, 9), from: ranged) == IPv4Address(10, 2, 0, 9))
         #expect(throws: Failure.self) { try book.take(IPv4Address(10, 2, 0, 1), from: ranged) }
     }
 
-    /// Else it would be accepted and never given.
+    /// Otherwise the address would be accepted but never allocated.
     @Test mutating func itIsCheckedBeforeTheNetworkHasItsSubnet() throws {
         let network = NetworkID(value: 501)
         let spec = NetworkSpec(
@@ -123,7 +123,7 @@ import Testing
             self.fault(at: IPv4Address(10, 3, 0, last)) { $0.task.networks[0].network = network }
         }
         #expect(fault(5) == "")
-        // Reserved, the gateway to come, another service's.
+        // A reserved address, the future gateway, and another service's address.
         for last in [1, 2, 9] as [UInt8] {
             #expect(fault(last) == "Address already in use: 10.3.0.\(last) in network new")
         }

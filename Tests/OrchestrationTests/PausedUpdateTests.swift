@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// While an update is paused, slots in which its version failed get the former one back.
+/// While an update is paused, slots in which the new version failed return to the previous version.
 @Suite struct PausedUpdateTests {
     /// A service that runs `v1`.
     private func running(
@@ -21,7 +21,7 @@ import Testing
         return (world, web)
     }
 
-    /// The same, asked for `v2`.
+    /// Like `running`, then updates the service to `v2`.
     private func updating(
         replicas: UInt64 = 3, change: (inout ServiceSpec) -> Void = { _ in }
     ) throws -> (World, Service) {
@@ -49,7 +49,7 @@ import Testing
         #expect(world.active(web).count == replicas)
         let failed = world.tables.tasks(of: web.id).filter(\.hasFailed)
         #expect(!failed.isEmpty && failed.allSatisfy { $0.status.error == "task: non-zero exit (1)" })
-        // Nothing tries the new version any more.
+        // The new version is not retried.
         let tasks = world.tables.tasks(of: web.id).count
         for _ in 0..<100 { try step(&world, failing: "v2") }
         #expect(world.tables.tasks(of: web.id).count == tasks)
@@ -59,7 +59,7 @@ import Testing
         #expect(serving(world, web) == [String](repeating: "v2", count: Int(replicas)))
     }
 
-    /// The tasks of the former version are gone, and with them what they were made from.
+    /// The previous version's tasks are gone, and their spec with them.
     @Test(arguments: [8080, 8081] as [UInt16]) func withoutHistoryThePreviousSpecIsEnough(port: UInt16) throws {
         var (world, web) = try running(replicas: 1, history: 0) {
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080, mode: .host)]
@@ -84,7 +84,8 @@ import Testing
         #expect(serving(world, web) == ["v2", "v1", "v1"] && world.active(web)[0].id == new[0].id)
     }
 
-    /// One leader has seen the new task run for the monitoring time: what becomes of it later is not the update's.
+    /// Once a leader has seen the new task run for the monitoring period, later failures do not count against the
+    /// update.
     @Test func aProvenTaskIsStartedAgainAsItWas() throws {
         var (world, web) = try updating { $0.update.maxFailureRatio = 0.5 }
         var loop = UpdatesLoop()
@@ -99,7 +100,7 @@ import Testing
         }
         func fail(slot: Int) throws { try world.observe(world.active(web)[slot - 1], .failed) }
         while serving(world, web) != ["v2", "v1", "v1"] { try step(&world) }
-        // Tolerated, and its successor proves itself.
+        // This failure is tolerated, and the successor passes the monitoring period.
         try fail(slot: 1)
         while serving(world, web) != ["v2", "v2", "v2"] { try step(&world) }
         for _ in 0..<3 { try step(&world) }
@@ -110,13 +111,13 @@ import Testing
         try fail(slot: 1)
         for _ in 0..<8 { try step(&world) }
         #expect(serving(world, web) == ["v2", "v2", "v1"])
-        // It fails again before it has run for that long.
+        // The task fails again within the monitoring period.
         try fail(slot: 1)
         for _ in 0..<8 { try step(&world) }
         #expect(serving(world, web) == ["v1", "v2", "v1"])
     }
 
-    /// Somebody goes back to a version that does not run any more.
+    /// A user rolls back to a version that no longer works.
     @Test func aManualRollbackThatFailsLeavesWhatRan() throws {
         var (world, web) = try updating()
         for _ in 0..<40 { try step(&world) }
@@ -129,7 +130,7 @@ import Testing
         #expect(serving(world, web) == ["v2", "v2", "v2"])
     }
 
-    /// What an automatic rollback came from has failed, too.
+    /// The version that an automatic rollback left has failed too.
     @Test func anAutomaticRollbackThatFailsTriesOn() throws {
         var (world, web) = try updating(replicas: 1) { $0.update.failureAction = .rollback }
         for _ in 0..<30 where try world.stored(web).update?.state != .rollbackStarted {
@@ -142,7 +143,7 @@ import Testing
         #expect(serving(world, web) == ["v1"])
     }
 
-    /// What the former version did once is not done again, whatever its other tasks do.
+    /// A completed task of the previous version is not rerun, whatever its other tasks do.
     @Test func completedWorkIsNotDoneAgain() throws {
         var (world, web) = try running(replicas: 2) { $0.task.restart.condition = .onFailure }
         try world.observe(world.active(web)[0], .complete)

@@ -41,7 +41,7 @@ import Testing
         #expect(try fault { $0.mounts = [mount] } == refusal)
     }
 
-    /// Versions before took all texts, and left to the program what they did not know.
+    /// Older versions accepted any text, and passed unknown placeholders on to the program.
     @Test(arguments: [
         "{{.Service.ID}}{{.Node.Platform.OS}}{{ . Node . ID }}", #"{{index .Service.Labels "zone"}}"#,
         "{{.Service.Labels}}", #"{{"{{"}}.Node.Hostnam}}"#, #"{{.Node.Hostname | printf "%q"}}"#, "{{ .Name }}",
@@ -79,7 +79,7 @@ import Testing
         #expect(second.spec.container.environment.first == "A=b", "nodes of versions before read it, too")
     }
 
-    /// As one without labels in its texts.
+    /// The same as for a service without label placeholders.
     @Test func anotherPlacementThatItsNodeSatisfiesReplacesNoTask() throws {
         var world = try World(nodes: 1)
         let node = try #require(world.tables.nodes.sorted.first)
@@ -91,7 +91,7 @@ import Testing
         try world.update(service) { $0.task.placement.spread = ["node.id"] }
         let changed = try world.stored(service)
         #expect(changed.taskVersion != task.serviceVersion && !changed.isOutdated(task, on: node))
-        // Managers of versions before left the text as it is.
+        // Older managers stored the text unexpanded.
         var earlier = task
         earlier.spec = service.spec.task
         #expect(!changed.isOutdated(earlier, on: node))

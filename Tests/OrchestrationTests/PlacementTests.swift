@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// What decides between nodes beside a service's constraints.
+/// Placement criteria other than a service's constraints.
 @Suite struct PlacementTests {
     private func describe(
         _ node: Node, in world: inout World, _ change: (inout NodeDescription) -> Void
@@ -44,7 +44,7 @@ import Testing
             world.active(store).filter { $0.nodeID == node.id }.map(\.genericResources) == [
                 reserve("ssd", 1), reserve("ssd", 1),
             ])
-        // What the first one had is free once it has ended.
+        // The first task's resources are released when it ends.
         try world.observe(first, .complete)
         try world.run(.scheduling)
         #expect(
@@ -98,7 +98,7 @@ import Testing
         #expect((world.active(web) + world.active(router)).map(\.nodeID) == [nodes[1].id, nodes[1].id])
     }
 
-    /// Whoever waits for what is gone by now would look in the wrong place.
+    /// An outdated reason would mislead the user.
     @Test func thePendingTaskSaysWhatIsInItsWayNow() throws {
         var world = try World()
         let node = try world.node("n1", memoryMiB: 1024)
@@ -160,7 +160,7 @@ import Testing
             SchedulingRound(world.tables, for: [task], now: world.now).explanation(of: Demand(task), of: web.id) == nil)
     }
 
-    /// Between nodes that have equally many of a service's tasks the one with more room is next.
+    /// Among nodes with equally many of the service's tasks, the one with more free resources wins.
     @Test func roomDecidesBetweenNodesWithoutTheService() throws {
         var world = try World(nodes: 2)
         let (first, second) = (world.nodeIDs[0], world.nodeIDs[1])
@@ -174,7 +174,7 @@ import Testing
         #expect(try world.stored(task).nodeID == second)
     }
 
-    /// Where some tasks reserve nothing, they do not all go to the node on which nothing is reserved.
+    /// Tasks without reservations do not all go to the node that has nothing reserved.
     @Test func tasksThatReserveNothingAreSpreadToo() throws {
         var world = try World()
         try world.node("large", cpus: 24, memoryMiB: 3 * 8192)

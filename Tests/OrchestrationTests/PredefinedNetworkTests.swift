@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Services in Docker's own networks.
+/// Services in Docker's predefined networks.
 @Suite struct PredefinedNetworkTests {
     private var world: World
     private let back = NetworkID(value: 500)
@@ -62,7 +62,7 @@ import Testing
         #expect(parameter.contains("net.core.somaxconn") == (network == .host))
     }
 
-    /// As by Docker, which takes them.
+    /// Docker also accepts such ports without publishing them.
     @Test mutating func portsBesideTheNetworkHostAreNotPublished() throws {
         let task = spec([PredefinedNetwork.host.id]).task
         let web = try world.service(mode: .replicated(2)) {
@@ -72,7 +72,7 @@ import Testing
         try world.settle(.replicas, .allocation, .scheduling)
         #expect(world.active(web).map(\.status.state) == [.assigned, .assigned])
         #expect(world.active(web).allSatisfy { $0.ports.isEmpty })
-        // They are not what makes a task one of before.
+        // The unpublished ports do not make a task outdated.
         try world.update(web) { $0.task.container.image = "v2" }
         try world.update(web) { $0.task.container.image = task.container.image }
         let service = try world.stored(web)
@@ -99,7 +99,7 @@ import Testing
         #expect(try world.stored(host).virtualIPs == [])
     }
 
-    /// An older one would put it into a network of its own.
+    /// An older node would put the service into a separate network.
     @Test mutating func aServiceInOneWaitsForTheLastNodeThatDoesNotKnowIt() throws {
         let service = Service(id: ServiceID(value: 9), spec: spec([PredefinedNetwork.host.id]))
         let features = Transaction([.create(.service(service))], time: world.now).features

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Services that stop the old task first: it runs on until the new one could start at once.
+/// Stop-first services: the old task keeps running until the new one is ready to start.
 @Suite struct PreparedSuccessorTests {
     private static let loops: [ControlLoopKind] = [
         .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping,
@@ -28,7 +28,7 @@ import Testing
         world.wait(.seconds(1))
     }
 
-    /// A service that runs `v1` on nodes with 1 GiB each, 600 MiB of which a task reserves.
+    /// Creates a service that runs `v1` on nodes with 1 GiB each. A task reserves 600 MiB.
     private func running(
         replicas: UInt64 = 1, nodes: Int = 1, change: (inout ServiceSpec) -> Void = { _ in }
     ) throws -> (World, Service) {
@@ -59,7 +59,7 @@ import Testing
             world.active(other).map(\.status.error) == [
                 "no suitable node (insufficient resources on 1 node: 500 MiB of memory asked, at most 424 MiB free)"
             ])
-        // Together they take what the larger one takes.
+        // The old and new task together reserve only as much as the larger one.
         let small = try world.service("small") { $0.task.reservations.memoryBytes = 324 << 20 }
         try settle(&world)
         #expect(world.active(small).map(\.nodeID) == [old.nodeID])
@@ -81,7 +81,7 @@ import Testing
         let update = try #require(try world.stored(web).update)
         #expect(update.state == .paused && update.message.hasSuffix(": no such image; the old task runs on"))
         #expect(world.active(web).map(\.id) == before)
-        // The slot stays with the version that worked, whatever happens to its task.
+        // The slot keeps the version that worked, whatever happens to its task.
         let first = try #require(world.active(web).first)
         try world.observe(first, .failed)
         for _ in 0..<10 { try step(&world, missing: "v2") }
@@ -116,7 +116,8 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    /// It crashes while the new image is pulled, which may take long. What the new one holds on their only node is free for it.
+    /// The old task crashes during the new image's pull, which may take long. On a single node, its restart may use the
+    /// new task's reservation.
     @Test(arguments: [1, 2]) func anOldTaskIsStartedAgainWhileTheNewOneIsPrepared(nodes: Int) throws {
         var (world, web) = try running(nodes: nodes)
         try world.update(web) { $0.task.container.image = "v2" }
@@ -135,7 +136,8 @@ import Testing
         #expect(world.active(web).map(\.id) == [new.id] && serving(world, web) == ["v2"])
     }
 
-    /// A rollback right after an update: the task of before the update still ends, and the new one has to wait for it.
+    /// A rollback right after an update: the task from before the update is still stopping, and the new task has to
+    /// wait for it.
     @Test func noTaskStopsWhileItsSuccessorWaitsForAnother() throws {
         var (world, web) = try running(nodes: 2) { $0.task.reservations.memoryBytes = 0 }
         let serving = try #require(world.active(web).first)
@@ -165,7 +167,7 @@ import Testing
         #expect(serving(world, web) == ["v3"] && world.active(web).count == 1)
     }
 
-    /// What belongs to one task at a time goes from the old one to the new one.
+    /// Exclusive resources pass from the old task to the new one.
     @Test(arguments: [false, true]) func portsLimitsAndDevicesAreHandedOn(isGlobal: Bool) throws {
         var world = try World(nodes: 1)
         let node = try #require(world.tables.nodes.sorted.first)
@@ -193,7 +195,7 @@ import Testing
         #expect(world.active(web).map(\.id) == [new.id] && serving(world, web) == ["v2"])
     }
 
-    /// The old one has to leave it first, and does so for nothing that has no place.
+    /// The old task has to release the address first, and does so only if the new task can be placed.
     @Test func anAddressOfTheServiceIsHandedOn() throws {
         let address = try #require(IPv4Address("10.9.0.7"))
         let subnet = try #require(IPv4Network("10.9.0.0/24"))
@@ -217,7 +219,7 @@ import Testing
         #expect(world.active(web).map { $0.networks.map(\.address) } == [[address]])
     }
 
-    /// A leader of an earlier version would never start a task that waits for the old one.
+    /// An older leader would never start a task that waits for the old one.
     @Test func besideEarlierManagersTheOldTaskStopsAtOnce() throws {
         var (world, web) = try running()
         try world.earlierManager()

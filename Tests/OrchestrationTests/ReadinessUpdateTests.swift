@@ -5,9 +5,9 @@ import Testing
 
 @testable import Orchestration
 
-/// Updates of services whose tasks are asked whether they are ready.
+/// Updates of services with a readiness check.
 @Suite struct ReadinessUpdateTests {
-    /// Two replicas of `v1` that are ready, and `v2` asked for.
+    /// Creates two ready replicas of `v1`, then updates the service to `v2`.
     private func updating(change: (inout ServiceSpec) -> Void = { _ in }) throws -> (World, Service) {
         var world = try World(nodes: 2)
         let web = try world.service(mode: .replicated(2)) {
@@ -60,7 +60,7 @@ import Testing
         for _ in 0..<15 { try step(&world, readyImages: ["v1"]) }
         let update = try #require(try world.stored(web).update)
         #expect(update.state == .paused && update.message.hasSuffix(": not ready: refused"), "\(update)")
-        // It has as long again where somebody asks for the same once more.
+        // Repeating the update restarts the start period.
         try world.update(web) { _ in }
         for _ in 0..<30 { try step(&world, readyImages: ["v1"]) }
         #expect(try world.stored(web).update?.state == .updating)
@@ -68,7 +68,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    /// With `start_period: 0s` it is asked a few times before it is taken for failed.
+    /// With `start_period: 0s`, a task is still probed a few times before it counts as failed.
     @Test func aStartPeriodThatIsTooShortFailsNoUpdateByItself() throws {
         var (world, web) = try updating { $0.task.container.readiness?.startPeriod = .zero }
         for _ in 0..<8 { try step(&world, readyImages: ["v1"]) }

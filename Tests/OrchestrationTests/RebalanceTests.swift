@@ -10,7 +10,7 @@ import Testing
         .nodes, .replicas, .restarts, .updates, .rebalance, .allocation, .scheduling, .reaping,
     ]
 
-    /// A second passes, and loops and agents do what there is to do.
+    /// Advances by a second, and runs the loops and agents.
     private func pass(_ world: inout World) throws {
         world.wait(.seconds(1))
         for _ in 0..<3 { for kind in Self.loops { try world.run(kind) } }
@@ -27,7 +27,7 @@ import Testing
         world.nodeIDs.map { id in world.active(service).count { $0.nodeID == id } }
     }
 
-    /// Six tasks on two nodes, and a third one that is new.
+    /// Creates six tasks on two nodes, then adds a third node.
     private func crowded(
         _ order: UpdateOrder, change: (inout ServiceSpec) -> Void = { _ in }
     ) throws -> (world: World, web: Service) {
@@ -58,7 +58,7 @@ import Testing
         #expect(try world.stored(web).rebalance?.state == .completed)
         #expect(perNode(web, world) == [2, 2, 2])
         #expect(least == leastServing)
-        // Two tasks, one after the other, each watched for five seconds.
+        // Two tasks move in sequence, each monitored for five seconds.
         #expect((10...20).contains(steps), "\(steps)")
         #expect(world.active(web).allSatisfy { !$0.awaitsSuccessor && $0.status.isServing })
     }
@@ -96,7 +96,7 @@ import Testing
         #expect(world.active(web).allSatisfy { !$0.awaitsSuccessor })
     }
 
-    /// The image may have to be pulled there, or may be gone.
+    /// The new node may have to pull the image, or the image may be gone.
     @Test(arguments: [true, false]) func aTaskServesUntilItsSuccessorIsReadyToStart(isPulled: Bool) throws {
         let (begun, web) = try crowded(.stopFirst)
         var world = begun
@@ -120,14 +120,14 @@ import Testing
         }
     }
 
-    /// By the label, and not while nodes come and go.
+    /// The label enables automatic rebalancing, which waits while nodes are changing.
     @Test func aServiceIsRebalancedByItselfOnceNodesAreSteady() throws {
         let (begun, web) = try crowded(.stopFirst) { $0.labels = [Rebalance.label: "10m"] }
         var world = begun
         let changed = world.now
         #expect(try world.run(.rebalance) == LoopOutput(wakeAt: changed + .seconds(600)))
         world.now = changed + .seconds(600)
-        // Not every node reads it yet.
+        // Not every node can read a stored rebalance yet.
         #expect(try world.run(.rebalance).transactions.isEmpty)
         var other = try world.service("other", mode: .replicated(0))
         other.rebalance = Rebalance(state: .completed, startedAt: .zero, message: "")
@@ -145,7 +145,7 @@ import Testing
         #expect(try world.run(.rebalance).wakeAt == end + .seconds(600))
     }
 
-    /// Else a task that runs would be taken to the same bad node again and again.
+    /// Otherwise a running task would be moved to the same bad node again and again.
     @Test func whatWasStoppedBeginsAgainOnceSomethingHasChanged() throws {
         let (begun, web) = try crowded(.stopFirst) { $0.labels = [Rebalance.label: "10m"] }
         var world = begun
@@ -160,13 +160,13 @@ import Testing
         changed.wait(.seconds(600))
         try changed.run(.rebalance)
         #expect(try changed.stored(web).rebalance?.state == .moving)
-        // What has become of other services' tasks nobody tells.
+        // Other services' tasks may free room without notice, so the rebalance is also retried after a backoff.
         world.wait(.seconds(1800))
         try world.run(.rebalance)
         #expect(try world.stored(web).rebalance?.state == .moving)
     }
 
-    /// Tasks that suit a newer placement stay, and have the old one.
+    /// Tasks that satisfy a newer placement are not replaced, so their specs still have the old one.
     @Test func tasksGoByTheServicesPlacementOfToday() throws {
         var world = try World()
         for (name, zone) in [("n1", "a"), ("n2", "a"), ("n3", "b")] { try world.node(name, labels: ["zone": zone]) }
@@ -203,7 +203,8 @@ import Testing
         #expect(moves.map(\.task.id) == [beside.id] && moves.map(\.to) == [world.nodeIDs[2]])
     }
 
-    /// Wherever tasks are, rebalancing spreads them as well as a new deployment, and each step has room where it goes.
+    /// From any initial placement, rebalancing spreads tasks as evenly as a new deployment, and each move fits on its
+    /// target node.
     @Test(arguments: 0..<60 as Range<UInt64>) func itEndsAsANewDeploymentWouldBegin(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var world = try World()

@@ -11,7 +11,7 @@ import Testing
         let web = try world.service(mode: .replicated(3))
         try world.run(.replicas)
         #expect(world.active(web).map(\.slot) == [1, 2, 3])
-        // In no network, they wait for nothing but a node.
+        // Without networks, the tasks wait only for a node.
         #expect(world.active(web).allSatisfy { $0.status.state == .pending && $0.name.hasPrefix("web.\($0.slot).") })
         #expect(try world.run(.replicas).transactions.isEmpty)
     }
@@ -54,7 +54,7 @@ import Testing
         #expect(world.active(web).map(\.slot) == [1, 5])
     }
 
-    /// Two at a time would write to the same data.
+    /// Two tasks at once would write to the same data.
     @Test func theSuccessorOfATaskThatLeavesItsNodeWaitsForItsEnd() throws {
         var world = try World(nodes: 2)
         let database = try world.service("database")
@@ -93,7 +93,7 @@ import Testing
         #expect(world.active(agent).isEmpty)
     }
 
-    /// A loop that goes by changes hears of it, too.
+    /// An incremental run of the loop also notices the new address.
     @Test func aGlobalServiceComesToANodeThatGetsItsAddress() throws {
         var world = try World()
         let node = try world.node("n1")
@@ -107,7 +107,7 @@ import Testing
         #expect(loop.run(world.tables, changes: changes, now: world.now, random: &world.random).transactions.count == 1)
     }
 
-    /// Replaced by nobody, it stood for the slot of a node that is gone for ever.
+    /// Nothing replaces such a task, so it would otherwise occupy the removed node's slot forever.
     @Test func anEndedTaskOfAGlobalServiceGoesWithItsNode() throws {
         var world = try World(nodes: 2)
         let agent = try world.service("agent", mode: .global)

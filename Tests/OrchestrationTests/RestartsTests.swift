@@ -6,7 +6,7 @@ import Testing
 @testable import Orchestration
 
 @Suite struct RestartsTests {
-    /// It could not be prepared, and the one before it still stops.
+    /// The task could not be prepared, and its predecessor is still stopping.
     @Test func theSuccessorOfATaskThatNeverRanWaitsLikeIt() throws {
         var world = try World(nodes: 2)
         let web = try world.service { $0.task.restart.delay = .zero }
@@ -38,7 +38,7 @@ import Testing
         #expect(try world.stored(successor).desiredState == .running)
     }
 
-    /// The leader before had a clock that was an hour ahead: nothing waits until this one's has caught up.
+    /// The previous leader's clock was an hour ahead. Nothing waits for the new leader's clock to catch up.
     @Test func r27NothingWaitsForALeadersClockThatWasAhead() throws {
         var world = try World()
         let web = try world.service(mode: .replicated(2)) { $0.task.restart.delay = .seconds(5) }
@@ -72,7 +72,7 @@ import Testing
             changes.compactMap { if case .update(.task(let task), _) = $0 { task.id } else { nil } }
         }
         #expect(replaced(run([changes[0]])) == [first.id])
-        // It may have been refused.
+        // The transaction may have been rejected, so the loop repeats it.
         #expect(replaced(run([])) == [first.id])
         let service = StateChange(before: .service(web), after: .service(web))
         #expect(replaced(run([service])) == [first.id, second.id])
@@ -90,7 +90,7 @@ import Testing
         #expect(try world.stored(old).isActive == !isRestarted)
     }
 
-    /// Restarts until the policy ends them, each task failing at once.
+    /// Restarts tasks until the policy gives up. Each task fails immediately.
     private func restarts(
         _ policy: RestartPolicy, reaping: Bool = false, reelecting: Bool = false
     ) throws -> (count: Int, world: World, service: Service) {
@@ -123,7 +123,7 @@ import Testing
         try world.run(.replicas)
         var count = 0
         while count < 20 {
-            // Each runs for half a second once it may start.
+            // Each task runs for half a second once it may start.
             let task = try #require(world.active(web).first)
             if let start = task.notBefore { world.now = max(world.now, start) }
             world.wait(.milliseconds(500))
@@ -192,14 +192,15 @@ import Testing
         }
         #expect(delays == [0, 0, 0, 2, 4, 8, 16, 32] + [Int64](repeating: 60, count: 12))
         #expect(world.tables.tasks.count <= 11)
-        // One that ran for long begins anew.
+        // A long run resets the backoff.
         world.wait(.seconds(301))
         try world.observe(try #require(world.active(web).first), .failed)
         try world.run(.restarts)
         #expect(world.active(web).first?.notBefore == nil)
     }
 
-    /// A missing image, say: the node refuses each task before it runs. The history keeps five tasks.
+    /// The node rejects each task before it runs, for example because the image is missing. The history keeps five
+    /// tasks.
     @Test(arguments: [ServiceMode.replicated(1), .global])
     func r46WhatANodeRefusesIsTriedEverMoreRarely(_ mode: ServiceMode) throws {
         var world = try World(nodes: 1)
@@ -214,7 +215,7 @@ import Testing
             }
             world.wait(.seconds(1))
         }
-        // The refusal is seen a second later: pauses of 5, 5, 5, 10, 20, 40, 60 s.
+        // Each rejection is noticed a second later. The delays are 5, 5, 5, 10, 20, 40, 60 s.
         #expect(attempts == [0, 6, 12, 18, 29, 50, 91, 152, 213, 274])
         #expect(world.tables.tasks.count <= 10)
     }

@@ -11,7 +11,7 @@ import Testing
 
     init() throws { world = try World(nodes: 1) }
 
-    /// Only nodes of today read revisions.
+    /// Sets all nodes' version. Older nodes cannot read revisions.
     private mutating func upgrade(_ version: String = EngineVersion.current.description) throws {
         for node in world.tables.nodes.sorted {
             let description = NodeDescription(hostname: node.hostname, resources: Resources(), engineVersion: version)
@@ -61,7 +61,7 @@ import Testing
             history.entries.map(Self.images) == [
                 ["a v1", "b v1"], ["a v1", "b v2"], ["a v1", "b v2", "c v1"], ["c v1"],
             ])
-        // The same once more is no revision.
+        // Recording the same state again creates no revision.
         let index = world.tables.revisions(of: .stack("shop")).last?.meta.version
         try remember()
         #expect(world.tables.revisions(of: .stack("shop")).last?.meta.version == index)
@@ -91,7 +91,7 @@ import Testing
         history.forget(after: 1)
         try world.apply(history.changes(in: world.tables) { RevisionID(value: 1) })
         let stored = world.tables.revisions(of: .stack("shop"))
-        // Nothing behind it says any more what was the same.
+        // No later revision holds the unchanged services any more, so this one stores them.
         #expect(stored.map(\.number) == [1] && stored.first?.services.count == 2)
     }
 
@@ -114,7 +114,7 @@ import Testing
         try upgrade()
         try world.apply(try changes(world) { $0.mode = .replicated(2) })
         try world.apply(try changes(world) { $0.task.container.image = "v2" })
-        // Neither force nor a new password makes another one.
+        // Neither a forced update nor a new password creates a revision.
         let forced = try changes(world) { $0.task.forceUpdate += 1 }
         #expect(forced.count == 1)
         let entries = RevisionHistory(of: try world.stored(web), in: world.tables).entries
@@ -123,7 +123,7 @@ import Testing
         #expect(entries.compactMap(\.services.first?.task.container.image) == ["v1", "v1", "v2"])
     }
 
-    /// Its revision is taken down only with the next change.
+    /// The rollback's revision is stored only with the next change.
     @Test mutating func anAutomaticRollbackIsAsOldAsItsBeginning() throws {
         let web = try world.service("web")
         try upgrade()
@@ -148,7 +148,7 @@ import Testing
         #expect(stored.entries.map(\.since) == times)
     }
 
-    /// As a user does, with what is remembered of it.
+    /// Updates the service as a user would, and records the revisions.
     private mutating func change(_ service: Service, _ change: (inout ServiceSpec) -> Void) throws {
         let former = try world.stored(service)
         var spec = former.spec
@@ -162,7 +162,7 @@ import Testing
         try world.apply([.update(.service(updated), bySpec: true)] + revisions)
     }
 
-    // MARK: Going back
+    // MARK: Rollbacks
 
     private mutating func rollBack(to number: UInt64, forgets: Bool = false) throws {
         let history = RevisionHistory(of: .stack("shop"), in: world.tables)
@@ -192,7 +192,7 @@ import Testing
         #expect(world.tables.service(named: "a")?.previousSpec == nil)
     }
 
-    /// Nodes keep its volumes without a name for a while.
+    /// Nodes keep a removed service's anonymous volumes for a while.
     @Test mutating func aServiceThatComesBackGetsItsVolumesAgain() throws {
         try deploy(["db": "v1", "web": "v1"])
         let db = try #require(world.tables.service(named: "db"))
@@ -208,7 +208,7 @@ import Testing
         #expect(world.tables.service(named: "db")?.id == db.id)
     }
 
-    /// It may be a migration.
+    /// The job may be a migration.
     @Test(arguments: [TaskState.complete, .failed, .running, nil])
     mutating func aJobDoesNotRunAgainBecauseItsStackGoesBack(end: TaskState?) throws {
         let job = try world.service("migrate", mode: .replicatedJob(completions: 1, concurrent: 1)) {
@@ -232,13 +232,13 @@ import Testing
         #expect(try world.stored(second).isActive == (end == .complete), "what still runs of the other spec ends")
         let progress = JobProgress(back, in: world.tables)
         #expect(progress.isOver && progress.failure == nil && progress.complete == (end == .complete ? 1 : 0))
-        // It does when somebody asks for it.
+        // The job does run again if a user forces it.
         try world.update(job) { $0.task.forceUpdate += 1 }
         try world.settle(.jobs)
         #expect(world.tables.tasks(of: job.id).map(\.spec.container.image).filter { $0 == "v1" }.count == 2)
     }
 
-    /// A migration that other services wait for, as compose files have it.
+    /// A migration that other services wait for, as is common in compose files.
     @Test mutating func `Work that is done once is not done again because its stack goes back`() throws {
         let migration = try world.service("migrate") {
             $0.labels = [ClusterTask.stackLabel: "shop"]
@@ -260,7 +260,7 @@ import Testing
         #expect(world.tables.tasks(of: migration.id).allSatisfy { $0.status.state.isTerminal })
     }
 
-    /// Lets a second pass again and again.
+    /// Runs the loops and agents once per simulated second.
     private mutating func run(seconds: Int) throws {
         for _ in 0..<seconds {
             try world.settle(.updates, .replicas, .restarts, .scheduling)
@@ -269,7 +269,7 @@ import Testing
         }
     }
 
-    /// Also with a migration between them, which stays as it is.
+    /// The order also holds if the dependency goes through a migration that does not change.
     @Test(arguments: ["db", "migrate"])
     mutating func `Services go back once those that they depend on are back`(dependency: String) throws {
         let names = ["app", "db"]
@@ -326,7 +326,7 @@ import Testing
         try world.apply([.delete(.secret(secret.id), version: nil)])
         let failure = #expect(throws: Failure.self) { try rollBack(to: 2) }
         #expect(failure?.message == "the service a needs the secret key, which was removed since: nothing is changed")
-        // One of the same name takes its place.
+        // A new secret with the same name replaces the removed one.
         try world.create(.secret(Secret(id: SecretID(value: 8), name: "key", data: [2])))
         try rollBack(to: 2)
         #expect(world.tables.service(named: "a")?.spec.task.container.secrets.map(\.id) == [SecretID(value: 8)])

@@ -15,7 +15,7 @@ import Testing
         _ = try tables.apply(Transaction(changes, time: .zero), at: index).get()
     }
 
-    /// Managers with these raft ids.
+    /// Creates managers with these Raft IDs.
     private mutating func managers(_ ids: [RaftID]) throws -> [NodeID] {
         var nodes: [NodeID] = []
         for id in ids {
@@ -63,9 +63,9 @@ import Testing
         let nodes = try managers([1, 2, 3, 4])
         try apply(try demotion(of: nodes[0]).changes)
         #expect(plan(voters: [1, 2, 3, 4], active: [1, 2, 3, 4], ready: [3, 4]).next() == .handOver(to: 3))
-        // All still get what they lack: the leader goes on until one has it.
+        // All followers are still catching up, so the leader stays until one is ready.
         #expect(plan(voters: [1, 2, 3, 4], active: [1, 2, 3, 4]).next() == nil)
-        // A learner does not lead, and nobody is left to lead: the leader goes on.
+        // A learner cannot lead, and no other voter is left, so the leader stays.
         #expect(plan(voters: [1], learners: [2, 3, 4], active: [1, 2, 3, 4]).next() == nil)
         try apply(try demotion(of: nodes[2]).changes)
         #expect(plan(voters: [1, 2, 3, 4], active: [1, 2, 3, 4]).next() == .change([.remove(3)]))
@@ -73,15 +73,15 @@ import Testing
 
     @Test mutating func aLossOfTheQuorumIsRefused() throws {
         let nodes = try managers([1, 2, 3])
-        // 3 is silent: 1 and 3 would be left, one of two.
+        // 3 is unreachable: 1 and 3 would remain, and only one of the two is active.
         let refusal = try #require(
             plan(voters: [1, 2, 3], active: [1, 2]).refusal(of: try demotion(of: nodes[1])))
         #expect(refusal.code == .failedPrecondition)
         #expect(refusal.message.contains("loss of quorum (1 of the remaining 2 managers are reachable)"))
-        // The silent one itself may go, and so may anybody while all are heard.
+        // The unreachable manager itself may be demoted, and so may any manager while all are reachable.
         #expect(plan(voters: [1, 2, 3], active: [1, 2]).refusal(of: try demotion(of: nodes[2])) == nil)
         #expect(plan(voters: [1, 2, 3], active: [1, 2, 3]).refusal(of: try demotion(of: nodes[1])) == nil)
-        // Demotions that are under way count.
+        // Pending demotions count.
         try apply(try demotion(of: nodes[1]).changes)
         #expect(plan(voters: [1, 2, 3], active: [1, 2]).refusal(of: try demotion(of: nodes[0])) != nil)
         #expect(plan(voters: [1, 2, 3], active: [1, 2]).next() == nil)
@@ -103,7 +103,7 @@ import Testing
         let all: Set<RaftID> = [1, 2, 3, 4, 5]
         let changes = try #require(plan(voters: [1, 2, 3, 4, 5], active: all).next()?.changes)
         #expect(Set(changes) == [.remove(3), .remove(5)])
-        // They vote until Raft has left the joint membership: neither is a worker yet, and nobody else comes or goes.
+        // Both vote until Raft has left the joint membership: neither is a worker yet, and no other change starts.
         try demote(nodes[1])
         #expect(plan(voters: [1, 2, 4], outgoing: [1, 2, 3, 4, 5], active: all).next() == nil)
         let left = plan(voters: [1, 2, 4], active: [1, 2, 4]).next()
@@ -128,7 +128,7 @@ import Testing
             plan(voters: [1], learners: [2, 3, 4], active: all, ready: [2, 4]).next()
                 == .change([.addVoter(2), .addVoter(4)]))
         #expect(plan(voters: [1], learners: [2, 3, 4], active: all).next() == nil)
-        // One that is to be a worker never votes.
+        // A learner that is being demoted never becomes a voter.
         try demote(nodes[3])
         #expect(
             plan(voters: [1], learners: [2, 3, 4], active: all, ready: [2, 4]).next()
@@ -140,10 +140,10 @@ import Testing
         try demote(nodes[1])
         let swap = plan(voters: [1, 2, 3], learners: [4], active: [1, 2, 3, 4], ready: [4])
         #expect(swap.next() == .change([.addVoter(4), .remove(2)]))
-        // 3 is silent: without 4 one of two would be left, with it two of three.
+        // 3 is unreachable: without 4, one of two voters would be active; with 4, two of three.
         #expect(plan(voters: [1, 2, 3], learners: [4], active: [1, 2, 4], ready: [4]).next() == swap.next())
         #expect(plan(voters: [1, 2, 3], learners: [4], active: [1, 2, 4]).next() == nil)
-        // It still does not count for who asks: it does not vote yet.
+        // A demotion request is still checked without 4, which does not vote yet.
         let refusal = plan(voters: [1, 2, 3], learners: [4], active: [1, 2, 4], ready: [4]).refusal(without: 2)
         #expect(refusal?.message.contains("1 of the remaining 2 managers are reachable") == true)
     }
@@ -162,7 +162,7 @@ import Testing
     @Test mutating func severalThatCannotGoTogetherStayTogether() throws {
         let nodes = try managers([1, 2, 3, 4, 5])
         try demote(nodes[1], nodes[2])
-        // 1 of [1, 4, 5] is heard. A learner that goes costs no quorum.
+        // Only one of [1, 4, 5] is reachable. Removing a learner does not affect the quorum.
         #expect(plan(voters: [1, 2, 3, 4, 5], active: [1, 2, 3]).next() == nil)
         #expect(plan(voters: [1, 2, 4, 5], learners: [3], active: [1, 2, 3]).next() == .change([.remove(3)]))
     }
@@ -195,7 +195,7 @@ import Testing
         #expect(!RolePlan.concerns(Transaction([.update(.node(drained), bySpec: true)], time: .zero), tables.roster))
     }
 
-    /// A command that demotes two says so of one after the other.
+    /// A command that demotes two managers updates them one after the other.
     @Test mutating func aChangeWaitsForOneLookMoreAndARetirementDoesNot() throws {
         let ids = try managers([1, 2, 3, 4, 5])
         try demote(ids[3])
@@ -207,7 +207,7 @@ import Testing
         #expect(second == .change([.remove(4), .remove(5)]) || second == .change([.remove(5), .remove(4)]))
         let retirement = pace.next(of: plan(voters: [1, 2, 3], active: [1, 2, 3]))
         #expect(retirement == .retire(min(ids[3], ids[4])))
-        // A pause begins the wait anew.
+        // A pause restarts the wait.
         let (before, paused, after) = (
             pace.next(of: plan(voters: [1, 2, 3, 4, 5], active: [1, 2, 3, 4, 5])), pace.next(of: nil),
             pace.next(of: plan(voters: [1, 2, 3, 4, 5], active: [1, 2, 3, 4, 5]))

@@ -5,11 +5,11 @@ import Testing
 
 @testable import Orchestration
 
-/// Failures that clusters of this kind have met again and again; each is listed in CONTRIBUTING.md by its number.
+/// Recurring failures of container orchestrators. docs/testing.md lists each by its number.
 ///
-/// Each run of a loop is of one that has seen nothing: the leader changes all the time.
+/// Each run uses a fresh loop, as if the leader changed constantly.
 @Suite struct ScenarioTests {
-    /// All loops until they rest, then what agents do, and a second.
+    /// Runs all loops until they are idle, then the agents, then advances by a second.
     private func step(_ world: inout World, rejecting image: String? = nil) throws {
         try world.settle(.nodes, .replicas, .jobs, .restarts, .updates, .allocation, .scheduling, .reaping)
         for task in world.tables.tasks.sorted
@@ -51,7 +51,8 @@ import Testing
         #expect(next.networks.map(\.address) == old.networks.map(\.address))
     }
 
-    /// Without another wish its tasks run on there, and others beside them: once it is back, there are as many as are wanted.
+    /// By default, a lost node's tasks keep running alongside their replacements. Once it returns, only the desired
+    /// number remains.
     @Test func r30ANodeThatComesBackLosesWhatWasReplaced() throws {
         var world = try World(nodes: 3)
         let web = try world.service(mode: .replicated(3))
@@ -76,7 +77,7 @@ import Testing
 
     // MARK: Placement
 
-    /// Also where a preference has a say in it.
+    /// Also holds with a placement preference.
     @Test(arguments: [false, true], ["memory", "constraint"])
     func r31APendingTaskDoesNotBlockTheSpecThatFits(hasPreference: Bool, obstacle: String) throws {
         var world = try World()
@@ -98,7 +99,7 @@ import Testing
         #expect(Set(world.active(web).map(\.nodeID)).count == 2)
     }
 
-    // MARK: Updates; `UpdatesTests` has further ones
+    // MARK: Updates (more in `UpdatesTests`)
 
     @Test(arguments: UpdateFailureAction.allCases, UpdateOrder.allCases)
     func r32aAnImageThatThereIsNotEndsTheUpdateWithTheReason(action: UpdateFailureAction, order: UpdateOrder) throws {
@@ -123,9 +124,9 @@ import Testing
         }
     }
 
-    // MARK: Others who write
+    // MARK: Concurrent writers
 
-    /// Whoever has read a service can change it, whatever the cluster does with it meanwhile.
+    /// A client that has read a service can update it, whatever the cluster writes to it meanwhile.
     @Test func r36TheClustersOwnWritesLeaveTheSpecsVersion() throws {
         var world = try World(nodes: 2)
         let web = try world.service(mode: .replicated(2)) { $0.ports = [PortConfig(targetPort: 80, mode: .host)] }
@@ -141,7 +142,7 @@ import Testing
         #expect(later.meta.specVersion == read.specVersion)
     }
 
-    /// `stack rm` and `stack deploy` at once: the names, the port and the subnet are still those of what ends.
+    /// `stack deploy` right after `stack rm`: the stack being removed still holds the names, the port and the subnet.
     @Test func r37AStackThatIsMadeAnewAtOnceAlwaysComesUp() throws {
         var world = try World(nodes: 2)
         try world.create(
@@ -186,7 +187,7 @@ import Testing
         for _ in 0..<3 { try step(&world) }
         let drained = try #require(world.active(web).first?.nodeID.flatMap { world.tables.nodes[$0] })
         try world.update(drained) { $0.spec.availability = .drain }
-        // The account that the other node is told has expired.
+        // The credentials sent to the other node have expired.
         for _ in 0..<25 {
             try world.settle(.nodes, .replicas, .restarts, .allocation, .scheduling, .reaping)
             for task in world.active(web) where task.status.state == .assigned {
@@ -200,14 +201,14 @@ import Testing
         try world.settle(.restarts, .allocation, .scheduling)
         let waiting = try #require(world.active(web).first { !$0.status.isServing })
         #expect(waiting.status.error.hasSuffix("the last one failed: unauthorized: the token has expired"))
-        // `swarmctl login`: the next attempt comes by itself.
+        // After `swarmctl login`, the next attempt happens automatically.
         for _ in 0..<61 { try step(&world) }
         #expect(serving(world, web) == 1)
     }
 
     // MARK: Growth
 
-    /// What a leader's loops remembered of services that are gone would grow for as long as it leads.
+    /// Otherwise the loops' state for removed services would grow for as long as the leader leads.
     @Test func r42NothingIsKeptOfStacksThatAreGone() throws {
         var world = try World(nodes: 2)
         var schedule = LoopSchedule(hostRoutes: [], mtu: 1398)

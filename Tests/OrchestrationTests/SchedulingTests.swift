@@ -60,7 +60,8 @@ import Testing
         #expect(try world.stored(task).nodeID == world.nodeIDs[1])
     }
 
-    /// The task before it was refused: this one waits where people see it, and says until when.
+    /// The previous task was rejected. Its successor stays pending, visible to users, and shows the time of the next
+    /// attempt.
     @Test func whatFollowsARefusedTaskWaitsForItsTime() throws {
         var world = try World(nodes: 1)
         let web = try world.service()
@@ -94,7 +95,7 @@ import Testing
         #expect(try world.stored(old).status.state == .rejected)
     }
 
-    /// It is prepared while it waits, so that it starts in time.
+    /// The task is prepared while it waits, so that it starts on time.
     @Test func whatFollowsAFailedTaskGoesToItsNodeAtOnce() throws {
         var world = try World(nodes: 1)
         let web = try world.service()
@@ -126,7 +127,7 @@ import Testing
         #expect(try world.stored(waiting).status.error == "")
     }
 
-    /// It would end each leader in turn.
+    /// An overflow would crash each leader in turn.
     @Test func aReservationOfAllThatANumberCanSayWaits() throws {
         var world = try World(nodes: 1)
         let web = try world.service { $0.task.reservations.memoryBytes = 4 << 20 }
@@ -139,7 +140,7 @@ import Testing
         try world.run(.scheduling)
         #expect(world.active(greedy).allSatisfy { $0.nodeID == nil })
         #expect(world.active(web).allSatisfy { $0.nodeID != nil })
-        // As stored by a manager that did not know better.
+        // Simulates tasks placed by a manager without this check.
         var load = NodeLoad(try #require(world.tables.nodes[world.nodeIDs[0]]))
         for task in world.active(greedy) { load.add(task) }
         #expect(load.shortage(of: Resources(memoryBytes: 1)) == .memory(reserved: 1, free: 0))
@@ -197,7 +198,7 @@ import Testing
             let port = PortConfig(targetPort: 80, publishedPort: 80, mode: .host, hostAddress: address)
             try world.task(of: web, slot: UInt64(slot + 1), .pending) { $0.ports = [port] }
         }
-        // One version has one set of ports; here each task is a version of its own.
+        // A version has one set of ports, so each task gets its own version here.
         for (number, task) in world.active(web).enumerated() {
             var task = task
             task.serviceVersion = UInt64(100 + number)
@@ -207,7 +208,7 @@ import Testing
         #expect(world.active(web).map { $0.nodeID != nil } == [true, true, false])
     }
 
-    /// Public stack files have these, too.
+    /// Public stack files use these keys too.
     @Test func nodesAreSpreadOverByWhatTheyAre() throws {
         var node = Node(id: NodeID(value: 7), spec: NodeSpec(role: .manager))
         node.description = NodeDescription(hostname: "n7", resources: Resources())
@@ -215,7 +216,7 @@ import Testing
         #expect(values == ["\(node.id)", "n7", "manager"])
     }
 
-    /// The nodes return one after the other: neither is to have both tasks of one service.
+    /// The nodes come back one after the other. Neither should get both tasks of one service.
     @Test func servicesShareScarceRoom() throws {
         var world = try World()
         let nodes = try ["n1", "n2"].map { try world.node($0, memoryMiB: 900) }
@@ -267,7 +268,7 @@ import Testing
                 ])
     }
 
-    /// A look at all tasks for each of them would take minutes.
+    /// Scanning all tasks for each placement would take minutes.
     @Test func aThousandTasksOnAHundredNodesTakeNoLongTime() throws {
         var world = try World(nodes: 100)
         let web = try world.service {

@@ -13,7 +13,7 @@ import Testing
         for _ in 0..<4 { for kind in Self.loops { try world.run(kind) } }
     }
 
-    /// A cluster whose nodes all read what is new.
+    /// Creates a cluster whose state already uses the format with slot homes.
     private func world(nodes: Int) throws -> World {
         var world = try World(nodes: nodes)
         var first = try world.service("first", mode: .replicated(0))
@@ -49,7 +49,7 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [node.id])
     }
 
-    /// Both have the same volumes, and the old one may run on while its node is cut off.
+    /// Both tasks use the same volumes, and the old one may keep running while its node is cut off.
     @Test func aTaskNeverRunsBesideTheOneThatItFollows() throws {
         var world = try world(nodes: 2)
         let db = try sticky(&world, replicas: 1)
@@ -83,7 +83,7 @@ import Testing
         try world.update(db) { $0.mode = .replicated(2) }
         try settle(&world)
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[0], world.nodeIDs[2]])
-        // Its volumes have gone with the node.
+        // The slot's volumes are lost with the removed node.
         let lost = world.nodeIDs[2]
         try world.apply([.delete(.node(lost), version: nil)])
         try settle(&world)

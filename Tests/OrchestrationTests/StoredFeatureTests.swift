@@ -38,7 +38,7 @@ import Testing
         #expect(refusal() == nil)
     }
 
-    /// One that was let in a moment ago, or says what nobody knows.
+    /// The node has only just joined, or reports a version that cannot be parsed.
     @Test mutating func aNodeThatDoesNotTellItsVersionCountsAsAnOldOne() throws {
         _ = try node("n1", version: "1.0.0")
         let strange = try node("n2", version: "next")
@@ -64,10 +64,10 @@ import Testing
             refused.message == "this node runs 0.1.0, and the cluster has stored what only 0.2.0 and later read: "
                 + "upgrade swarmd on this node"
         )
-        // The log and the node's former spec go on holding it.
+        // The log and the previous spec still contain the feature.
         try world.update(service) { $0.task.limits.swapBytes = nil }
         #expect(StoredFeature.refusal(of: old, in: world.tables) != nil)
-        // A node that went back to the old program holds nobody up: it is outside.
+        // A downgraded node blocks nothing, because it is not admitted.
         _ = try node("n2", version: "0.1.0")
         #expect(refusal() == nil)
     }

@@ -12,7 +12,7 @@ import Testing
         return try #require(outcomes.first)
     }
 
-    /// As the scheduler would say it of a real task, and nothing is written.
+    /// The explanation matches the scheduler's for a real task, and nothing is written.
     @Test func whatFindsNoNodeIsExplainedByFilter() throws {
         var world = try World()
         for name in ["n1", "n2"] { try world.node(name, labels: ["disk": "ssd"], memoryMiB: 1024) }
@@ -64,7 +64,7 @@ import Testing
         #expect(found.kept == 0 && found.replaced == 2 && found.placed == [world.nodeIDs[0]: 2])
     }
 
-    /// What stops first makes room for what follows; what starts first needs it beside.
+    /// Stop-first frees the old task's resources for the new one; start-first needs room for both.
     @Test func tasksThatStartFirstNeedRoomBesideTheOldOnes() throws {
         var world = try World()
         try world.node("n1", memoryMiB: 1024)
@@ -76,7 +76,7 @@ import Testing
         let found = try outcome(world, web)
         #expect(found.obstacles.isEmpty && found.placed.values.reduce(0, +) == 1)
         #expect(found.obstaclesBesideOldTasks.map(\.filter) == ["resources"])
-        // An update stops the old task first where a port of the node is in the way.
+        // An update stops the old task first if a host port conflicts.
         try world.update(web) {
             $0.task.reservations = Resources()
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]
@@ -110,7 +110,7 @@ import Testing
         #expect(found.wanted == 0 && found.obstacles.map(\.filter) == ["constraints", "resources"])
     }
 
-    /// A removed service's tasks are about to go.
+    /// A removed service's tasks are about to stop.
     @Test func whatIsRemovedMakesRoom() throws {
         var world = try World()
         try world.node("n1", memoryMiB: 1024)
@@ -122,7 +122,7 @@ import Testing
         #expect(try outcome(world, web).obstacles.isEmpty)
     }
 
-    /// Services are deployed by their names: `api` before the `cache` that it is to be beside.
+    /// Services are deployed in name order, so `api` comes before the `cache` that it must be placed with.
     @Test func aTaskIsPlacedBesideAServiceThatComesBehindIts() throws {
         var world = try World(nodes: 3)
         let api = try world.service("api", mode: .replicated(2)) { $0.labels = [Affinity.with.label: "cache"] }
@@ -133,7 +133,7 @@ import Testing
         #expect(found.first?.placed == [node: 2] && found.first?.obstacles.isEmpty == true, "\(found)")
     }
 
-    /// No other node takes it, however much room there is.
+    /// No other node may take the task, however much room it has.
     @Test func aTaskThatStaysWithItsVolumesIsJudgedByItsNode() throws {
         var world = try World(nodes: 2)
         var db = try world.service("db") { $0.labels = [SlotHomes.label: "true"] }

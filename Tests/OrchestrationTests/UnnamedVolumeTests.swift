@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Services whose image has a volume that nobody named: only the nodes know of it.
+/// Services whose image declares an anonymous volume, which only the nodes know about.
 @Suite struct UnnamedVolumeTests {
     private static let loops: [ControlLoopKind] = [
         .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping,
@@ -53,7 +53,7 @@ import Testing
         try end(&world, of: db)
         try settle(&world)
         guard label == nil else {
-            // The old one goes on until this is ready.
+            // The old task keeps running until the new one is ready.
             #expect(world.active(db).contains { $0.nodeID != nil && $0.nodeID != world.nodeIDs[1] })
             return
         }
@@ -64,7 +64,7 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[1]])
     }
 
-    /// Else a database would go on without its rows.
+    /// Otherwise a database would continue without its data.
     @Test(arguments: [true, false]) func startFirstStopsTheOldTaskFirst(hasVolume: Bool) throws {
         var world = try World(nodes: 2)
         var db = try world.service("db", mode: .replicated(1)) { $0.update.order = .startFirst }
@@ -77,7 +77,7 @@ import Testing
         #expect((next.desiredState < .running) == hasVolume)
     }
 
-    /// A volume with a name in which the image keeps its data: replicas that have it in common write to it together anyway.
+    /// A named volume in which the image keeps its data. Replicas that share it write to it concurrently anyway.
     @Test(arguments: [(1, "db.1", true), (2, "db.1", false), (1, "other.1", false)])
     func startFirstStopsTheOldTaskFirst(replicas: UInt64, user: String, isStopFirst: Bool) throws {
         var world = try World(nodes: 1)
@@ -95,7 +95,7 @@ import Testing
         #expect((next.desiredState < .running) == isStopFirst)
     }
 
-    /// As in Compose, where `down` and `up` begin anew.
+    /// As in Compose, where `down` and `up` start with new anonymous volumes.
     @Test func aServiceOfTheSameNameDoesNotGetIt() throws {
         var world = try World(nodes: 2)
         try tell(&world, 0, ServiceID(value: 99), by: "db.1")

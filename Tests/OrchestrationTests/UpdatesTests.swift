@@ -6,7 +6,7 @@ import Testing
 @testable import Orchestration
 
 @Suite struct UpdatesTests {
-    /// A service that runs `v1`, then is asked for `v2`.
+    /// Creates a service that runs `v1`, then updates it to `v2`.
     private func updating(
         replicas: UInt64 = 3, nodes: Int = 3, change: (inout ServiceSpec) -> Void = { _ in }
     ) throws -> (World, Service) {
@@ -39,7 +39,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .updating)
         #expect(try world.stored(web).update?.message == "update in progress")
         try world.run(.updates)
-        // The old ones run on until the new ones are ready.
+        // The old tasks keep running until the new ones are ready.
         #expect(images(world, web).sorted() == ["v1", "v1", "v1", "v1", "v2", "v2"])
         #expect(world.active(web).filter(\.awaitsPredecessor).map(\.spec.container.image) == ["v2", "v2"])
         #expect(try world.run(.updates).transactions.isEmpty)
@@ -51,14 +51,14 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
         #expect(try world.stored(web).update?.message == "update completed")
         #expect(try world.stored(web).update?.completedAt != nil)
-        // Docker's clients wait for the tasks of a change as long as no update of the service is said to be over.
+        // Docker's clients wait for a change's tasks only while the service reports no finished update.
         var spec = try world.stored(web).spec
         spec.mode = .replicated(6)
         let scaled = ServiceUpdates.updated(try world.stored(web), to: spec, now: .zero)
         #expect(scaled.update == nil && scaled.previousSpec?.mode == .replicated(4))
     }
 
-    /// The leader that began it had a clock that was an hour ahead.
+    /// The leader that started the update had a clock that was an hour ahead.
     @Test func r27AnUpdateThatBeganByAnotherClockNoticesItsFailures() throws {
         var (world, web) = try updating { $0.update.failureAction = .pause }
         world.wait(.seconds(3600))
@@ -79,7 +79,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    /// As with Docker: a new task is still watched while the next ones are replaced.
+    /// As in Docker, a new task is still monitored while the next ones are replaced.
     @Test func theNextTaskWaitsForTheDelayAndTheEndForTheMonitoring() throws {
         var (world, web) = try updating(replicas: 2) {
             $0.update.monitor = .seconds(30)
@@ -114,7 +114,7 @@ import Testing
             #expect(serving(world, web) >= (order == .startFirst ? 10 : 9))
             #expect(world.active(web).count <= 11)
         }
-        // The last one's predecessor stays until it has proven itself.
+        // The last task's predecessor stays until the monitoring period is over.
         let left = order == .startFirst ? ["v1"] : []
         #expect(images(world, web).sorted() == left + [String](repeating: "v2", count: 10))
         #expect(try world.stored(web).update?.state == .updating)
@@ -123,7 +123,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    /// The others were replaced while it was still watched, and go back with it.
+    /// Other tasks were replaced while the failed one was still monitored, and are rolled back with it.
     @Test func aFailureWhileOthersAreReplacedRollsAllOfThemBack() throws {
         var (world, web) = try updating(replicas: 5) {
             $0.update.failureAction = .rollback
@@ -136,7 +136,7 @@ import Testing
         try world.observe(first, .failed, error: "task: non-zero exit (1)")
         try world.settle(.updates)
         #expect(try world.stored(web).update?.state == .rollbackStarted)
-        // What was never replaced has no turn, so that nothing waits for the end of it.
+        // The rollback skips tasks that were never replaced, so it does not wait for them.
         #expect(images(world, web).count { $0 == "v1" } == untouched.count + 1)
         for _ in 0..<60 { try step(&world) }
         #expect(try world.stored(web).update?.state == .rollbackCompleted)
@@ -214,7 +214,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .updating)
     }
 
-    /// One loop for the whole update, as a leader has it; looks after each thing that happens.
+    /// Runs one loop instance for the whole update, as a leader does. Call it after each event.
     private func look(_ world: inout World, _ loop: inout UpdatesLoop) throws {
         for _ in 0..<3 {
             let output = loop.run(world.tables, changes: nil, now: world.now, random: &world.random)
@@ -242,7 +242,7 @@ import Testing
         #expect(images(world, web) == ["v2", "v2"])
     }
 
-    /// What the update has paused for would fail in the other slots, too, until nothing serves.
+    /// The spec that paused the update would fail in the other slots too, until no task serves.
     @Test func whileAnUpdateIsPausedOldTasksAreReplacedByTheirOwnVersion() throws {
         var (world, web) = try updating(nodes: 4)
         for _ in 0..<10 { try step(&world, failing: "v2") }
@@ -258,7 +258,7 @@ import Testing
         #expect(images(world, web) == ["v1", "v1", "v1", "v1"] && serving(world, web) == 4)
     }
 
-    /// Its tasks could never start.
+    /// The rolled-back tasks could never start.
     @Test func noServiceGoesBackByItselfToASecretThatIsGone() throws {
         var world = try World(nodes: 2)
         let secret = Secret(id: SecretID(value: 7), name: "key", data: [1])
@@ -292,7 +292,7 @@ import Testing
         #expect(serving(world, web) == Int(replicas))
     }
 
-    /// With the condition `any` an end without a failure is one, too.
+    /// With the restart condition `any`, a successful exit also counts as a failure.
     @Test func aResumedUpdateReplacesWhatHadEndedForGood() throws {
         var (world, web) = try updating(replicas: 1) { $0.task.restart.maxAttempts = 1 }
         for _ in 0..<60 {
@@ -335,7 +335,7 @@ import Testing
         #expect(try world.stored(agent).update?.state == .updating)
     }
 
-    /// A host's port, or a node's memory, is free once the old task has ended, however long that takes.
+    /// A host port or a node's memory is released when the old task has stopped, however long that takes.
     @Test func aSlowStopDoesNotFailTheUpdate() throws {
         var (world, web) = try updating(replicas: 1, nodes: 1) {
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]
@@ -379,7 +379,7 @@ import Testing
         #expect(serving(world, web) == 2)
     }
 
-    /// What never ends holds the update up for the time that it had for its end.
+    /// The placement timeout starts after the stop grace period, even if the old task never stops.
     @Test func aStopThatTakesLongerThanItMayFailsTheUpdate() throws {
         var (world, web) = try updating(replicas: 1, nodes: 1) {
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]
@@ -419,7 +419,7 @@ import Testing
 
     @Test func r32dAnotherLeaderGoesOn() throws {
         var (world, web) = try updating(replicas: 5)
-        // Every run is by a fresh loop: a change of leader at each step.
+        // Every run uses a fresh loop, which simulates a leader change at each step.
         for _ in 0..<60 { try step(&world) }
         #expect(try world.stored(web).update?.state == .completed)
         #expect(images(world, web) == [String](repeating: "v2", count: 5))
@@ -476,7 +476,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    /// Quick updates one after the other: each waits for a port that the other's tasks have.
+    /// Updates in quick succession: each waits for a port that the other service's tasks hold.
     @Test(arguments: [UpdateOrder.startFirst, .stopFirst], [false, true])
     func servicesExchangeTheirPorts(order: UpdateOrder, isQuick: Bool) throws {
         var world = try World(nodes: 2)
@@ -505,7 +505,7 @@ import Testing
         }
     }
 
-    /// Its failed tasks had the port that the update waits for.
+    /// The other service's failed tasks had the port that the update waits for.
     @Test func aServiceThatFailsAgainAndAgainDoesNotHoldAnothersUpdateUp() throws {
         var world = try World(nodes: 1)
         let web = try world.service("web")
@@ -579,7 +579,7 @@ import Testing
         try world.settle(.nodes, .replicas)
         let changes = try #require(output.transactions.first).changes
         #expect(throws: TransactionRefusal.self) { try world.apply(changes) }
-        // The old one, and what Nodes made in its place.
+        // The old task, and the replacement that the Nodes loop created.
         #expect(images(world, web) == ["v1", "v1"])
     }
 
@@ -612,7 +612,7 @@ import Testing
         #expect(world.tables.tasks(of: web.id).count == 2)
     }
 
-    /// Whatever the update and the drain do to a slot, something serves there.
+    /// Every slot keeps a serving task, whatever the update and the drain do to it.
     @Test(arguments: [0, 3, 8, 14]) func aNodeThatIsDrainedDuringAnUpdateTakesNothingAway(at drained: Int) throws {
         var (world, web) = try updating { $0.update.order = .startFirst }
         let node = try #require(world.tables.nodes.sorted.first)
@@ -655,7 +655,7 @@ import Testing
         #expect(changes { $0.endpointMode = .vip })
     }
 
-    /// As in Docker: by hand it leads forward again, by itself it never goes back to what has failed.
+    /// As in Docker: a manual rollback can be rolled back again, but an automatic one never returns to the failed spec.
     @Test func aSecondRollbackLeadsForwardAgainUnlessTheFirstCameByItself() throws {
         let now = Timestamp(nanoseconds: 5)
         let spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "v1")))

@@ -50,7 +50,7 @@ import Testing
         #expect(addresses(plain) == [])
         #expect(world.active(web).first?.networks.first?.address == IPv4Address(10, 1, 0, 3))
 
-        // An update of anything else leaves them, also where it is undone.
+        // An update of other fields keeps the virtual IPs, even if it is rolled back.
         try world.update(web) { $0.task.container.image = "v2" }
         try world.settle(.replicas, .allocation)
         #expect(addresses(web) == ["front 10.1.0.2", "back 10.2.0.2"])
@@ -80,7 +80,7 @@ import Testing
         #expect(world.tables.services[host.id]?.virtualIPs == [])
     }
 
-    /// Until then its name leads to the tasks.
+    /// Until then, the service's name resolves to its tasks.
     @Test mutating func noneIsGivenBeforeTheLastNodeKnowsThem() throws {
         _ = try node("n1", version: "0.2.0")
         let old = try node("n2", version: "0.1.0")
@@ -100,7 +100,7 @@ import Testing
         #expect(addresses(web) == ["front 10.1.0.2"])
     }
 
-    /// A name leads to the tasks without one; a task without an address never starts.
+    /// Without a virtual IP, a name resolves to the tasks; without an address, a task never starts.
     @Test mutating func tasksComeFirstWhereAddressesAreFew() throws {
         let services = try (0..<3).map { try service("s\($0)", in: [back]) }
         try world.settle(.allocation)
@@ -108,7 +108,7 @@ import Testing
         #expect(services.map { addresses($0).count } == [1, 0, 0])
         #expect(services.flatMap { world.active($0) }.count { $0.status.state == .pending } == 3)
 
-        // What has one keeps it, and the task that waits says where the addresses are.
+        // A service keeps its virtual IP, and the waiting task's error says how the addresses are used.
         try world.update(services[0]) { $0.mode = .replicated(3) }
         try world.settle(.replicas, .allocation)
         #expect(services.map { addresses($0).count } == [1, 0, 0])
@@ -123,7 +123,7 @@ import Testing
         #expect(world.active(services[0]).allSatisfy { $0.status.state == .pending })
     }
 
-    /// One with a schedule begins anew, and its tasks need theirs again.
+    /// A scheduled job runs again, and its tasks then need the addresses again.
     @Test(arguments: [false, true]) mutating func aJobThatIsDoneKeepsNoAddresses(hasSchedule: Bool) throws {
         _ = try node("n1", version: "0.2.0")
         let job = try world.service("job", mode: .replicatedJob(completions: 4, concurrent: 4)) { [back] in
@@ -154,7 +154,7 @@ import Testing
         try world.update(web) { $0.task.container.image = "v2" }
         try world.settle(.replicas, .allocation)
         #expect(addresses(web) == given)
-        // The first one stays with a service that has a single one from now on, and comes from there.
+        // A service keeps its first address when it switches to a single virtual IP, and when it switches back.
         try world.update(web) { $0.endpointMode = .vip }
         try world.settle(.allocation)
         #expect(addresses(web) == ["front 10.1.0.2", "back 10.2.0.2"])

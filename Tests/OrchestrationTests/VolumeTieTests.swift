@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Services with named volumes of their nodes, and no label that says what follows from that.
+/// Services with named node-local volumes, and no label that sets their placement policy.
 @Suite struct VolumeTieTests {
     private static let loops: [ControlLoopKind] = [
         .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping,
@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    /// What a node tells of its volumes.
+    /// Reports a node's volumes.
     private func tell(_ world: inout World, _ node: Int, _ volumes: NodeVolume...) throws {
         let node = try #require(world.tables.nodes[world.nodeIDs[node]])
         var description = try #require(node.description)
@@ -48,7 +48,7 @@ import Testing
         }
     }
 
-    /// Its agent still says which container it had.
+    /// Ends the task. Its status keeps the container, as in an agent's report.
     private func end(_ world: inout World, _ task: ClusterTask) throws {
         var status = try world.stored(task).status
         (status.state, status.isServing) = (.shutdown, false)
@@ -72,7 +72,7 @@ import Testing
         var world = try World(nodes: 3)
         let db = try database(&world) { $0.update.order = .startFirst }
         let old = try run(&world, db, node: 1)
-        // Agents of versions before tell nothing.
+        // Older agents do not report volumes.
         if isTold { for node in 0..<3 { try tell(&world, node, volume("other"), node == 1 ? volume() : volume("x")) } }
         try drain(&world, 1)
         try settle(&world)
@@ -85,7 +85,7 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[1]])
     }
 
-    /// `stack rm` and `stack deploy`, one right after the other, or a service that got another name.
+    /// `stack deploy` right after `stack rm`, or a renamed service.
     @Test func aNewServiceWaitsForARemovedOnesDatabase() throws {
         var world = try World(nodes: 2)
         let db = try database(&world)
@@ -114,7 +114,7 @@ import Testing
         try world.task(of: other, on: world.nodeIDs[0], .running)
         try world.update(db) { $0.task.container.environment = ["A=1"] }
         try settle(&world)
-        // The room of the old one is the next one's, and both never run at the same time.
+        // The new task reuses the old one's reservation, and the two never run at the same time.
         let next = try #require(world.active(db).first { $0.id != old.id })
         #expect(next.nodeID == world.nodeIDs[0] && next.desiredState < .running)
         #expect(try world.stored(old).desiredState == .running)
@@ -127,7 +127,7 @@ import Testing
         #expect(try world.stored(next).desiredState == .running)
     }
 
-    /// Its tasks are gone, and with them all that the managers knew of where they ran.
+    /// The service's tasks are gone, and with them the managers' record of where they ran.
     @Test func aServiceThatIsMadeAgainFindsItsVolume() throws {
         var world = try World(nodes: 3)
         try tell(&world, 0, volume(at: 5))
@@ -136,7 +136,7 @@ import Testing
         let db = try database(&world)
         try settle(&world)
         #expect(try wait(of: db, in: world) == "its volumes are on node n3, which is paused" + Self.wayOut)
-        // Somebody removes the volume there: the older one is what there is.
+        // A user removes the volume on that node, which leaves only the older one.
         try tell(&world, 2)
         try settle(&world)
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[0]])
@@ -177,7 +177,7 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[0]])
     }
 
-    /// Members of a database, each with a node and a folder of the same name.
+    /// Members of a database cluster, each with its own node and a volume of the same name.
     @Test func constraintsChooseBetweenVolumesOfOneName() throws {
         var world = try World()
         for name in ["n1", "n2", "n3"] { try world.node(name, labels: ["member": name]) }
@@ -189,7 +189,7 @@ import Testing
         try settle(&world)
         #expect(world.active(b).map(\.nodeID) == [world.nodeIDs[1]])
         #expect(world.active(c).map(\.nodeID) == [world.nodeIDs[2]])
-        // It has no data where it is told to be now.
+        // This service has no data on the node that its constraint now selects.
         let a = try database(&world, "a") { $0.task.placement.constraints = pinned("n3") }
         try settle(&world)
         #expect(try wait(of: a, in: world).hasPrefix("its volumes are on node n1, which does not satisfy"))
@@ -203,7 +203,7 @@ import Testing
         let second = try run(&world, members, slot: 2, node: 1)
         try tell(&world, 2, volume(by: "m.1"))
         try tell(&world, 1, volume(by: "m.2"))
-        // The room on its node is its predecessor's for a moment yet.
+        // The predecessor still holds the node's resources for a moment.
         try world.earlierManager()
         try world.update(members) { $0.task.container.environment = ["A=1"] }
         try settle(&world)
@@ -213,7 +213,7 @@ import Testing
         try end(&world, old)
         try settle(&world)
         #expect(try world.stored(next).nodeID == old.nodeID)
-        // A node that does not take them is not waited for.
+        // Replicas do not wait for a node that does not accept them.
         try world.apply([.delete(.service(members.id), version: nil)])
         for task in world.tables.tasks.sorted { try world.apply([.delete(.task(task.id), version: nil)]) }
         try drain(&world, 1)
@@ -238,7 +238,7 @@ import Testing
         }
     }
 
-    /// As in Compose, a volume of two services is one.
+    /// As in Compose, two services that name the same volume share it.
     @Test func servicesWithOneVolumeAreTogether() throws {
         var world = try World(nodes: 4)
         let services = try ["web", "worker"].map { try database(&world, $0) }
@@ -248,14 +248,14 @@ import Testing
         let later = try database(&world, "backup")
         try settle(&world)
         #expect(world.active(later).map(\.nodeID) == [node])
-        // Here the volume is a share that somebody made on each node.
+        // Here the volume is a network share that a user created on each node.
         for index in 0..<4 { try tell(&world, index, volume("nas", isMounted: true)) }
         let shared = try (1...3).map { try database(&world, "s\($0)", volume: "nas") }
         try settle(&world)
         #expect(Set(shared.flatMap { world.active($0).map(\.nodeID) }).count == 3)
     }
 
-    /// `stack diff` shows it before anything is stopped.
+    /// `stack diff` shows this before any task is stopped.
     @Test func aTrialSaysWhichNodeIsWaitedFor() throws {
         var world = try World(nodes: 2)
         let db = try database(&world)

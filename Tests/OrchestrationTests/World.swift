@@ -5,7 +5,7 @@ import Testing
 
 @testable import Orchestration
 
-/// Tables made by hand, and a loop run on them.
+/// Cluster tables that a test builds directly and runs loops on.
 struct World {
     var tables = ClusterTables()
     var now = Timestamp(nanoseconds: 1_000_000_000_000)
@@ -39,7 +39,7 @@ struct World {
         return try #require(tables.nodes[node.id])
     }
 
-    /// A manager that may lead, and does not know tasks that are prepared while the ones before them run.
+    /// Adds an older manager that may become leader, and does not support preparing a task while its predecessor runs.
     mutating func earlierManager() throws {
         var node = try node("m0")
         try apply([.delete(.node(node.id), version: nil)])
@@ -63,7 +63,7 @@ struct World {
         return try #require(tables.services[service.id])
     }
 
-    /// A task in a state, as if it had got there.
+    /// Creates a task directly in the given state.
     @discardableResult
     mutating func task(
         of service: Service, slot: UInt64 = 1, on node: NodeID? = nil, _ state: TaskState,
@@ -103,7 +103,7 @@ struct World {
         try apply([.observeTask(task.id, status)])
     }
 
-    /// One run of a fresh loop, its transactions applied.
+    /// Runs a fresh loop once and applies its transactions.
     @discardableResult
     mutating func run(_ kind: ControlLoopKind) throws -> LoopOutput {
         var loop = kind.makeLoop(hostRoutes: [], mtu: 1398)
@@ -112,7 +112,7 @@ struct World {
         return output
     }
 
-    /// Runs until the loop has nothing more to do.
+    /// Runs the loops until they have no more work.
     mutating func settle(_ kinds: ControlLoopKind...) throws {
         for _ in 0..<50 {
             var isQuiet = true
@@ -122,7 +122,7 @@ struct World {
         Issue.record("loops do not come to rest")
     }
 
-    /// Carries active tasks to running, ends those that are to stop.
+    /// Simulates agents: advances active tasks to running, and ends those that are to stop.
     mutating func playAgents(failing image: String? = nil) throws {
         for task in tables.tasks.sorted where !task.isUnassigned && !task.status.state.isTerminal {
             if !task.isActive {

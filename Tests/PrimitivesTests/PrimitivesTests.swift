@@ -32,7 +32,7 @@ import Testing
         #expect(Timestamp(rfc3339: text) == nil)
     }
 
-    /// Images of reproducible builds were made in the year 1.
+    /// Images from reproducible builds have a creation date in the year 1.
     @Test(arguments: ["0001-01-01T00:00:00Z", "9999-12-31T23:59:59Z", "1677-01-01T00:00:00Z", "2262-12-31T00:00:00Z"])
     func refusesYearsThatItDoesNotHold(text: String) {
         #expect(Timestamp(rfc3339: text) == nil)
@@ -80,7 +80,7 @@ import Testing
         #expect(IPv4Address(text) == nil)
     }
 
-    /// Among them the examples of RFC 5952.
+    /// Includes the examples of RFC 5952.
     @Test(arguments: [
         ("::", "::"), ("0:0:0:0:0:0:0:1", "::1"), ("2001:DB8::0001", "2001:db8::1"),
         ("2001:db8:0:1:1:1:1:1", "2001:db8:0:1:1:1:1:1"), ("2001:0:0:1:0:0:0:1", "2001:0:0:1::1"),

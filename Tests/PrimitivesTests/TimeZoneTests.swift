@@ -9,10 +9,10 @@ import Testing
         ("CET-1CEST,M3.5.0,M10.5.0/3", "2026-03-29T01:00:00Z", 7200),
         ("CET-1CEST,M3.5.0,M10.5.0/3", "2026-10-25T00:59:59Z", 7200),
         ("CET-1CEST,M3.5.0,M10.5.0/3", "2026-10-25T01:00:00Z", 3600),
-        // Summer over the turn of the year.
+        // Daylight saving time that spans the new year.
         ("AEST-10AEDT,M10.1.0,M4.1.0/3", "2026-01-01T00:00:00Z", 39600),
         ("AEST-10AEDT,M10.1.0,M4.1.0/3", "2026-07-01T00:00:00Z", 36000),
-        // An hour less in winter.
+        // Negative daylight saving time: an hour less in winter.
         ("IST-1GMT0,M10.5.0,M3.5.0/1", "2026-01-01T00:00:00Z", 0),
         ("IST-1GMT0,M10.5.0,M3.5.0/1", "2026-07-01T00:00:00Z", 3600),
         ("<+0330>-3:30", "2026-07-01T00:00:00Z", 12600), ("EST5", "2026-07-01T00:00:00Z", -18000),
@@ -29,7 +29,7 @@ import Testing
         #expect(TimeZoneRules(rule: rule) == nil)
     }
 
-    /// UTC until 1990, an hour ahead until 2000, then by a rule; without the part for readers of the first version.
+    /// A TZif file: UTC until 1990, UTC+1 until 2000, then a rule. The version 1 data block is empty.
     private static func file() -> [UInt8] {
         func number(_ value: Int64, bytes: Int) -> [UInt8] {
             (0..<bytes).reversed().map { UInt8(truncatingIfNeeded: value >> (8 * Int64($0))) }

@@ -2,7 +2,7 @@ import Foundation
 import Simulation
 import Testing
 
-/// What `simulator --seeds` says and ends with.
+/// The output and exit status of `simulator --seeds`.
 @Suite struct CampaignTests {
     private static let run = Simulation(seed: 1, faultSeconds: 1).run()
 

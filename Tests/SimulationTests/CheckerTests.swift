@@ -6,7 +6,7 @@ import Testing
 
 @testable import Simulation
 
-/// Each checker is shown what it must refuse.
+/// Gives each checker violations that it must detect.
 @Suite struct CheckerTests {
     private let coverage = CoverageCounter()
 
@@ -22,7 +22,7 @@ import Testing
         #expect(throws: Violation.self) { try checker.applied(entry(3, 2), by: 3, coverage) }
     }
 
-    /// The leader of a cluster of its own, in term 1: its log holds one entry, of that term.
+    /// Returns the leader of a single-member cluster in term 1, whose log holds one entry of that term.
     private func leader(_ id: RaftID) throws -> RaftNode {
         var node = try RaftNode(id: id, restored: .founding(voters: [id]), random: SeededRandom(seed: id))
         node.campaign()
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    /// Figure 8 of the paper, before the crash that makes it a loss.
+    /// Figure 8 of the Raft paper, before the crash that loses the entry.
     @Test func anAppliedEntryWhoseRivalCouldStillBeElectedIsRefused() throws {
         func node(_ id: RaftID, _ terms: [Term]) throws -> RaftNode {
             var state = RestoredState.founding(voters: [1, 2, 3, 4, 5])
@@ -65,10 +65,10 @@ import Testing
         #expect(throws: Violation.self) {
             try checker.requireNoRival(without: entry(2, 2), among: early, coverage)
         }
-        // (e): so is an entry of the leader's own term.
+        // (e): an entry of the leader's own term is on a majority too.
         let late = try [node(1, [1, 2, 4]), node(2, [1, 2, 4]), node(3, [1, 2, 4]), node(4, [1]), node(5, [1, 3])]
         try checker.requireNoRival(without: entry(3, 4), among: late, coverage)
-        // The votes that it would need cannot be had while their managers are down.
+        // A rival cannot get the votes that it needs while those managers are down.
         try checker.requireNoRival(without: entry(2, 2), among: [early[0], early[4], early[3]], coverage)
     }
 
@@ -183,7 +183,7 @@ import Testing
             try checker.check(StateChange(before: before, after: after), tables, coverage)
         }
         try check(1, task(1, on: 1), task(1, on: 1, hasContainer: true))
-        // Whoever placed it may not have known yet.
+        // The scheduler may not have known about the volume yet.
         try check(2, task(2, on: nil), task(2, on: 2))
         try check(100, task(3, on: nil), task(3, on: 1))
         #expect(throws: Violation.self) { try check(101, task(4, on: nil), task(4, on: 2)) }
@@ -192,7 +192,7 @@ import Testing
         #expect(coverage.value[.volumeFoundAgain] == 1)
     }
 
-    /// Neither a task's nor the gateway's, nor another service's.
+    /// A virtual IP differs from the addresses of tasks, the gateway and other services.
     @Test func aVirtualIPIsNobodyElsesAddress() throws {
         func service(_ number: UInt128, _ last: UInt32?) -> ClusterObject {
             .service(
@@ -277,7 +277,7 @@ import Testing
         #expect(throws: Violation.self) { try check(.running, node) }
     }
 
-    /// Where the service wants the new one first.
+    /// Applies to start-first services.
     @Test func drainedNodeKeepsItsTaskUntilAnotherOneHasRun() throws {
         func check(_ order: UpdateOrder, _ successor: TaskState?) throws {
             var spec = ServiceSpec(name: "s", task: TaskSpec(container: ContainerSpec(image: "i")))
@@ -376,7 +376,7 @@ import Testing
         #expect(outcomes == [true, false])
     }
 
-    /// A sector is there or not.
+    /// Each sector is written atomically.
     @Test func writeWithoutASyncMayBeThereInPart() throws {
         var outcomes: Set<Int> = []
         for seed in 0..<200 as Range<UInt64> {
@@ -439,7 +439,7 @@ import Testing
 }
 
 @Suite struct ChanceTests {
-    /// An option more leaves the runs alone in which it is 0.
+    /// Adding an option does not change the runs in which it is 0.
     @Test func optionsAreNotDrawnFromTheRunsStream() {
         let run = Simulation(seed: 7).chance.seed()
         #expect(run == Chance(runOf: 7).seed())

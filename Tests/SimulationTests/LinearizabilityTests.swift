@@ -69,7 +69,7 @@ import Testing
         #expect((500...4_500).contains(right))
     }
 
-    /// Whether they can follow each other on this value; a write of unknown outcome may be left out.
+    /// Whether the operations can be linearized, starting from `value`. A write with an unknown outcome may be omitted.
     private func hasOrder(_ left: [Operation], _ value: UInt64) -> Bool {
         let known = left.filter { $0.outcome != .unknown }
         guard let end = known.map(\.returnedAt).min() else { return true }
@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    /// A long history that is right becomes wrong when any one of its reads is falsified.
+    /// A long linearizable history becomes non-linearizable when any one of its reads is falsified.
     @Test(arguments: [1, 2, 3]) func falsifiedReadIsRejected(seed: UInt64) throws {
         let history = try Simulation(seed: seed, faultSeconds: 16).recordedHistory()
         let reads = history.indices.filter { if case .value = history[$0].outcome { true } else { false } }
@@ -106,7 +106,7 @@ import Testing
         #expect(count > 2)
     }
 
-    /// Some thirty operations overlap at each time, and only the last one is wrong.
+    /// About thirty operations overlap at any time, and only the last one is wrong.
     @Test func falsifiedReadIsRejectedAtTheEndOfALongHistory() {
         var value: UInt64 = 0
         var history = (1...2_000).map { number in
@@ -127,8 +127,8 @@ import Testing
         }
     }
 
-    /// What the last write that had ended before the read has replaced: as each value is written once, nobody may see it
-    /// again. 0 is none, and comes back with each deletion.
+    /// Returns the value replaced by the last write that completed before the read. Each value is written once, so no
+    /// read may see it again. 0 is excluded: it means no value, and returns with each deletion.
     private func overwritten(before read: Operation, in history: [Operation]) -> UInt64? {
         let last = history.filter { $0.outcome == .set && $0.returnedAt < read.calledAt }
             .max { $0.returnedAt < $1.returnedAt }

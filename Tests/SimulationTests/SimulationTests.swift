@@ -2,7 +2,7 @@ import Foundation
 import Simulation
 import Testing
 
-/// `SEED=n` runs one seed, `SEEDS=n` the first n; the phase of faults is short, as the code is not optimized here.
+/// `SEED=n` runs one seed, `SEEDS=n` the first n. The fault phase is short, because test builds are not optimized.
 @Suite struct SimulationTests {
     private static let environment = ProcessInfo.processInfo.environment
     private static let faultSeconds = 3
@@ -39,7 +39,7 @@ import Testing
         #expect(coverage[.clusterConverged] == Self.seeds.count)
     }
 
-    /// Each line: a seed, the length of its phase of faults, and what it found.
+    /// Each line has a seed, the length of its fault phase, and the bug that it found.
     @Test func seedsOfTheLedgerPass() throws {
         let url = try #require(Bundle.module.url(forResource: "testdata/ledger", withExtension: "txt"))
         let lines = try String(contentsOf: url, encoding: .utf8).split(separator: "\n").filter { !$0.hasPrefix("#") }
@@ -52,7 +52,7 @@ import Testing
         #expect(!lines.isEmpty)
     }
 
-    /// In each process hashes are others, and with them the order of every `Set`, `Dictionary` and persistent map.
+    /// Hash seeds differ between processes, and so does the order of every `Set`, `Dictionary` and persistent map.
     @Test(arguments: [5, 12, 15] as [UInt64]) func seedIsTheWholeRun(seed: UInt64) throws {
         var story: [String] = []
         let result = Simulation(seed: seed, faultSeconds: Self.faultSeconds) { story.append($0) }.run()
@@ -63,7 +63,7 @@ import Testing
         #expect(other == (story + ["all is well", ""]).joined(separator: "\n"))
     }
 
-    /// What was never seen is named: `simulator` fails for it.
+    /// Coverage lists the events that never occurred; `simulator` fails if there are any.
     @Test func coverageNamesWhatIsMissing() {
         #expect(Coverage().missing.contains("fault tornWrite"))
         let coverage = Simulation(seed: 1, faultSeconds: 1).run().coverage

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// The program, as people run it.
+/// Runs the `simulator` executable as a user would.
 enum SimulatorProgram {
     static func run(_ arguments: String...) throws -> (status: Int32, output: String) {
         let process = Process()

@@ -44,7 +44,7 @@ import Testing
                 """)
     }
 
-    /// The second and the third are what Prometheus 2 and 3 send.
+    /// The second and third headers are those that Prometheus 2 and 3 send.
     @Test(
         arguments: [
             ("application/openmetrics-text", Exposition.Format.openMetrics),
@@ -116,7 +116,7 @@ import Testing
             #expect(
                 metric.name.utf8.allSatisfy { $0 == UInt8(ascii: "_") || (97...122).contains($0) }, "\(metric.name)")
             #expect(!metric.help.isEmpty && !metric.help.contains("\n"), "\(metric.name)")
-            // Some gauges of Docker's end so, too.
+            // Some of Docker's gauges also end in `_total`.
             if metric.kind == .counter { #expect(metric.name.hasSuffix("_total")) }
             if metric.kind == .histogram { #expect(metric.name.hasSuffix("_seconds")) }
         }

@@ -3,12 +3,12 @@ import Testing
 
 @testable import Telemetry
 
-/// The board and the alerts of `deploy/observe` ask for metrics that there are.
+/// The dashboard and alerts in `deploy/observe` query only metrics that exist.
 @Suite struct ObserveTests {
     private static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .appendingPathComponent("../../deploy/observe").standardizedFileURL
 
-    /// All values of this key, wherever they stand.
+    /// Returns all values of this key, at any depth.
     private static func texts(named key: String, in value: Any) -> [String] {
         switch value {
         case let object as [String: Any]:
@@ -32,8 +32,8 @@ import Testing
         return queries
     }
 
-    /// What of a query of PromQL names metrics: neither what stands in quotes, braces and brackets, nor the labels of `by (…)` and its
-    /// like, nor functions and operators.
+    /// Returns the metric names in a PromQL query. Skips text in quotes, braces and brackets, the labels of `by (…)`
+    /// and similar clauses, functions and operators.
     static func metrics(in query: String) -> Set<String> {
         var text = query
         for pattern in [
@@ -50,7 +50,7 @@ import Testing
         #expect(Self.metrics(in: "label_values(swarm_node_info, node)") == ["swarm_node_info"])
     }
 
-    /// `promtool test rules` says nothing of those that it is not told to expect.
+    /// `promtool test rules` does not report alerts that no test expects.
     @Test func `Each alert is expected in a test of the rules`() throws {
         func lines(_ path: String) throws -> [Substring] {
             try String(contentsOf: Self.folder.appendingPathComponent(path).standardizedFileURL, encoding: .utf8)
@@ -74,7 +74,7 @@ import Testing
         let queries = try Self.board() + Self.alerts()
         #expect(queries.count > 40)
         for query in queries {
-            // Prometheus' own.
+            // `up` is Prometheus' own metric.
             let unknown = Self.metrics(in: query).subtracting(told).subtracting(["up"])
             #expect(unknown.isEmpty, "\(unknown.sorted()) in \(query)")
         }

@@ -2,7 +2,7 @@ import AgentCore
 import Primitives
 import Testing
 
-/// Promises to users that hold although the daemon or the machine ends between any two steps.
+/// Guarantees to users that hold even if the daemon or the machine crashes between any two steps.
 @Suite struct CrashTests {
     @Test(arguments: 0..<8)
     func whatWasAnsweredHolds(_ batch: UInt64) throws {

@@ -63,7 +63,7 @@ import Testing
         #expect(engine[id]?.record.end?.code == 3)
     }
 
-    /// `docker ps` would call it created otherwise: what is on the disk was written before its start.
+    /// Otherwise `docker ps` would show it as created, because the record on disk was written before the start.
     @Test func whatEndedWithoutTheDaemonHasRun() throws {
         var first = try engine() { didSet { first.assertSound() } }
         guard case .save(let record)? = try first.start(id, now: at(0)).first else {
@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    /// What a user starts and cannot be started is told and left; what the rule starts is tried again.
+    /// A failed start by a user is reported and not retried; a failed start by the restart policy is retried.
     @Test func aFailedStartIsTriedAgainByTheRuleAlone() throws {
         var engine = try engine(.always) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
@@ -105,7 +105,7 @@ import Testing
         #expect(engine.onTick(now: at(1_002)) == [.stop(id, .kill)])
     }
 
-    /// `docker events` has die, stop, start and restart.
+    /// `docker events` reports die, stop, start and restart.
     @Test func aRestartIsAStopToo() throws {
         var engine = try engine() { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
@@ -121,7 +121,7 @@ import Testing
         #expect(!engine.onEnded(id, end(0), now: at(4)).contains(.tell(id, .stopped)), "by itself")
     }
 
-    /// `docker wait` would wait for ever.
+    /// Otherwise `docker wait` would wait forever.
     @Test func whoWaitsHearsThatAContainerIsNotStartedAgain() throws {
         func waiting() throws -> Engine {
             var engine = try engine(.always) { didSet { engine.assertSound() } }
@@ -144,7 +144,7 @@ import Testing
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
         let removal = try engine.remove(id, isForced: true, withVolumes: false, now: at(1))
         #expect(removal.last == .stop(id, .kill))
-        // Something to wait for, and nothing to do.
+        // The caller gets a directive to wait for, but no second stop is ordered.
         let stop = try engine.stop(id, StopOrder(), now: at(2))
         #expect(stop.count == 1 && !stop.contains(.stop(id, StopOrder())))
         #expect(engine.onEnded(id, end(137), now: at(3)).last == .remove(id, withVolumes: false))
@@ -161,7 +161,8 @@ import Testing
         #expect(engine[id] == nil)
     }
 
-    /// As they do when it ends: a client that goes before the start left them for good.
+    /// The same as when the container exits. Otherwise a client that disconnects before the start would leak the
+    /// volumes.
     @Test func volumesWithoutANameGoWithAContainerThatWouldRemoveItself() throws {
         var engine = try engine(isRemovedAtEnd: true) { didSet { engine.assertSound() } }
         let removal = try engine.remove(id, isForced: true, withVolumes: false, now: at(0))
@@ -196,7 +197,7 @@ import Testing
         #expect(engine.onTick(now: at(60_000)) == [])
     }
 
-    /// Proxies take containers out of service that are starting.
+    /// Proxies do not route to containers whose health is `starting`.
     @Test func aHealthyContainerStaysSoThroughARestartOfTheDaemon() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(60))
         var engine = try engine(check: check) { didSet { engine.assertSound() } }
@@ -210,14 +211,14 @@ import Testing
             record, .running(ContainerStatus(containerID: "\(id)"), since: .zero), now: at(0), wallClock: .zero)
         #expect(next[id]?.health?.state == .healthy)
         #expect(next.nextWakeUp == at(5_000))
-        // The next run has to show it once more.
+        // The next run has to pass the check again.
         _ = next.onEnded(id, end(0), now: at(1_000))
         _ = try next.start(id, now: at(2_000))
         _ = next.onStarted(id, now: at(2_000), wallClock: .zero)
         #expect(next[id]?.health?.state == .starting)
     }
 
-    /// Whoever is woken for what is not due would be woken again at once.
+    /// A wake-up with nothing due would repeat immediately, in a busy loop.
     @Test func nobodyIsWokenForTheHealthOfWhatEndsOrStands() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(1))
         var engine = try engine(check: check) { didSet { engine.assertSound() } }
@@ -297,7 +298,7 @@ import Testing
             let record = PlainContainer.Record(
                 id: ContainerID(high: UInt128(number), low: 0), name: "", created: .zero, rule: .no,
                 isRemovedAtEnd: false)
-            // The same few seeds again and again.
+            // Reuses a few seeds to force name collisions.
             _ = try engine.create(record, seed: UInt64(number % 7))
         }
         #expect(Set(engine.all.map(\.record.name)).count == 100)

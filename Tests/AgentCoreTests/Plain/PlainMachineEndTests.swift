@@ -2,12 +2,12 @@ import AgentCore
 import Primitives
 import Testing
 
-/// Containers that are stopped with their machine are there again after it, as far as their rule says so.
+/// Containers stopped by a machine shutdown start again after the boot if their restart policy says so.
 @Suite struct PlainMachineEndTests {
     private let id = ContainerID(high: 1, low: 2)
     private let now = Instant(nanoseconds: 1)
 
-    /// - Returns: the engine, and the record that was kept last.
+    /// - Returns: the engine, and the last record that it saved.
     private func shutDown(_ rule: RestartRule, exitCode: Int32) throws -> (Engine, PlainContainer.Record) {
         var engine = Engine() { didSet { engine.assertSound() } }
         let record = PlainContainer.Record(id: id, name: "web", created: .zero, rule: rule, isRemovedAtEnd: false)
@@ -29,7 +29,7 @@ import Testing
         ] as [(RestartRule, Int32, Bool)])
     func itsRuleSaysWhetherItComesBack(rule: RestartRule, exitCode: Int32, comesBack: Bool) throws {
         let (_, record) = try shutDown(rule, exitCode: exitCode)
-        // The shutdown is no failure that counts.
+        // The shutdown does not count as a failure.
         #expect(record.restarts == 0)
         var next = Engine() { didSet { next.assertSound() } }
         let directives = next.onRestored(

@@ -2,21 +2,21 @@ import AgentCore
 import ClusterModel
 import Primitives
 
-/// A machine with a daemon that may end between any two steps, and users whose answers may never come.
+/// A simulated machine whose daemon may crash between any two steps, so that users may never get a response.
 struct World {
     enum Request: CaseIterable { case create, start, stop, restart, kill, remove }
 
-    /// What happened after a directive and has still to reach the engine.
+    /// The result of a directive, not yet delivered to the engine.
     enum Event {
         case started(ContainerID)
         case ended(ContainerID, ContainerExit)
         case removed(ContainerID)
     }
 
-    /// What a user knows of a container.
+    /// A user's knowledge of a container.
     struct Expectation {
         var answered: Request
-        /// A later request whose answer did not come: it may have been done or not.
+        /// True if a later request got no response, so it may or may not have taken effect.
         var isUnsure = false
         var daemonStarts = 0
         var reboots = 0
@@ -26,16 +26,16 @@ struct World {
     var engine = Engine() { didSet { engine.assertSound() } }
     var now = Instant(nanoseconds: 1)
     var directives: [Engine.Directive] = []
-    /// Requests whose answer may come once so many directives are done: what they promise is durable then.
+    /// Pending requests. Each may be answered once `after` directives are done, because its effect is durable then.
     var asked: [ContainerID: (request: Request, after: Int)] = [:]
     var done = 0
     var events: [Event] = []
     var disk: [ContainerID: PlainContainer.Record] = [:]
-    /// Of the runtime: what runs, and how else it ended.
+    /// The runtime's containers: nil while running, otherwise the exit.
     var machine: [ContainerID: ContainerExit?] = [:]
     var expected: [ContainerID: Expectation] = [:]
     var rules: [ContainerID: (rule: RestartRule, isRemovedAtEnd: Bool)] = [:]
-    /// How programs ended by themselves since they were last started.
+    /// Exit codes of programs that exited on their own since their last start.
     var ownEnds: [ContainerID: Int32] = [:]
 
     init(seed: UInt64) { random = SeededRandom(seed: seed) }
@@ -58,7 +58,7 @@ struct World {
         }
     }
 
-    /// The next thing that is under way, if there is one.
+    /// Delivers one pending event or performs one pending directive, if there is any.
     mutating func advance() {
         if !events.isEmpty, directives.isEmpty || pick(2) == 0 {
             deliver(events.remove(at: pick(events.count)))
@@ -73,7 +73,7 @@ struct World {
         let ids = expected.keys.sorted()
         guard let id = ids.isEmpty ? nil : ids[pick(ids.count)], pick(4) != 0 else { return create() }
         let kind = Request.allCases[1 + pick(5)]
-        // One at a time for each container: what two at once lead to is nobody's promise.
+        // One request at a time per container: the result of concurrent requests is unspecified.
         guard asked[id] == nil else { return }
         let new: [Engine.Directive]
         do throws(Failure) {
@@ -87,7 +87,7 @@ struct World {
                 case .remove: try engine.remove(id, isForced: true, withVolumes: false, now: now)
                 }
         } catch { return }
-        // Nothing to do: it is as was asked for, unless something is under way.
+        // No directives means that the container is already in the requested state, or an operation is in progress.
         directives += new
         if !new.isEmpty { asked[id] = (kind, done + directives.count) }
     }
@@ -121,7 +121,7 @@ struct World {
         events.append(.ended(id, end))
     }
 
-    /// The daemon goes with all that it was about to do; with the machine every container goes, too.
+    /// Crashes the daemon, which loses all pending work. A machine crash also kills every container.
     mutating func endDaemon(withMachine: Bool) {
         done += directives.count
         directives = []
@@ -167,7 +167,7 @@ struct World {
         }
     }
 
-    /// Users hear of what is durable, and is as they asked.
+    /// Answers the requests whose effect is durable and whose container is in the requested state.
     private mutating func answer() {
         for (id, (request, after)) in asked where after <= done {
             let isDone =
@@ -187,7 +187,7 @@ struct World {
         switch event {
         case .started(let id): directives += engine.onStarted(id, now: now, wallClock: wallClock())
         case .ended(let id, let end):
-            // Nobody waits for the end of what has not started.
+            // An exit is never delivered before the container's start.
             let isStarting = events.contains { if case .started(id) = $0 { true } else { false } }
             if isStarting { events.append(event) } else { directives += engine.onEnded(id, end, now: now) }
         case .removed(let id):
@@ -196,9 +196,9 @@ struct World {
         }
     }
 
-    // MARK: The end
+    // MARK: Quiescence
 
-    /// Nothing fails or ends by itself any more: all that is under way comes to rest.
+    /// Runs all pending work without further crashes or exits. Returns false if it never finishes.
     mutating func calmDown() -> Bool {
         for _ in 0..<10_000 {
             if directives.isEmpty, events.isEmpty {

@@ -48,7 +48,7 @@ import X509
         #expect(await !verification.accepts(joiner, rest: [joiner], at: now))
     }
 
-    /// Anybody can present one, before anything is known of him.
+    /// Any peer can present such a certificate before it is authenticated.
     @Test mutating func aCertificateThatNeverEndsHarmsNobody() async throws {
         let cluster = ClusterID(using: &random)
         let authority = try CertificateAuthority(generatingFor: cluster, at: now)

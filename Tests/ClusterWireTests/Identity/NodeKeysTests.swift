@@ -10,7 +10,7 @@ import Testing
         for _ in 0..<50 {
             let key = UnlockKey(using: &random)
             let text = key.description
-            // What `docker swarm unlock` takes: 43 digits of base64 without padding.
+            // The format of `docker swarm unlock`: 43 base64 digits without padding.
             #expect(text.hasPrefix("SWMKEY-1-") && text.utf8.count == 9 + 43)
             #expect(try UnlockKey(parsing: text) == key)
         }

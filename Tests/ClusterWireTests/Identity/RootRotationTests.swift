@@ -18,7 +18,7 @@ import struct Foundation.Date
         return Authority(rootCertificate: try root.certificatePEM(), signingKey: try root.keyPEM())
     }
 
-    /// A manager's credentials as it gets them from this authority.
+    /// Returns credentials issued by this authority, for a manager by default.
     private func member(_ authority: Authority, role: NodeRole = .manager) throws -> Credentials {
         let joiner = try JoinerCredentials(at: now)
         let cluster = Cluster(
@@ -29,7 +29,7 @@ import struct Foundation.Date
             keyPEM: joiner.keyPEM(), rootsPEM: authority.trusted)
     }
 
-    /// Whether the one lets the other in, as in a handshake.
+    /// Whether `a` accepts `b` in a handshake.
     private func accepts(_ a: Credentials, _ b: Credentials) async -> Bool {
         await PeerVerification.members(roots: a.roots, cluster: cluster)
             .refusal(of: b.certificate, rest: b.roots + b.intermediates, at: now) == nil
@@ -69,7 +69,7 @@ import struct Foundation.Date
         #expect(warning.contains(end.rfc3339) && warning.contains("swarmctl ca rotate"))
     }
 
-    /// A token that was printed before the rotation leads a joiner to managers of either root.
+    /// With a token printed before the rotation, a joining node trusts managers of either root.
     @Test func aTokenOfTheEarlierRootLeadsToTheNewest() async throws {
         let first = try founded()
         let second = try await first.rotated(for: cluster, at: now)
@@ -114,7 +114,7 @@ import struct Foundation.Date
         }
     }
 
-    /// Of the operator's own, with a further extension.
+    /// Returns an operator-supplied root with an extra extension.
     private func root(_ extra: Certificate.Extension) throws -> (certificate: String, key: String) {
         let key = Certificate.PrivateKey(P256.Signing.PrivateKey())
         let name = try DistinguishedName { CommonName("corp-root") }
@@ -132,7 +132,7 @@ import struct Foundation.Date
         return (try certificate.serializeAsPEM().pemString, try key.serializeAsPEM().pemString)
     }
 
-    /// During the rotation chains lead over the earlier root: only after it would nodes refuse each other.
+    /// During the rotation, chains lead through the previous root, so nodes would reject each other only afterwards.
     @Test func aRootUnderWhichNodesRefuseEachOtherIsRefused() async throws {
         let limited = NameConstraints(permittedSubtrees: [.dnsName(".corp.example")])
         let harmless = NameConstraints(excludedSubtrees: [.dnsName(".corp.example")])
@@ -151,7 +151,7 @@ import struct Foundation.Date
         #expect(try await accepts(member(settled), member(settled)))
     }
 
-    /// The clocks were set right after a rotation.
+    /// The clocks were corrected after a rotation.
     @Test func aRootThatWasMadeWhileAClockWasAheadCounts() async throws {
         let ahead = now + .seconds(100 * 86_400)
         let settled = try await founded().rotated(for: cluster, at: ahead).settled()
@@ -167,7 +167,7 @@ import struct Foundation.Date
         #expect(refusal?.contains("chains to has expired") == true)
     }
 
-    /// `openssl req -x509` makes it for 30 days.
+    /// `openssl req -x509` defaults to a validity of 30 days.
     @Test func aRootThatEndsSoonIsRefused() async throws {
         let own = try CertificateAuthority(generatingFor: cluster, at: now - .seconds((20 * 365 - 30) * 86_400))
         let failure = await #expect(throws: Failure.self) {
@@ -176,7 +176,8 @@ import struct Foundation.Date
         #expect(failure?.message.contains("it must be valid for a year or more") == true)
     }
 
-    /// R26, R27: out of its time a member may only come to ask, and the reason names both times.
+    /// R26, R27: a member outside its certificate's validity period may connect only to ask for a new one. The error
+    /// names both times.
     @Test func aCertificateOutOfItsTimeIsNamedWithBothClocks() async throws {
         let authority = try founded()
         let worker = try member(authority, role: .worker)
@@ -191,7 +192,7 @@ import struct Foundation.Date
         #expect(await door.refusal(of: worker.certificate, rest: worker.roots, at: late) == nil)
         let foreign = try member(founded(), role: .worker)
         #expect(await door.refusal(of: foreign.certificate, rest: foreign.roots, at: late) != nil)
-        // Ten minutes either way are within the hour that certificates are backdated by.
+        // A skew of ten minutes either way is accepted, because certificates are backdated by an hour.
         for skew in [Duration.seconds(600), .seconds(-600)] {
             #expect(await members.refusal(of: worker.certificate, rest: worker.roots, at: now + skew) == nil)
         }

@@ -65,7 +65,7 @@ import Testing
         #expect(message.updates.map(\.key) == [.task(task.id)])
     }
 
-    /// Any node may be asked for images, and by managers for logs: it has to know who asks.
+    /// Any node may be asked for images, and by managers for logs, so it must be able to check the caller.
     @Test mutating func everybodyIsToldWhoTheManagersAreAndWhoWasRemoved() throws {
         try apply([.create(.cluster(Cluster(id: ClusterID(using: &random), addressPools: [])))])
         let (before, other, removed) = (try node(), try node(), try node())
@@ -81,7 +81,7 @@ import Testing
         #expect(next.map(\.removedNodes) == [[removed]] && next.map(\.managerNodes) == [[manager.id]])
     }
 
-    /// A task that serves in the ingress network, on the first of two nodes that are ready: their sessions are 0 and 1.
+    /// Creates a task that serves in the ingress network, on the first of two ready nodes. Their sessions are 0 and 1.
     private mutating func serve(on nodes: [NodeID]) throws -> ClusterTask {
         let network = Network(
             id: NetworkID(using: &random), spec: NetworkSpec(name: "ingress", isIngress: true),
@@ -101,7 +101,7 @@ import Testing
         return task
     }
 
-    /// Without a look of the control loops: the other nodes are told with the message that follows.
+    /// The other nodes learn it from the next message, without waiting for the control loops.
     @Test mutating func aLostNodesTasksAnswerNoMoreFromThenOn() throws {
         let nodes = [try node(), try node()]
         let task = try serve(on: nodes)
@@ -120,7 +120,8 @@ import Testing
         #expect(endpoint.task == task.id && !endpoint.isServing && endpoint.ownNames.isEmpty && endpoint.isLost)
     }
 
-    /// Somebody may know sooner than the managers that it is lost. Nor do the other nodes wait for the control loops here.
+    /// An operator may know before the managers that a node is lost. Here too, the other nodes do not wait for the
+    /// control loops.
     @Test mutating func aRemovedNodesTasksAreNowhereFromThenOn() throws {
         let nodes = [try node(), try node()]
         let task = try serve(on: nodes)
@@ -128,7 +129,7 @@ import Testing
         let told = messages(dispatcher.flush(tables: tables))
         let gone = task.networks.map { AssignmentKey.endpoint($0.network, task.id) }
         #expect(told.map(\.removals) == [gone] && told.allSatisfy(\.updates.isEmpty))
-        // They are given up a moment later, which is no news.
+        // The tasks are orphaned a moment later, which causes no further message.
         var orphan = try #require(tables.tasks[task.id])
         orphan.desiredState = .shutdown
         orphan.status = TaskStatus(state: .orphaned)
@@ -190,7 +191,8 @@ import Testing
         #expect(messages(dispatcher.flush(tables: tables)).first?.removals == [.task(task.id)])
     }
 
-    /// An agent that lost its records would start such a task again. While a session lasts, it knows that by itself.
+    /// An agent that lost its records would start such a task again. During a session, the agent knows the state
+    /// itself.
     @Test mutating func aSessionBeginsWithWhatHasBeenStarted() throws {
         func states(_ directives: [Dispatcher.Directive]) -> [TaskState] {
             messages(directives).flatMap(\.updates).compactMap { item in
@@ -204,7 +206,7 @@ import Testing
         try apply([.observeTask(task.id, TaskStatus(state: .running))])
         #expect(dispatcher.flush(tables: tables).isEmpty)
         #expect(states(register(node, session: 2, at: start)) == [.running])
-        // It is no change, then or later.
+        // The reported state does not count as a change, now or later.
         #expect(dispatcher.flush(tables: tables).isEmpty)
         var stored = try #require(tables.tasks[task.id])
         stored.desiredState = .shutdown
@@ -212,7 +214,7 @@ import Testing
         #expect(states(dispatcher.flush(tables: tables)) == [.assigned])
     }
 
-    /// Kafka, Spark and RabbitMQ tell others the name that their machine has: it has to lead there from everywhere.
+    /// Kafka, Spark and RabbitMQ advertise their hostname to peers, so it must resolve on every node.
     @Test mutating func othersLearnWhatARunningContainerCallsItself() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         _ = register(node, session: 1, at: start)
@@ -234,7 +236,8 @@ import Testing
         #expect(names == [["0123456789ab", "web-1.n1"]])
     }
 
-    /// Members of a cluster look for each other there, and are ready once they have found enough.
+    /// Members of a clustered application discover each other through `tasks.<service>`, and become ready only after
+    /// finding enough peers.
     @Test mutating func aTaskThatIsNotReadyIsFoundAmongItsServicesTasks() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         let task = try task(on: node) {
@@ -249,7 +252,7 @@ import Testing
         }
     }
 
-    /// Who calls it is refused at once, for as long as it is there.
+    /// While the service exists, connections to its virtual IP are refused immediately.
     @Test mutating func nodesKnowAVirtualIPWithoutAnyTask() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         _ = register(node, session: 1, at: start)
@@ -271,7 +274,7 @@ import Testing
         #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.removals) == [.service(network, service.id)])
     }
 
-    /// Its name is its own as long as it is there, and nobody else's meanwhile.
+    /// While the service exists, its name resolves to nothing else.
     @Test mutating func nodesKnowANameWithoutAnyTask() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         _ = register(node, session: 1, at: start)
@@ -299,7 +302,7 @@ import Testing
         #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.removals) == [.service(network, service.id)])
     }
 
-    /// It would give up its session.
+    /// Such an agent would end its session.
     @Test mutating func anAgentOfTheFirstVersionIsNotToldOfServices() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         _ = try task(on: node) {
@@ -349,7 +352,7 @@ import Testing
         #expect(status.state == .down)
     }
 
-    /// Its managers are at another address, and somebody has to tell it.
+    /// The managers have moved to another address, and an operator has to tell the worker.
     @Test mutating func aStrandedWorkerIsDownAfterAnHour() throws {
         let node = try node()
         try apply([.observeNode(node, NodeStatus(state: .disconnected), nil)])
@@ -384,7 +387,7 @@ import Testing
         stored.manager = ManagerStatus(raftID: 7, address: "10.0.0.1:2377")
         try apply([.update(.node(stored), bySpec: false)])
         #expect(messages(dispatcher.flush(tables: tables)).map(\.role) == [.manager(raftID: 7)])
-        // It stays one until Raft goes on without it.
+        // The node stays a manager until it is removed from Raft.
         stored = try #require(tables.nodes[node])
         stored.spec.role = .worker
         try apply([.update(.node(stored), bySpec: true)])
@@ -402,14 +405,14 @@ import Testing
         stored.manager = ManagerStatus(raftID: 7, address: "10.0.0.1:2377")
         try apply([.update(.node(stored), bySpec: false)])
         #expect(messages(register(node, session: 1, at: start)).map(\.role) == [.manager(raftID: 7)])
-        // Demoted, taken out and promoted again before the next message is made.
+        // The node is demoted, removed from Raft and promoted again before the next message is built.
         stored = try #require(tables.nodes[node])
         stored.manager = nil
         try apply([.update(.node(stored), bySpec: false)])
         #expect(messages(dispatcher.flush(tables: tables)).map(\.role) == [.manager(raftID: 0)])
     }
 
-    /// Its tasks need not be missed for three heartbeats, and it comes back by itself.
+    /// Its tasks are replaced without waiting for three missed heartbeats, and the node rejoins by itself.
     @Test mutating func aNodeThatIsShutDownIsDownUntilItRegisters() throws {
         let node = try node()
         guard case .write(let changes) = register(node, session: 1, at: start).first else {
@@ -496,7 +499,7 @@ import Testing
         #expect(known.count == 250)
     }
 
-    /// Back-offs and updates compare times of nodes with those of managers.
+    /// Backoffs and updates compare nodes' timestamps with the managers' time.
     @Test mutating func aTimeOfAClockThatIsWrongIsTheLeaders() throws {
         let node = try node()
         let task = try task(on: node) { $0.status.timestamp = Timestamp(nanoseconds: 1_000) }
@@ -513,13 +516,14 @@ import Testing
         }
         #expect(try written(.starting, at: 1_500, now: 2_000).timestamp.nanoseconds == 1_500)
         #expect(try written(.running, at: 9_000, now: 2_500).timestamp.nanoseconds == 2_500)
-        // Said again by the next session, by the same clock.
+        // The next session repeats the report, with the same wrong clock.
         #expect(try written(.running, at: 9_000, now: 20_000).timestamp.nanoseconds == 2_500)
         #expect(try written(.complete, at: 100, now: 30_000).timestamp.nanoseconds == 30_000)
         #expect(try written(.complete, at: 100, now: 40_000).timestamp.nanoseconds == 30_000)
     }
 
-    /// The end's record may go with a power cut, and the one before it is back: the agent takes the task for lost then.
+    /// A power failure may lose the record of the exit and restore the previous one. The agent then considers the task
+    /// lost.
     @Test mutating func aTaskThatHasCompletedDoesNotFailLater() throws {
         let node = try node()
         let task = try task(on: node) { $0.status.state = .complete }
@@ -562,7 +566,7 @@ import Testing
         }
     }
 
-    /// Looks every second since the last time, as a leader that is not held up.
+    /// Ticks once a second up to `now`, like a leader that is not delayed.
     private mutating func looks(until now: Instant) -> [Dispatcher.Directive] {
         var found: [Dispatcher.Directive] = []
         while lookedAt < now {
@@ -582,7 +586,8 @@ import Testing
         try setHeartbeat(.seconds(new))
         #expect(messages(dispatcher.flush(tables: tables)).map(\.heartbeatPeriod) == [.seconds(new)])
         #expect(dispatcher.flush(tables: tables).isEmpty)
-        // One was under way, the next ends the old pause; the agent may be in a pause of the new length already.
+        // One heartbeat was in flight, and the next ends the old interval. The agent may already be in an interval of
+        // the new length.
         dispatcher.onHeartbeat(session, now: start)
         let next = start + .seconds(max(old, new))
         #expect(looks(until: next).isEmpty)
@@ -596,7 +601,7 @@ import Testing
         let node = try node()
         _ = register(node, session: 1, at: start)
         #expect(dispatcher.onTick(tables: tables, now: start, wallClock: clock).isEmpty)
-        // R23: the only manager stood still. Its agents have the time of three heartbeats to come back.
+        // R23: the only manager was stalled. Its agents get three heartbeat periods to come back.
         for second in 20..<35 {
             #expect(dispatcher.onTick(tables: tables, now: start + .seconds(second), wallClock: clock).isEmpty)
         }
@@ -613,9 +618,9 @@ import Testing
         #expect(looks(until: start + .seconds(60)).isEmpty)
     }
 
-    // MARK: All of it
+    // MARK: Randomized changes
 
-    /// What a node has to know, found the slow way.
+    /// Computes all assignments of a node by brute force.
     private func everything(for node: NodeID) -> [AssignmentKey: AssignmentItem] {
         let own = tables.ownAssignments(of: node, ingress: tables.ingressNetworks)
         var items = own.items
@@ -639,7 +644,7 @@ import Testing
         let node = nodes[Int.random(in: 0..<nodes.count, using: &random)]
         switch Int.random(in: 0..<8, using: &random) {
         case 7 where !tasks.isEmpty:
-            // Its service comes, moves from one network to another, chooses whose address its tasks see, and goes.
+            // The task's service is created, moves between networks, changes its client address setting, or is removed.
             let task = tasks[Int.random(in: 0..<tasks.count, using: &random)]
             let virtualIPs = networks.filter { _ in Bool.random(using: &random) }
                 .map { VirtualIP(network: $0, address: IPv4Address(10, 1, 2, 2)) }
@@ -659,7 +664,7 @@ import Testing
                 isRemoved ? .delete(.service(service.id), version: nil) : .update(.service(service), bySpec: false)
             ])
         case 6:
-            // Its plain containers: two of them come and go.
+            // Attach or detach two plain containers of the node.
             var stored = try #require(tables.nodes[node])
             stored.attachments = networks.flatMap { network in
                 (1...2).filter { _ in Bool.random(using: &random) }.map { number in
@@ -714,7 +719,7 @@ import Testing
             for case .send(let session, let message) in directives {
                 if message.kind == .complete { held[session] = [:] }
                 for var item in message.updates {
-                    // That it was started is said once, and wants nothing of the agent.
+                    // The started state is sent only once, and requires no action from the agent.
                     if case .task(var task) = item, !task.status.state.isTerminal {
                         task.status.state = .assigned
                         item = .task(task)
@@ -726,7 +731,7 @@ import Testing
         }
         for step in 0..<200 {
             try changeSomething(nodes, networks)
-            // A session begins between a change and the message of it.
+            // A session opens between a change and its message.
             let node = Int.random(in: 0..<3, using: &random)
             if step < 3 || step % 17 == 0 { take(register(nodes[node], session: UInt64(node), at: start)) }
             if step % 3 == 0 {
@@ -763,7 +768,8 @@ import Testing
         for (number, node) in nodes.enumerated() { _ = register(node, session: UInt64(number), at: start) }
         let task = try #require(last)
         let clock = ContinuousClock()
-        // 100 changes for 100 nodes of 1,000 endpoints: looking at every endpoint for every node would be 10 million.
+        // 100 changes for 100 nodes with 1,000 endpoints: scanning every endpoint for every node would take 10 million
+        // steps.
         let time = try clock.measure {
             for number in 0..<100 {
                 try apply([.observeTask(task.id, TaskStatus(state: .running, isServing: number % 2 == 0))])

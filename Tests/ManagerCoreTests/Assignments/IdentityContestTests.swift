@@ -52,7 +52,7 @@ import Testing
         #expect(dispatcher.isCopy(node, copy, now: start + .seconds(1)) == nil)
         beat(1, at: start + .seconds(5))
         #expect(dispatcher.isCopy(node, copy, now: start + .seconds(6)) == true)
-        // The node itself: by the mark that it would show next, or by those of before.
+        // The original node is recognized by its earlier marks, also when it presents a new one.
         let next = SessionMarks(own: [3], earlier: [original.own])
         #expect(dispatcher.isCopy(node, next, now: start + .seconds(6)) == false)
         #expect(dispatcher.isCopy(node, SessionMarks(), now: start + .seconds(6)) == false)
@@ -63,7 +63,7 @@ import Testing
         let restarted = SessionMarks(own: [2])
         #expect(dispatcher.isCopy(node, restarted, now: start + .seconds(1)) == nil)
         #expect(dispatcher.isCopy(node, restarted, now: start + .seconds(60)) == false)
-        // A manager asks until Raft goes on without it.
+        // A leaving manager repeats its request until it is removed from Raft.
         #expect(dispatcher.isCopy(node, restarted, now: start + .seconds(61)) == false)
     }
 
@@ -75,15 +75,15 @@ import Testing
         #expect(tables.nodes[node]?.status.message.contains("10.0.0.2") == true)
         #expect(tables.nodes[node]?.status.state == .ready)
         beat(1, at: start + .seconds(10))
-        // Told once.
+        // The conflict is recorded only once.
         #expect(try register(4, copy, at: start + .seconds(11)) == ["fence 4"])
-        // The node itself comes and goes as it likes.
+        // The original node can reconnect at any time.
         let again = SessionMarks(own: [9], earlier: [[1]])
         #expect(try register(5, again, at: start + .seconds(12)) == ["close 1", "write", "send 5"])
         #expect(try register(6, copy, at: start + .seconds(13)) == ["close 6"])
     }
 
-    /// The leader dies, or the node's daemon is restarted: the copy asks again and again, and may ask first.
+    /// The leader dies, or the node's daemon restarts. The copy keeps retrying, and may connect first.
     @Test(arguments: [true, false])
     mutating func aKnownCopyDoesNotTakeTheNodesPlace(isLeaderNew: Bool) throws {
         #expect(try register(1, original, at: start) == ["write", "send 1"])
@@ -99,12 +99,12 @@ import Testing
         #expect(try register(4, copy, at: start + .seconds(8)) == ["close 4"])
         #expect(
             try register(5, SessionMarks(own: [1], earlier: [[7]]), at: start + .seconds(9)) == ["write", "send 5"])
-        // A node that is gone for good may have moved.
+        // If the node stays away, it may have moved to the other machine.
         dispatcher.onDisconnect(SessionID(value: 5))
         #expect(try register(6, copy, at: start + .seconds(60)) == ["write", "send 6"])
     }
 
-    /// skit#1183: after a power cut nobody has closed the former session, and nothing is heard on it.
+    /// skit#1183: after a power failure, the previous session is still open but silent.
     @Test mutating func aMachineThatCameUpAgainIsNotLockedOut() throws {
         #expect(try register(1, original, at: start) == ["write", "send 1"])
         beat(1, at: start + .seconds(2))
@@ -117,7 +117,7 @@ import Testing
         #expect(now < start + .seconds(12))
         #expect(tables.nodes[node]?.status.message == "")
         beat(session, at: now + .seconds(1))
-        // The former session is over.
+        // The previous session is closed.
         #expect(dispatcher.sessionCount == 1)
     }
 
@@ -128,7 +128,7 @@ import Testing
         #expect(try register(3, copy, at: start + .milliseconds(250)) == ["write", "send 3"])
     }
 
-    /// A copy of a running machine knows the marks of before, and falls behind with the first session.
+    /// A copy of a running machine has the earlier marks, but is outdated once the other machine opens a new session.
     @Test mutating func aCopyOfTheMemoryFallsBehind() throws {
         _ = try register(1, original, at: start)
         #expect(

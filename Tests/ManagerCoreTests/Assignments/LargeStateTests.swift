@@ -5,9 +5,9 @@ import Testing
 
 @testable import ManagerCore
 
-/// R25d: 500 services with 5,000 ended tasks, and a node of which more than 500 assignments change at once.
+/// R25d: 500 services with 5,000 finished tasks, and a node with more than 500 assignments that change at once.
 @Suite struct LargeStateTests {
-    /// gRPC's limit of a message.
+    /// gRPC's message size limit.
     private static let messageBytes = 4 << 20
 
     private var random = SeededRandom(seed: 25)
@@ -33,7 +33,8 @@ import Testing
             status: TaskStatus(state: state))
     }
 
-    /// Services, their ended tasks on both nodes, and one live task each on the busy one, with a config of 32 KiB.
+    /// Creates the services, with finished tasks on both nodes and one live task each on the busy node, with a config
+    /// of 32 KiB.
     private mutating func fill(_ busy: NodeID, _ other: NodeID) throws -> [ClusterTask] {
         var live: [ClusterTask] = []
         for number in 0..<500 {
@@ -59,7 +60,7 @@ import Testing
         directives.compactMap { if case .send(_, let message) = $0 { message } else { nil } }
     }
 
-    /// Of the largest one as it travels.
+    /// Returns the serialized size of the largest message.
     private func largestBytes(_ messages: [AssignmentMessage]) -> Int {
         messages.map { $0.serialized().count }.max() ?? 0
     }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ManagerCore
 
-/// Nodes that are slow, or come all at once.
+/// Nodes that are slow, or that all connect at once.
 @Suite struct ManyNodesTests {
     private var dispatcher = Dispatcher()
     private var tables = ClusterTables()
@@ -28,7 +28,7 @@ import Testing
         return nodes
     }
 
-    /// All at the same moment.
+    /// Registers all nodes at the same instant.
     private mutating func register(_ nodes: [NodeID], sessions: UInt64) throws {
         for (number, node) in nodes.enumerated() {
             let directives = dispatcher.onRegister(
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    /// Looks each second, as a leader that is not held up.
+    /// Ticks once a second, like a leader that is not delayed.
     private mutating func wait(_ seconds: Int) throws {
         for _ in 0..<seconds {
             now = now + .seconds(1)
@@ -55,7 +55,7 @@ import Testing
         let nodes = try makeNodes(1, heartbeat: .seconds(25))
         try register(nodes, sessions: 1)
         for _ in 0..<5 {
-            // Its processors are all taken for a minute.
+            // The node's CPUs are saturated for a minute.
             try wait(60)
             #expect(count(.ready) == 1)
             dispatcher.onHeartbeat(SessionID(value: 1), now: now)

@@ -13,14 +13,14 @@ import Testing
             isServing: isReady != false)
     }
 
-    /// The time of a change is what updates count from; people are told since when the task runs.
+    /// Updates count from the time of the last change; users see how long the task has been running.
     @Test func itIsKnownSinceWhenATaskRunsWhateverItsReadiness() {
         let now = time(1_000)
         var stored = running(isReady: false, at: 100)
         for (isReady, seconds) in [(true, 160), (false, 300), (true, 301)] as [(Bool, Int64)] {
             stored = running(isReady: isReady, at: seconds).timed(behind: stored, now: now)
             #expect(stored.timestamp == time(seconds) && stored.stateSince == time(100))
-            // It is told once more with each session, which is no news.
+            // Each new session repeats the status, which changes nothing.
             #expect(running(isReady: isReady, at: seconds).timed(behind: stored, now: now) == stored)
         }
         let ended = TaskStatus(state: .failed, timestamp: time(400), container: ContainerStatus(containerID: "c"))
@@ -31,7 +31,7 @@ import Testing
         let stored = running(isReady: false, at: 100)
         let ready = running(isReady: true, at: 5_000).timed(behind: stored, now: time(200))
         #expect(ready.timestamp == time(200) && ready.stateSince == time(100))
-        // After a restart of its `swarmd` a task has to show once more that it is healthy.
+        // After its `swarmd` restarts, a task has to pass its health check again.
         for seconds in [50, 5_000] as [Int64] {
             var checked = running(isReady: nil, at: seconds)
             checked.container?.health = .starting

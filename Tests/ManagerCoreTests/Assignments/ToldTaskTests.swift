@@ -5,7 +5,7 @@ import Testing
 
 @testable import ManagerCore
 
-/// What agents are told of their tasks beside what is stored of these.
+/// Data that agents receive with their tasks, in addition to the stored fields.
 @Suite struct ToldTaskTests {
     private var tables = ClusterTables()
     private var index: UInt64 = 0

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ManagerCore
 
-/// A node whose daemon is away leads clients by the last tables that it had: the tasks in them go on for it.
+/// A node whose daemon is down routes clients by its last tables, so the tasks in those tables keep running.
 @Suite struct WithdrawalTests {
     private var dispatcher = Dispatcher()
     private var tables = ClusterTables()
@@ -24,7 +24,7 @@ import Testing
         _ = dispatcher.onChanges(applied, tables: tables)
     }
 
-    /// A serving task on the first of some nodes; each has one of the network.
+    /// Creates `count` nodes, each with a serving task in the network. `served` is the first node's task.
     private mutating func begin(nodes count: Int) throws {
         var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web")))
         spec.mode = .replicated(UInt64(count))
@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    /// - Returns: what the agent is told.
+    /// - Returns: the directives for the agent.
     @discardableResult
     private mutating func register(
         _ number: Int, session: UInt64? = nil, answers: Bool = true, at now: Instant? = nil
@@ -68,7 +68,7 @@ import Testing
         try apply([.update(.task(task), bySpec: true)])
     }
 
-    /// Whether the task's agent hears that it is to stop.
+    /// Whether the task's agent is told to stop it.
     private func stops(_ directives: [Dispatcher.Directive]) -> Bool {
         directives.contains { directive in
             guard case .send(_, let message) = directive else { return false }
@@ -101,7 +101,8 @@ import Testing
         #expect(!dispatcher.hasUnsentChanges)
     }
 
-    /// That the task's node was lost, nobody had to answer: whether all know it shows when the task is to stop.
+    /// The news that the task's node is down needed no acknowledgement. Nodes are asked for one when the task is to
+    /// stop.
     @Test mutating func whoWasToldBeforeIsAskedAllTheSame() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
@@ -114,7 +115,7 @@ import Testing
         #expect(stops(dispatcher.flush(tables: tables)))
     }
 
-    /// With hundreds of tasks to stop, as when it is drained, it takes seconds until its own ports lead elsewhere.
+    /// With hundreds of tasks to stop, as in a drain, the node needs seconds to reroute its own ports.
     @Test mutating func itsOwnNodeIsWaitedFor() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
@@ -127,7 +128,7 @@ import Testing
         #expect(stops(dispatcher.flush(tables: tables)))
     }
 
-    /// Where the last message leads clients that ask for the task.
+    /// Whether the last update routes clients to the task; nil if there is no update for it.
     private func leads(_ directives: [Dispatcher.Directive], to task: TaskID) -> Bool? {
         let items = directives.flatMap { directive -> [AssignmentItem] in
             if case .send(_, let message) = directive { message.updates } else { [] }
@@ -137,7 +138,7 @@ import Testing
         }.last
     }
 
-    /// Its clients have nowhere else to go: nobody waits until they have.
+    /// Its clients have no other task to go to, so the stop does not wait for one.
     @Test(arguments: [true, false]) mutating func theLastOneKeepsItsClientsAndStopsAtOnce(isAlone: Bool) throws {
         try begin(nodes: isAlone ? 1 : 2)
         if !isAlone {
@@ -150,20 +151,20 @@ import Testing
         let told = dispatcher.flush(tables: tables)
         #expect(stops(told) && leads(told, to: served) == true, "clients are led there as before")
         guard let other = isAlone ? nil : tables.tasks(on: nodes[1]).first else { return }
-        // Now they have somewhere to go, and then not any more.
+        // Another task starts serving, and then its node goes down.
         try apply([.observeTask(other.id, TaskStatus(state: .running, isServing: true))])
         #expect(leads(dispatcher.flush(tables: tables), to: served) == false)
         try apply([.observeNode(nodes[1], NodeStatus(state: .down), nil)])
         #expect(leads(dispatcher.flush(tables: tables), to: served) == true)
     }
 
-    /// An agent may register between a change and the next message to all.
+    /// An agent may register between a change and the next broadcast.
     @Test mutating func whoRegistersMeanwhileHearsThatOthersServe() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         var task = try #require(tables.tasks[served])
         task.desiredState = .shutdown
-        // The dispatcher has not heard of it yet.
+        // The dispatcher has not seen this change yet.
         index += 1
         _ = try tables.apply(Transaction([.update(.task(task), bySpec: true)], time: clock), at: index).get()
         let complete = register(0, session: 5)
@@ -186,17 +187,17 @@ import Testing
         let told = dispatcher.flush(tables: tables)
         answerAll(told)
         #expect(!stops(told) && !stops(dispatcher.flush(tables: tables)))
-        // It is back: with its first tables it leads clients elsewhere.
+        // The node is back, and its first tables route clients elsewhere.
         let complete = register(1, session: 5)
         #expect(!stops(dispatcher.flush(tables: tables)))
         answerAll(complete)
         #expect(stops(dispatcher.flush(tables: tables)))
     }
 
-    /// Neither one that is lost for good nor one that never answers holds an update up for long.
+    /// Neither a permanently lost node nor one that never answers delays an update for long.
     @Test(arguments: [true, false]) mutating func nobodyWaitsForLong(isConnected: Bool) throws {
         try begin(nodes: 2)
-        // A long period: it is not down before half an hour is over.
+        // With this heartbeat period, the node is not marked down for half an hour.
         let spec = ClusterSpec(heartbeatPeriod: .seconds(600))
         try apply([.create(.cluster(Cluster(id: ClusterID(value: 1), spec: spec, addressPools: [])))])
         for number in nodes.indices { answerAll(register(number)) }
@@ -226,12 +227,12 @@ import Testing
         #expect(stops(dispatcher.flush(tables: tables)))
     }
 
-    /// Nobody is to find another task in its place.
+    /// No other task takes its place, so clients need no rerouting.
     @Test(arguments: [true, false]) mutating func whoEndsAServiceDoesNotWait(isRemoved: Bool) throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         dispatcher.onDisconnect(SessionID(value: 1))
-        // Told before, and then after, that the service goes.
+        // The dispatcher learns that the task is to stop before it learns that the service ends.
         try desire(.remove)
         #expect(!stops(dispatcher.flush(tables: tables)))
         if isRemoved {
@@ -244,7 +245,7 @@ import Testing
         #expect(stops(dispatcher.flush(tables: tables)))
     }
 
-    /// Which tables a node has, only the former leader knew.
+    /// Only the previous leader knew which tables each node has.
     @Test mutating func aNewLeaderWaitsUntilAllHaveFoundIt() throws {
         try begin(nodes: 3)
         try desire(.shutdown)
@@ -260,7 +261,7 @@ import Testing
         #expect(stops(dispatcher.flush(tables: tables)))
     }
 
-    /// What the agent was told once stays so: it has withdrawn the task, and says so.
+    /// A stop order is final: the agent has withdrawn the task, and reports that.
     @Test mutating func aWithdrawnTaskIsNotCalledBack() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
