@@ -8,7 +8,7 @@ import Testing
 
 @testable import BuildKitAPI
 
-/// Calls of one build, which come in any order.
+/// The calls that belong to one build can arrive in any order.
 @Suite struct BuildTableTests {
     private static let request = BuildKitSolveRequest.with { $0.ref = "b1" }
 
@@ -26,7 +26,7 @@ import Testing
         let build = try table.begin(Self.request)
         #expect(build === early && early.request.isKnown)
         #expect(throws: Failure.self) { try table.begin(Self.request) }
-        // It is run once for all who ask.
+        // The build runs once for all callers.
         let (first, second) = (try build.keep(Ready()), try build.keep(Ready()))
         #expect(first != second)
         async let other = build.image(of: first)
@@ -35,7 +35,7 @@ import Testing
         await #expect(throws: Failure.self) { try await build.image(of: "unknown") }
     }
 
-    /// The client goes on with what it has begun, although the other call has failed.
+    /// The client continues the calls that it has started, even after another call has failed.
     @Test func lateCallsHearWhyItHasEnded() async throws {
         var table = BuildTable()
         let reason = Failure(.unimplemented, "the output type \"x\" is not supported")
@@ -47,11 +47,11 @@ import Testing
         ]
         #expect(refusals.map { $0?.message } == [reason.message, reason.message])
         #expect(await late.nextMessages() == nil)
-        // A new one may have the same reference.
+        // A new build may reuse the reference.
         #expect(try table.begin(Self.request) !== late)
     }
 
-    /// A client that has built something gives it to its next build.
+    /// A client passes the result of one build to its next build.
     @Test func whatWasMadeIsKnownAfterTheEnd() async throws {
         var table = BuildTable()
         let now = Clock.now
@@ -61,14 +61,14 @@ import Testing
         build.end()
         #expect(try await build.image(of: used) == image)
         await #expect(throws: Failure.self) { try await build.image(of: unused) }
-        // Something else may have taken long in between.
+        // Much time may pass between the two builds.
         _ = try table.build("b2", at: now + .seconds(3_600))
         #expect(table.count == 1)
         #expect(table.image(of: ResultReference(build: "b1", id: used)) == image)
         #expect(table.image(of: ResultReference(build: "b1", id: unused)) == nil)
     }
 
-    /// One `bake` has a few for each of its targets.
+    /// One `bake` starts several builds per target.
     @Test func onlyBuildsUnderWayAreLimited() throws {
         var table = BuildTable()
         func begin(_ name: String) throws -> ClientBuild { try table.begin(.with { $0.ref = name }) }
@@ -87,7 +87,7 @@ import Testing
         }
     }
 
-    /// The client ends all of its builds as soon as one has failed.
+    /// The client cancels all its builds as soon as one fails.
     @Test func aFailedStepHasItsOwnReason() async throws {
         var table = BuildTable()
         let build = try table.begin(Self.request)
@@ -116,7 +116,7 @@ import Testing
         #expect(messages.count < 10 && messages.allSatisfy { $0.logs.count * 51 <= BuildKitLimits.messageOutputBytes })
         #expect(messages.first?.vertexes.count == 1 && messages.last?.vertexes.last?.hasCompleted == true)
 
-        // What has no room is counted; steps are told of in any case.
+        // Output that does not fit in the buffer is dropped and counted; step events are always sent.
         let large = String(repeating: "x", count: BuildKitLimits.waitingOutputBytes / 2)
         for _ in 1...3 { build.tell(.said(step: 2, text: large)) }
         build.tell(.begun(step: 3, title: "RUN true"))

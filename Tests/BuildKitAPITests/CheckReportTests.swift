@@ -4,7 +4,7 @@ import Testing
 
 @testable import BuildKitAPI
 
-/// What `docker build --check` shows.
+/// The output of `docker build --check`.
 @Suite struct CheckReportTests {
     private static func report(_ text: String) -> CheckReport {
         CheckReport(text, name: "Dockerfile", BuildOptions(), BuildPlatform(os: "linux", architecture: "amd64"))

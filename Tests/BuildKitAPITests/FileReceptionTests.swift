@@ -9,7 +9,7 @@ import Testing
 
 @testable import BuildKitAPI
 
-/// A client's folder on its way into an archive.
+/// Receiving a client's directory as a tar archive.
 @Suite struct FileReceptionTests {
     private struct File: Equatable {
         var status: BuildKitFileStatus
@@ -28,7 +28,7 @@ import Testing
                 status.mode = FileReception.Mode.link | 0o777
                 status.link = "../somewhere"
             case 2: status.mode = FileReception.Mode.pipe | 0o600
-            // Above what is asked for ahead.
+            // Too large to be prefetched.
             case 3: content = random.bytes(Int(BuildKitLimits.smallFileBytes) + 700)
             default: content = random.bytes(Int.random(in: 0...2_000, using: &random))
             }
@@ -37,7 +37,8 @@ import Testing
         }
     }
 
-    /// Sends a folder as BuildKit's clients do: the list, and between it what is asked for, several files at a time.
+    /// Sends a directory as BuildKit clients do: the listing, interleaved with the contents of the requested files,
+    /// several at a time.
     private static func send(_ files: [File], _ random: inout SeededRandom) throws -> ByteBuffer {
         var reception = FileReception("a folder", prefix: "context/")
         var archive = ByteBuffer()
@@ -99,7 +100,7 @@ import Testing
         #expect(throws: Failure.self) { try reception.take(Self.packet(path)) }
     }
 
-    /// BuildKit loses them: `COPY ping /bin/ping` gives a program that may not ping.
+    /// BuildKit drops file capabilities: after `COPY ping /bin/ping`, the program lacks the permission to ping.
     @Test func aProgramKeepsItsCapabilities() throws {
         let attributes = ["security.capability": [UInt8](128...147), "user.note": [10]]
         var reception = FileReception("a folder")
@@ -126,7 +127,7 @@ import Testing
     }
 
     @Test func whatCannotBeReadIsLeftOut() throws {
-        // Clients send nothing of such a file, as if it were empty.
+        // Clients send no data for an unreadable file, as if it were empty.
         let size = BuildKitLimits.smallFileBytes + 1
         var reception = FileReception("a folder")
         var archive = ByteBuffer()
@@ -154,7 +155,7 @@ import Testing
         #expect(throws: Failure.self) { try dockerfile.take(.with { $0.kind = .data }) }
     }
 
-    /// As where a client could not be told of them, because they are too long for a header.
+    /// The receiver applies the ignore rules itself when they are too long to send to the client in a header.
     @Test func whatIsIgnoredIsNotAskedFor() throws {
         let rules = try IgnoreRules("*.log\nbig\n!big/kept")
         var reception = FileReception("a folder", ignoring: rules)
@@ -173,7 +174,7 @@ import Testing
     }
 
     @Test func aFileMayChangeWhileItIsSent() throws {
-        // A small one counts as it came.
+        // A small file is stored as received.
         var reception = FileReception("a folder")
         _ = try reception.take(Self.packet("log", size: 3))
         #expect(try reception.take(BuildKitPacket()).requests == [0])
@@ -181,7 +182,7 @@ import Testing
         let answer = try reception.take(.with { $0.kind = .data })
         #expect(try Self.read(answer.archive).map(\.content) == [Array("longer".utf8)])
 
-        // Of a large one the header was written before: it is cut, and must not be shorter.
+        // The tar header of a large file is already written: extra data is cut off, and missing data is an error.
         let size = BuildKitLimits.smallFileBytes + 1
         for (sent, isWhole) in [(size + 5, true), (size - 5, false)] {
             var reception = FileReception("a folder")
@@ -201,7 +202,7 @@ import Testing
     }
 }
 
-/// What a client sends, damaged or made up.
+/// Corrupt or random packets from a client.
 @Suite struct FileReceptionFuzzTests {
     @Test func `Whatever a client sends is refused or makes an archive that can be read`() throws {
         try Fuzzing.play(rounds: 300) { random, seed in
@@ -228,14 +229,14 @@ import Testing
                 }
             } catch is Failure {
             } catch is BinaryDecodingError {}
-            // What was written before something was refused is whole up to there.
+            // The archive written before an error is valid up to that point.
             var reader = TarReader()
             _ = try reader.add(archive)
             #expect(archive.readableBytes < 1 << 20, "seed \(seed)")
         }
     }
 
-    /// Archives may come from anywhere.
+    /// Archives are untrusted input.
     @Test(arguments: ["2 abc=d\n", "1 x", "15 mtime=1e300\n", "13 mtime=nan\n"])
     func damagedRecordsOfAnArchiveAreSkipped(records: String) throws {
         let note = TarEntry(path: "pax", kind: .other(UInt8(ascii: "x")), sizeBytes: Int64(records.utf8.count))

@@ -6,9 +6,9 @@ import Testing
 
 @testable import BuildKitAPI
 
-/// What clients get of a build beside an image of the node.
+/// Build outputs for the client, other than an image on the node.
 @Suite struct OutputTests {
-    /// A header has room for 16 KiB.
+    /// A header is limited to 16 KiB.
     @Test func aFailureFitsIntoItsHeader() {
         let first = "Dockerfile:2: The command '/bin/sh -c make' returned a non-zero code: 5"
         func size(_ text: String) -> Int {
@@ -20,7 +20,7 @@ import Testing
             let text = ErrorText.fitting(first + "\nIts last output:\n" + line + "\n" + line + "\nat the end")
             #expect(text.hasPrefix(first + "\n...") && text.hasSuffix(letter + "\nat the end"))
             #expect(size(text) <= ErrorText.headerBytes && size(text) > ErrorText.headerBytes - 10)
-            // What has failed may be long itself.
+            // The failed command itself may be long.
             for rest in ["", "\nat the end", "\n" + line] {
                 let text = ErrorText.fitting("Dockerfile:2: \(line) returned 5" + rest)
                 #expect(text.hasPrefix("Dockerfile:2: ") && text.contains("\(letter) returned 5"))

@@ -15,7 +15,7 @@ struct PingSeparationTests {
         frame(6, flags: isAnswer ? 1 : 0, [0, 0, 0, 0, 0, 0, 0, number])
     }
 
-    /// A payload that looks like a ping is none, and neither is a client's answer to one.
+    /// Frames that are not pings, including a payload that looks like one and a client's ping acknowledgement.
     private static let others = [
         frame(4, []), frame(0, stream: 1, ping(9)), ping(8, isAnswer: true),
         frame(1, stream: 3, Array(repeating: 6, count: 700)),

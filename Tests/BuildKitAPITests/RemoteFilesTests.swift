@@ -8,7 +8,8 @@ import Testing
 
 @testable import BuildKitAPI
 
-/// Definitions as BuildKit's Go library makes them: operations that name others by digest, and a last one that points at the result.
+/// Builds definitions as BuildKit's Go library does: operations refer to others by digest, and the last one points to
+/// the result.
 private struct DefinitionMaker {
     private var operations: [[UInt8]] = []
 
@@ -49,7 +50,7 @@ private struct DefinitionMaker {
         return try RemoteFilesRequest(try maker.definition(of: result))
     }
 
-    /// What a Dockerfile's ADD is read as.
+    /// Returns the request's ADD instruction as the Dockerfile parser reads it.
     private static func copied(_ request: RemoteFilesRequest) throws -> [String] {
         let file = try ParsedDockerfile(request.dockerfile)
         return [try #require(file.instructions.last).text]
@@ -104,7 +105,7 @@ private struct DefinitionMaker {
         TarEntry(path: "./late", kind: .file, modified: 253_402_300_799),
     ])
 
-    /// buildx takes any other error than one with these words for a failure of the build.
+    /// buildx treats an error with any other wording as a build failure.
     @Test func aMissingFileIsSaidToBeMissing() throws {
         let status = try Self.files.status(of: "/Dockerfile")
         #expect(status.size == 7 && status.path == "Dockerfile" && status.modifiedNanoseconds == 5_000_000_000)

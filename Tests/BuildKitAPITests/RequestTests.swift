@@ -7,7 +7,7 @@ import Testing
 
 @testable import BuildKitAPI
 
-/// What clients ask for, in BuildKit's words.
+/// Parsing of BuildKit client requests.
 @Suite struct RequestTests {
     private static func read(_ attributes: [String: String]) throws -> DockerfileRequest {
         try DockerfileRequest(attributes, cache: BuildKitCacheOptions())
@@ -97,7 +97,7 @@ import Testing
         #expect(try !BuildExport("moby", ["push": "false"]).isPushed)
         #expect(try BuildExport("moby", ["name": "a:1", "push": ""]).isPushed)
         #expect(try BuildExport("local", ["mode": "delete"]).kind == .folder)
-        // The node's own images of these names stay as they are.
+        // The node's own images with these names are not changed.
         let archive = try BuildExport("oci", ["name": "a:1"])
         #expect(archive.names == ["a:1"] && archive.nodeNames == [] && pushed.nodeNames == pushed.names)
         let response = try pushed.response(ExportedBuild(id: "sha256:1", digest: "sha256:2"))
@@ -105,7 +105,7 @@ import Testing
             response["containerimage.config.digest"] == "sha256:1" && response["containerimage.digest"] == "sha256:2")
     }
 
-    /// What buildx 0.36 sends by default, what its documents name, and what a later version may send.
+    /// Options that buildx 0.36 sends by default, that its documentation lists, or that a later version may send.
     @Test func outputOptionsWithoutEffectEndNoBuild() throws {
         let quiet = try BuildExport(
             "moby",
@@ -141,11 +141,11 @@ import Testing
             file("x", .hardLink(to: "./b-c")), file("y", .hardLink(to: "dev")), file("z", .hardLink(to: "none")),
         ]
         let listing = FolderListing(archive)
-        // Of the file with two names the first one has the content.
+        // For a hard-linked file, the first name in the listing has the content.
         #expect(listing.statuses.map(\.path) == ["a.txt", "b", "b/a", "b/z", "b-c", "x"])
         #expect(listing.statuses.map(\.link) == ["", "", "", "a.txt", "b", "b"])
         #expect(listing.statuses.map(\.size) == [9, 0, 4, 0, 0, 0])
-        // The client asks for the content of what is no link.
+        // The client requests the content of entries that are not links.
         #expect(
             listing.statuses.map { $0.mode & FileReception.Mode.link != 0 } == [false, false, false, false, true, true])
         #expect(listing.statuses[0].mode == FileReception.Mode.setUser | 0o755)

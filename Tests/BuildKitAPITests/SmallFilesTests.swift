@@ -4,7 +4,7 @@ import Testing
 
 @testable import BuildKitAPI
 
-/// A Dockerfile and what is ignored, out of a client's folder.
+/// Reading the Dockerfile and the ignore file from a client's directory.
 @Suite struct SmallFilesTests {
     private struct File {
         var path: String
@@ -17,7 +17,7 @@ import Testing
         }
     }
 
-    /// Each file has its path as its text.
+    /// The content of each file is its path.
     private static func read(_ wanted: [String], of listed: [File]) throws -> (files: SmallFiles, asked: [String]) {
         var files = SmallFiles(wanted)
         for file in listed {
@@ -37,7 +37,7 @@ import Testing
         return (files, asked)
     }
 
-    /// Clients list all of a folder that has the name.
+    /// If a requested name is a directory, clients list all its contents.
     @Test func nothingElseIsAskedFor() throws {
         let (files, asked) = try Self.read(
             ["Dockerfile", "dockerfile"],
@@ -58,7 +58,7 @@ import Testing
             ["Dockerfile"],
             of: [
                 .link("Dockerfile", link), .link("current", folder), .folder("v2"), File(path: "v2/Dockerfile"),
-                // Another name of the file.
+                // A hard link.
                 File(path: "v2/same", link: "v2/Dockerfile"),
             ])
         #expect(asked == ["v2/Dockerfile"] && files.text(of: "Dockerfile") == "v2/Dockerfile")

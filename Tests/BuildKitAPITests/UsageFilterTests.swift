@@ -27,7 +27,7 @@ import Testing
         #expect(try Self.records.filter(UsageFilter.taking(filters)).map(\.id) == ids)
     }
 
-    /// Else more would be removed than was meant.
+    /// Ignoring an invalid filter would prune more than the user intended.
     @Test(arguments: ["color==red", "id~=(", "id~=", "type=regular"])
     func refusesWhatItDoesNotKnow(_ filter: String) {
         #expect(throws: Failure.self) { try UsageFilter.taking([filter]) }

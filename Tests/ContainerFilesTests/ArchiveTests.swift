@@ -12,7 +12,7 @@ struct ArchiveTests {
 
     init() throws { files = try ContainerFiles() }
 
-    /// What there is to know of everything in a folder, content included.
+    /// Lists the metadata and content hashes of all entries in a directory.
     private func description(_ folder: String) throws -> String {
         try shell(
             """
@@ -60,7 +60,7 @@ struct ArchiveTests {
         try shell("tar -x --xattrs --xattrs-include='*' -C '\(back)' -f -", input: try await whole(pieces))
         #expect(try description(back) == description(source))
         #expect(attribute("security.capability", of: back + "/plain") == rights)
-        // A machine that keeps no attributes of users must be able to unpack it.
+        // The archive must also unpack on a machine without support for `user.*` extended attributes.
         #expect(attribute("user.note", of: back + "/plain") == nil)
     }
 
@@ -77,7 +77,7 @@ struct ArchiveTests {
     }
 
     @Test func pathsStayInTheContainer() async throws {
-        // Read by the machine's root, each of these links would lead to the machine's /etc.
+        // Resolved against the host's root, these links would lead to the host's /etc.
         let container = try TestContainer(
             "mkdir layer1/etc; ln -s /etc layer1/out; ln -s ../../../../../../etc layer1/up; ln -s /nowhere/x layer1/broken"
         )
@@ -91,7 +91,7 @@ struct ArchiveTests {
         #expect(try await files.status(of: "/up", in: container.tree).linkTarget == "/etc")
         #expect(try await files.status(of: "/broken", in: container.tree).linkTarget == "/nowhere/x")
 
-        // A link that the archive itself brings is the container's, too.
+        // A symlink from the archive itself is also resolved inside the container.
         let folder = try container.write("", to: "unused")
         try shell(
             "cd '\(folder)' && ln -s /etc inner && tar -cf a.tar inner && rm inner && mkdir inner && echo y > inner/\(name)-2"
@@ -120,14 +120,14 @@ struct ArchiveTests {
         #expect(await refusal("/etc/file", file)?.message.contains("not a directory") == true)
         #expect(await refusal("/etc", file)?.message.contains("cannot overwrite directory \"/etc/folder\"") == true)
         #expect(await refusal("/data", file)?.message.contains("read-only") == true)
-        // More than a pipe would hold: whoever sends it must not wait for a reader that has given up.
+        // More than a pipe buffer holds: the sender must not block on a reader that has failed.
         #expect(await refusal("/etc", [UInt8](repeating: 7, count: 1 << 20))?.code == .invalidArgument)
         tree.rootIsReadOnly = true
         #expect(await refusal("/", file)?.message.contains("read-only") == true)
         #expect(try shell("find '\(container.folder)/upper' -name '.swarm*'") == "")
     }
 
-    /// There is no process that has them mounted: a file must come to the same place as if there were one.
+    /// No process has these mounts, but a file must end up in the same place as in a running container.
     @Test func partsOfVolumesAndImagesAreWhereTheContainerHasThem() async throws {
         let container = try TestContainer(
             "mkdir -p volume/logs one/bin two/bin; ln -s /logs volume/link; echo 1 > one/bin/a; echo 2 > two/bin/b")
@@ -174,13 +174,13 @@ struct ArchiveTests {
             try shell("tar -t -f -", input: exported).split(separator: "\n") == [
                 "data/", "dev/", "etc/", "etc/hosts", "proc/",
             ])
-        // What is mounted cannot be replaced, but its content can.
+        // A mounted file cannot be replaced, but its content can.
         let hosts = try archive(of: "hosts", in: try container.write("new", to: "hosts"))
         try await files.write(upload(hosts), to: "/etc", in: tree)
         #expect(try File.readText(container.folder + "/hosts") == "new")
         try await files.write(upload(hosts), to: "/data", in: tree)
         #expect(try File.readText(container.folder + "/data/hosts") == "new")
-        // Nor can its place: the program would lose its volume.
+        // A mount point cannot be replaced either: the program would lose its volume.
         let data = try archive(of: "data", in: try container.write("no folder", to: "data"))
         await #expect(throws: Failure.self) { try await files.write(upload(data), to: "/", in: tree) }
         let mounts = try File.readText("/proc/\(tree.process?.pid ?? 0)/mountinfo")

@@ -10,7 +10,7 @@ struct ChangeTests {
 
     init() throws { files = try ContainerFiles() }
 
-    /// A container that has done to its files whatever overlayfs keeps in a way of its own.
+    /// Creates a container with each kind of file change that overlayfs records in a special way.
     private func changedContainer() throws -> TestContainer {
         let container = try TestContainer(
             """
@@ -48,7 +48,7 @@ struct ChangeTests {
         #expect(try await files.changes(in: untouched.tree).isEmpty)
     }
 
-    /// The image of a commit has the container's files: its layer over the others looks the same as the container.
+    /// A committed image has the container's files: the new layer on top of the others looks the same as the container.
     @Test func aLayerHoldsAllChanges() async throws {
         let container = try changedContainer()
         let layer = try await whole(try await files.layer(of: container.tree))
@@ -61,7 +61,7 @@ struct ChangeTests {
         successor.upper = folder + "/upper3"
         let before = try shell("tar -tv -f -", input: try await whole(try await files.export(container.tree)))
         let after = try shell("tar -tv -f -", input: try await whole(try await files.export(successor)))
-        // The places that the runtime has made to mount on are not the image's.
+        // Mount points that the runtime created are not part of the image.
         let places = [" proc/", " sys/", " dev/", " etc/hosts", " etc/resolv.conf"]
         let expected = before.split(separator: "\n").filter { line in !places.contains { line.hasSuffix($0) } }
         #expect(after.split(separator: "\n") == expected)

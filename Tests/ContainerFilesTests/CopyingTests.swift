@@ -8,7 +8,7 @@ import Testing
 
 @testable import ContainerFiles
 
-/// From tree to tree, as COPY does it.
+/// Copying between file trees, as COPY does.
 @Suite(.enabled(if: isRoot, "containers' files have owners: needs root"))
 struct CopyingTests {
     private let files: ContainerFiles
@@ -32,7 +32,7 @@ struct CopyingTests {
         var found: String
     }
 
-    /// Everything goes to /x.
+    /// The destination is always /x.
     @Test(arguments: [
         Case(paths: ["/app/a.txt"], found: "x"),
         Case(paths: ["/app/a.txt"], isFolder: true, found: "x/a.txt"),
@@ -56,7 +56,7 @@ struct CopyingTests {
         #expect(found.split(separator: "\n").joined(separator: " ") == test.found)
     }
 
-    /// It would be left out unseen.
+    /// Otherwise the link would be skipped silently.
     @Test func aLinkToNothingIsNotCopiedByAPattern() async throws {
         let source = try TestContainer("cd layer1 && mkdir app && echo a > app/a && ln -s lost app/b")
         for path in ["/app/*", "/app/b"] {
@@ -65,7 +65,7 @@ struct CopyingTests {
             }
             #expect(failure?.message.contains("\"/app/b\": not found: it is a link") == true, "\(failure as Any)")
         }
-        // In a folder it is a file as others.
+        // Inside a copied directory, a dangling link is copied like any other file.
         #expect(try await files.select([FileChoice(path: "/app")], in: source.tree).files.count == 2)
     }
 
@@ -79,13 +79,13 @@ struct CopyingTests {
             in: target.tree)
         let found = try shell("cd '\(target.folder)/upper' && stat -c '%n %a %u:%g' new new/a.txt releases/a.txt")
         #expect(found == "new 750 7:8\nnew/a.txt 644 7:8\nreleases/a.txt 700 5:6\n")
-        // A file is no folder.
+        // A directory cannot be copied onto a file.
         await #expect(throws: Failure.self) {
             try await files.copy(app, to: CopyDestination(path: "/new/a.txt", isFolder: false), in: target.tree)
         }
     }
 
-    /// A layer says the same whether files are copied for it or not.
+    /// A layer written directly equals a layer created by copying the files first.
     @Test(arguments: [
         ("/app", "/new/app", "true"), ("/app", "/there", "mkdir -p layer1/there/other && chmod 711 layer1/there"),
         ("/app/a.txt", "/current/x", "mkdir layer1/releases && ln -s releases layer1/current"),
@@ -100,7 +100,7 @@ struct CopyingTests {
             let archive = try await whole(straight)
             try await files.copy(chosen, to: destination, in: tree.tree)
             let copied = try await whole(try await files.layer(of: tree.tree, hasProcess: false))
-            // Of folders the times differ.
+            // Directory timestamps differ, so ignore them.
             func list(_ archive: [UInt8]) throws -> String {
                 try shell(
                     "tar -tv --numeric-owner -f - | sed -E '/^d/s/ [0-9-]+ [0-9:]+ / /' | sort -k 5", input: archive)
@@ -109,7 +109,7 @@ struct CopyingTests {
         }
     }
 
-    /// As with BuildKit: the layer has their content once.
+    /// As with BuildKit, the layer stores the content of hard links once.
     @Test func namesOfOneFileStayLinks() async throws {
         let source = try TestContainer("cd layer1 && mkdir app && echo a > app/a && ln app/a app/b && ln app/a c")
         let chosen = try await files.select([FileChoice(path: "/app")], in: source.tree)
@@ -130,7 +130,7 @@ struct CopyingTests {
             let hasLayer = try await files.layer(of: app, at: destination, onto: target.tree) != nil
             #expect(!hasLayer, "\(below)")
         }
-        // The later one counts.
+        // With duplicate paths, the later file must win.
         let twice = try await files.select([FileChoice(path: "/app"), FileChoice(path: "/link")], in: source.tree)
         let empty = try TestContainer("true")
         let destination = CopyDestination(path: "/x", isFolder: true)
@@ -153,7 +153,7 @@ struct CopyingTests {
         #expect(found.filePaths == ["/[id]"])
     }
 
-    /// Uploads that end together.
+    /// Holds uploads back so that they finish together.
     private final class Gate: Sendable {
         let begun = Atomic(0)
         let isOpen = Atomic(false)
@@ -197,11 +197,11 @@ struct CopyingTests {
             waiting.cancel()
             await #expect(throws: CancellationError.self) { try await waiting.value }
         }
-        // Nobody has taken its turn with it.
+        // The cancelled waiter has not consumed the slot.
         try await turns.take {}
     }
 
-    /// `docker build -f -` sends such an archive: its last block has the Dockerfile's text alone.
+    /// `docker build -f -` sends such an archive: its last block holds only the Dockerfile's text, without padding.
     @Test func anArchiveMayEndWithItsLastFile() async throws {
         let sent = try source.write("FROM web", to: "Dockerfile")
         let archive = Array(try archive(of: "Dockerfile", in: sent).prefix(512 + 8))
@@ -210,7 +210,7 @@ struct CopyingTests {
         try await files.receive(upload(archive), into: folder)
         #expect(try shell("cat '\(folder)/Dockerfile'") == "FROM web")
         await #expect(throws: Failure.self) { try await files.receive(upload(Array(archive.dropLast())), into: folder) }
-        // What is compressed must be whole.
+        // A compressed archive must be complete.
         let packed = try shellBytes("gzip -c", input: archive)
         try await files.receive(upload(packed), into: folder)
         await #expect(throws: Failure.self) { try await files.receive(upload(Array(packed.dropLast(9))), into: folder) }
@@ -218,7 +218,7 @@ struct CopyingTests {
 
     @Test func aNewFolderIsALayer() async throws {
         let target = try TestContainer("mkdir layer1/there && chmod 700 layer1/there && ln -s there layer1/link")
-        // A number alone is the group's, too.
+        // A numeric owner without a group also sets the group id.
         let made = try #require(try await files.layer(withFolder: "/link/own", owner: "5", onto: target.tree))
         let found = try shell("tar -tv --numeric-owner -f - | awk '{print $1, $2, $6}'", input: try await whole(made))
         #expect(found == "drwx------ 0/0 there/\ndrwxr-xr-x 5/5 there/own/\n")

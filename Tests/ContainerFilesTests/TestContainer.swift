@@ -9,7 +9,7 @@ import Synchronization
 
 let isRoot = geteuid() == 0
 
-/// Folders for a container of two layers, gone when the test ends.
+/// Directories of a container with two layers, removed when the test ends.
 final class TestContainer: Sendable {
     let folder: String
     var tree: ContainerTree {
@@ -18,7 +18,7 @@ final class TestContainer: Sendable {
             work: folder + "/work")
     }
 
-    /// - Parameter script: makes the layers; it runs in their folder.
+    /// - Parameter script: creates the layers; runs in their parent directory.
     init(_ script: String) throws {
         var template = Array("/tmp/container-files-XXXXXX".utf8CString)
         guard let made = mkdtemp(&template) else { throw Errno.current }
@@ -43,7 +43,7 @@ final class TestContainer: Sendable {
 }
 
 extension TestContainer {
-    /// Writes a file that is to be sent, and returns its folder.
+    /// Writes a file for upload and returns its directory.
     func write(_ text: String, to name: String) throws -> String {
         let sent = folder + "/sent"
         try File.createFolders(sent)
@@ -52,7 +52,7 @@ extension TestContainer {
     }
 }
 
-/// Runs a script and returns what it prints; its failure is the test's.
+/// Runs a script and returns its output. Throws if the script fails.
 @discardableResult
 func shell(_ script: String, input: [UInt8] = []) throws -> String {
     String(decoding: try shellBytes(script, input: input), as: UTF8.self)
@@ -72,7 +72,7 @@ func shellBytes(_ script: String, input: [UInt8] = []) throws -> [UInt8] {
     return output
 }
 
-/// Without Foundation's `Process`: that hears of an end only when every program has ended that was started at the same moment.
+/// Avoids Foundation's `Process`, which notices an exit only after all programs started at the same moment have exited.
 private func run(_ command: [String], from input: String, to output: String) throws -> Int32 {
     var actions = posix_spawn_file_actions_t()
     posix_spawn_file_actions_init(&actions)
@@ -96,12 +96,12 @@ struct ScriptFailure: Error {
     var output: String
 }
 
-/// The bytes of an archive of these files, as tar(1) makes it.
+/// Returns an archive of these files, created by tar(1).
 func archive(of names: String, in folder: String, _ options: String = "") throws -> [UInt8] {
     try shellBytes("cd '\(folder)' && tar -c \(options) -f - \(names)")
 }
 
-/// Unpacks a layer as those of images are.
+/// Unpacks an archive as an image layer.
 func unpackLayer(_ path: String, into folder: String) throws {
     try LayerUnpacker.unpack(
         OpenFile(path, O_RDONLY), into: OpenFile(folder, O_RDONLY | O_DIRECTORY), mode: .layer)
@@ -123,13 +123,13 @@ func whole(_ archive: ArchivePieces) async throws -> [UInt8] {
     return bytes
 }
 
-/// A thread that has a container's tree as its root, as the first process of one does.
+/// A thread whose root is a container's file tree, like the container's first process.
 final class RunningThread: Sendable {
     private let isReady: LinuxSystem.Semaphore
     private let mayEnd: LinuxSystem.Semaphore
     private let entered = Mutex<Result<ProcessIdentity, any Error>?>(nil)
 
-    /// - Parameter script: mounts the tree at `root` below the folder; what it mounts is this thread's alone.
+    /// - Parameter script: mounts the tree at `root` in the directory; the mounts are private to this thread.
     init(in folder: String, _ script: String) throws {
         isReady = try LinuxSystem.Semaphore()
         mayEnd = try LinuxSystem.Semaphore()
@@ -158,7 +158,7 @@ final class RunningThread: Sendable {
         let identity = try ProcessIdentity(ofProcess: Int32(name.split(separator: "/").last ?? "") ?? 0)
         try Namespaces.mount.unshare()
         try MountTree.makePrivate()
-        // A program that this thread starts is in its namespace.
+        // Child processes of this thread inherit its mount namespace.
         try shell("cd '\(folder)' && \(script)")
         try MountTree.pivot(into: File.open("\(folder)/root", File.pathOnly | O_DIRECTORY))
         return identity

@@ -120,7 +120,7 @@ import Testing
         #expect(log.lostLines == 0)
     }
 
-    /// Of one file nothing would be left right after a rotation.
+    /// With a single file, the log would be empty right after a rotation.
     @Test func aLogOfOneFileIsKeptInTwoHalves() throws {
         // A line takes 72 bytes: two fit into each half.
         var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 300, maximumFiles: 1))
@@ -131,7 +131,7 @@ import Testing
         #expect(try File.readText(folder + "/log").hasPrefix(#"{"log":"7\n""#))
     }
 
-    /// The log driver `none` writes to /dev/null, which belongs to the machine.
+    /// The log driver `none` writes to /dev/null, which belongs to the host.
     @Test func aDeviceIsNeverRotated() throws {
         try #require(symlink("/dev/null", folder + "/log") == 0)
         var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 150, maximumFiles: 3))
@@ -150,7 +150,7 @@ import Testing
     }
 
     @Test func aDiskThatDoesNotKeepALogIsNoticed() throws {
-        // It takes all, and cannot be synced.
+        // /dev/null accepts every write but cannot be synced.
         var log = try JSONFileLog(LogConfiguration(path: "/dev/null", maximumBytes: 0, maximumFiles: 1))
         log.append(Array("a".utf8)[...], endsLine: true, .stdout, at: time)
         log.flush()

@@ -28,7 +28,7 @@ import Testing
         for _ in 0..<5_000 {
             var damaged = Array(head.prefix(Int.random(in: 0...head.count, using: &random)))
             for _ in 0..<4 where !damaged.isEmpty {
-                // Where the numbers are that lead to it.
+                // The ELF headers that locate the interpreter path are in this range.
                 let place = Int.random(in: 0..<min(damaged.count, 400), using: &random)
                 damaged[place] = .random(in: 0...255, using: &random)
             }

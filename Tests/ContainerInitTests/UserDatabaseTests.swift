@@ -34,7 +34,7 @@ import Testing
         ("1000:", ResolvedUser(user: 1000, group: 1000, groups: [1000, 50, 29], home: "/home/app")),
         (":1000", ResolvedUser(user: 0, group: 1000, groups: [1000], home: "/root")),
         ("+1000", ResolvedUser(user: 1000, group: 1000, groups: [1000, 50, 29], home: "/home/app")),
-        // A number is a number, also where the image gives root, or a group of root's, such a name.
+        // A number is always an id, even if the image uses it as a name for uid 0 or gid 0.
         ("2000", ResolvedUser(user: 2000, group: 0, groups: [0], home: "/")),
         ("2001", ResolvedUser(user: 2001, group: 2001, groups: [2001], home: "/home/second")),
         ("app:60", ResolvedUser(user: 1000, group: 60, groups: [60], home: "/home/app")),

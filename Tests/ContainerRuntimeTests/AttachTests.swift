@@ -5,11 +5,11 @@ import LinuxSystem
 import Testing
 
 extension ContainerLaneTests {
-    /// The streams of a container's own program.
+    /// Attaching to the streams of a container's main process.
     @Suite(.serialized) struct Attaching {
         @Test func aSlowClientHoldsTheProgramUpAndLosesNothing() async throws {
             let fixture = try Fixture("attach")
-            // More than all pipes and sockets on the way take.
+            // More output than all pipe and socket buffers on the way can hold.
             let container = try await fixture.runtime.create(
                 try fixture.configuration(
                     "big", ["sh", "-c", "echo late >&2; head -c 1500000 /dev/zero | tr '\\0' x; printf end; exit 3"]))
@@ -28,13 +28,13 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// A fast program has ended before anybody has read a byte.
+        /// A fast program exits before the client has read a byte.
         @Test func whatAProgramLeavesReachesTheClientThoughTheContainerIsGone() async throws {
             let fixture = try Fixture("attach-late")
             let container = try await fixture.runtime.create(
                 try fixture.configuration("late", ["sh", "-c", "head -c 60000 /dev/zero; head -c 60000 /dev/zero >&2"]))
             let client = try ByteStream(try await container.attach(input: true, output: true, error: true))
-            // Nobody reads it; the end is to be an end all the same.
+            // The program never reads this input; the client must still see a clean EOF.
             try await client.write(Array("unread".utf8))
             try await container.start()
             #expect(try await container.wait().exitCode == 0)
@@ -43,7 +43,7 @@ extension ContainerLaneTests {
             #expect((output.count, error.count) == (60_000, 60_000))
         }
 
-        /// Somewhere among these amounts the sockets on the way are full, with only a little left behind them.
+        /// At one of these sizes the socket buffers are full, with only a few bytes still pending.
         @Test func theLastBytesReachAClientThatIsBehind() async throws {
             let fixture = try Fixture("attach-full")
             for count in stride(from: 100_000, through: 280_000, by: 12_000) {
@@ -51,7 +51,7 @@ extension ContainerLaneTests {
                     try fixture.configuration("full\(count)", ["head", "-c", "\(count)", "/dev/zero"]))
                 let client = try ByteStream(try await container.attach(input: false, output: true, error: true))
                 try await container.start()
-                // The program has ended by then, unless the sockets take less than is known of them.
+                // The program has exited by then, unless the socket buffers are smaller than expected.
                 _ = try await container.wait(upTo: .milliseconds(300))
                 #expect(try ByteStream.streams(of: try await client.read()).output.count == count)
                 try await container.remove()
@@ -88,7 +88,7 @@ extension ContainerLaneTests {
                 let client = try ByteStream(try await container.attach(input: true, output: false, error: false))
                 try await client.write(Array("\(word)\n".utf8))
                 client.endWriting()
-                // As with Docker it has its end now, not when the program ends.
+                // As with Docker, the client gets EOF now, not when the program exits.
                 #expect(try await client.read().isEmpty)
             }
             try await eventually("both lines came") {
@@ -120,7 +120,7 @@ extension ContainerLaneTests {
             try await container.resize(columns: 90, rows: 20)
             try await client.write(Array("hello\r".utf8))
             #expect(try await client.text(until: "90\r\n") == "hello\r\ngot hello\r\n20 90\r\n")
-            // What is typed to interrupt reaches the program through its terminal.
+            // Ctrl-C reaches the program through its terminal.
             try await client.write([3])
             #expect(try await container.wait(upTo: .seconds(20))?.exitCode == 130)
             #expect(try await client.text().hasPrefix("^C"))

@@ -3,7 +3,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
-/// The test's end of a program's stream, read without holding up one of Swift's threads.
+/// The test's end of a program's stream. Reading does not block a Swift concurrency thread.
 struct ByteStream {
     let descriptor: SharedDescriptor
 
@@ -12,7 +12,7 @@ struct ByteStream {
         try self.descriptor.descriptor.setNonBlocking()
     }
 
-    /// All up to the end; or, with a text, up to that.
+    /// Reads until EOF, or until `text` appears.
     func read(until text: String? = nil, within limit: Duration = .seconds(60)) async throws -> [UInt8] {
         let wanted = text.map { Array($0.utf8) }
         let deadline = Clock.now + limit
@@ -24,7 +24,7 @@ struct ByteStream {
                 all += bytes
                 if let wanted, all.firstRange(of: wanted) != nil { return all }
             } catch {
-                // A terminal's end.
+                // A terminal reports EOF as EIO.
                 if error == .inputOutput { return all }
                 try #require(error == .tryAgain)
                 try #require(Clock.now < deadline, "no end after \(String(decoding: all.suffix(200), as: UTF8.self))")
@@ -49,10 +49,10 @@ struct ByteStream {
         }
     }
 
-    /// Ends what is written, not what is read.
+    /// Closes the write side only.
     func endWriting() { shutdown(descriptor.descriptor.number, Int32(SHUT_WR)) }
 
-    /// Takes Docker's frames apart: the bytes of standard output and of standard error.
+    /// Demultiplexes Docker's stream frames into standard output and standard error.
     static func streams(of frames: [UInt8]) throws -> (output: [UInt8], error: [UInt8]) {
         var streams: [UInt8: [UInt8]] = [:]
         var rest = frames[...]

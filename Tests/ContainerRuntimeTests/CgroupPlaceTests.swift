@@ -5,7 +5,8 @@ import Testing
 @testable import ContainerRuntime
 
 @Suite struct CgroupPlaceTests {
-    /// The package gives `swarmd` another parent than one that was started by hand had; containers go on meanwhile.
+    /// A packaged `swarmd` has a different cgroup parent than a manually started one, and containers keep running
+    /// across that switch.
     @Test func aContainerFromBeforeStaysWhereItIs() throws {
         var template = Array("/tmp/cgroup-place-XXXXXX\0".utf8CString)
         let folder = String(cString: try #require(mkdtemp(&template)))

@@ -48,7 +48,7 @@ extension ContainerLaneTests {
             let container = try await fixture.runtime.create(configuration)
             try await container.start()
             #expect(try await container.wait().exitCode == 0)
-            // The fourth is the folder that ls itself reads.
+            // The fourth descriptor is the directory that ls itself reads.
             #expect(try await fixture.text(of: container.log) == "0\n1\n2\n3\n")
             try await container.remove()
             configuration.id = "exec-fds"
@@ -108,7 +108,7 @@ extension ContainerLaneTests {
                 "device", "head -c 4 /dev/memory | wc -c; (echo x >/dev/memory) 2>&1"
             ) {
                 $0.devices = [LaunchDevice(path: "/dev/memory", isBlock: false, major: 1, minor: 5, mode: 0o666)]
-                // The usual rules allow all of this one.
+                // The default rules allow full access to this device.
                 $0.deviceRules = $0.deviceRules.filter { $0.major != 1 || $0.minor != 5 }
                 $0.deviceRules.append(DeviceRule(.character, 1, 5, .read))
             }
@@ -168,7 +168,8 @@ extension ContainerLaneTests {
             #expect(output == "ran\nsh: /b/busybox: Permission denied\n5:6\n")
         }
 
-        /// Device programs belong to the v2 tree, which hybrid systems have too: the kernel checks and runs them there.
+        /// BPF device programs attach to the cgroup v2 tree. Hybrid systems have one too, and the kernel verifies and
+        /// runs them there.
         @Test func aDeviceProgramRefusesWhatNoRuleAllows() async throws {
             let fixture = try Fixture("device-program")
             guard case .legacy(_, let unified?) = try CgroupLayout.ofThisNode() else { return }
@@ -176,7 +177,7 @@ extension ContainerLaneTests {
             configuration.deviceRules = [DeviceRule(.character, nil, nil, .all)]
             let container = try await fixture.runtime.create(configuration)
             try await container.start()
-            // Opened to write: reading the kernel's log may need a capability besides.
+            // Opens the device for writing, because reading the kernel log may also need a capability.
             let script = ["sh", "-c", "mknod k$1 c 1 11 && (: >k$1) 2>&1; head -c 2 /dev/zero | wc -c", "sh"]
             let before = try await container.exec(script + ["1"], timeout: .seconds(10))
             #expect(String(decoding: before.output, as: UTF8.self) == "2\n")
@@ -227,7 +228,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// An image may name its root like a number.
+        /// An image may give root a numeric name.
         @Test func aNumberIsNeverLookedUpAsAName() async throws {
             let fixture = try Fixture("numbers")
             let etc = fixture.folder + "/image/etc/"
@@ -244,7 +245,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// The node's Perl, which every Debian has, makes any system call.
+        /// Uses the node's Perl, which every Debian has, to make arbitrary system calls.
         @Test(.enabled(if: File.exists("/usr/bin/perl"), "no /usr/bin/perl"))
         func newerCallsAreAnsweredAndTheKernelsCryptographyIsOutOfReach() async throws {
             let fixture = try Fixture("calls")
@@ -331,7 +332,7 @@ extension ContainerLaneTests {
                 $0.resolverFile = "inside\n"
                 $0.mounts = [LaunchMount(.tmpfs(sizeBytes: 0, mode: 0o755), target: "/data/below")]
             }
-            // The links are followed as the container sees them: below its own root.
+            // The links are resolved inside the container's root.
             #expect(record.exitCode == 0)
             #expect(output == "inside\nbelow\n")
             #expect(try File.names(in: outside) == [])

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ContainerRuntime
 
-/// What is refused before anything of a container is made.
+/// Validation that runs before any part of a container is created.
 @Suite struct FieldTests {
     private func message(_ change: (inout LaunchConfiguration) -> Void) -> String {
         var launch = LaunchConfiguration(

@@ -4,7 +4,7 @@ import LaunchProtocol
 import LinuxSystem
 import Testing
 
-/// A runtime of its own below the lane's folder, and an image made of busybox.
+/// A separate runtime in the lane's directory, and a busybox image.
 struct Fixture {
     let runtime: ContainerRuntime
     let folder: String
@@ -34,7 +34,7 @@ struct Fixture {
         runtime = try Fixture.makeRuntime(folder)
     }
 
-    /// A second runtime on the same folders: a daemon after its restart.
+    /// Creates a runtime. A second one on the same directories simulates a restarted daemon.
     static func makeRuntime(_ folder: String, initPath: String = Lane.initPath) throws -> ContainerRuntime {
         try ContainerRuntime(
             RuntimeSettings(
@@ -57,7 +57,7 @@ struct Fixture {
         try SeccompProfile.containerDefault(capabilities: Set(Capabilities.containerDefault.memberNames)).compiled()
     }
 
-    /// Runs a shell script to its end.
+    /// Runs a shell script to completion.
     func run(
         _ id: String, _ script: String, _ change: (inout ContainerConfiguration) -> Void = { _ in }
     ) async throws -> (record: ExitRecord, output: String) {
@@ -79,7 +79,7 @@ struct Fixture {
 }
 
 extension Container {
-    /// What it uses and has used.
+    /// Current and cumulative resource usage.
     func statistics() async throws -> CgroupStatistics {
         try #require(try await ContainerGauges().read([self]).first).cgroup
     }

@@ -6,7 +6,7 @@ import Primitives
 import Testing
 
 extension ContainerLaneTests {
-    /// What a hostile container does to the supervisor and to what the runtime uses in it.
+    /// Attacks of a hostile container on its supervisor, and on the files that the runtime uses inside it.
     @Suite(.serialized) struct Isolation {
         private func supervisor(_ id: String, _ fixture: Fixture) throws -> ProcessIdentity {
             let state = try StateRecord(
@@ -20,7 +20,7 @@ extension ContainerLaneTests {
                 try fixture.configuration("group", ["sh", "-c", "kill -9 0; sleep 1000"]))
             try await container.start()
             let supervisor = try supervisor("group", fixture)
-            // A health check that does the same: its answer shows that the supervisor is there.
+            // A health check does the same. Its result shows that the supervisor is alive.
             let result = try await container.exec(["sh", "-c", "kill -9 0"], timeout: .seconds(10))
             #expect(result.exitCode == 137)
             #expect(supervisor.isAlive)
@@ -75,7 +75,7 @@ extension ContainerLaneTests {
                 #expect(entry.text == Array("linked\n".utf8))
                 break
             }
-            // Refused before the program, and said so: nothing of what the link leads to is read.
+            // The exec fails with an error before the program starts, so the link's target is never read.
             let refusal = await #expect(throws: LaunchFailure.self) {
                 try await container.exec(["head", "-c", "4"], timeout: .seconds(10))
             }
@@ -98,7 +98,8 @@ extension ContainerLaneTests {
             #expect(try await fixture.runtime.list() == [])
         }
 
-        /// What protects /proc and /sys is only sure where they are: an image's link could lead them below a volume.
+        /// /proc and /sys are protected only at their own paths: a symlink in the image could redirect them into a
+        /// volume.
         @Test(arguments: ["proc", "sys"])
         func anImageWhoseKernelFoldersAreLinksIsRefused(name: String) async throws {
             let fixture = try Fixture("linked-\(name)")
@@ -129,7 +130,7 @@ extension ContainerLaneTests {
             }
         }
 
-        /// A container that gets the node's /sys must not see in it what is hidden in its own.
+        /// Paths that are masked in a container's own /sys must stay masked if it mounts the node's /sys.
         @Test func whatIsHiddenStaysHiddenBelowAMount() async throws {
             let fixture = try Fixture("covered")
             try File.createFolders(fixture.folder + "/data/firmware")

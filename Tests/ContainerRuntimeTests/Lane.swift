@@ -3,16 +3,16 @@ import LinuxSystem
 import Primitives
 import Testing
 
-/// Where tests that need root run: the test program starts itself again in namespaces of its own, so that the host's
-/// mounts, links and processes are out of reach, and one SIGKILL ends all of it. Only cgroups are the host's: they stand
-/// below one named parent, which is swept before and after.
+/// The environment for tests that need root. The test program runs itself again in new namespaces, so that it cannot
+/// affect the host's mounts, links and processes, and one SIGKILL stops everything. Only cgroups are shared with the
+/// host: they live under one named parent, which is removed before and after the run.
 enum Lane {
     private static let variable = "SWARM_TEST_LANE"
     private static let roleVariable = "SWARM_TEST_ROLE"
 
-    /// The folder of this lane's own; nil outside of one.
+    /// The lane's directory; nil outside a lane.
     static var folder: String? { getenv(variable).map { String(cString: $0) } }
-    /// What this process is to do in the lane, beside running tests.
+    /// The role of a helper process in the lane; nil for the process that runs the tests.
     static var role: String? { getenv(roleVariable).map { String(cString: $0) } }
     static var isInside: Bool { folder != nil && role == nil }
 
@@ -20,7 +20,7 @@ enum Lane {
 
     static var initPath: String {
         if let path = getenv("CONTAINER_INIT") { return String(cString: path) }
-        // Beside the test bundle.
+        // In the same directory as the test bundle.
         let bundle = (try? readLink("/proc/self/exe")) ?? ""
         let folder = bundle.lastIndex(of: "/").map { bundle[..<$0] } ?? "."
         return folder + "/container-init"
@@ -36,7 +36,7 @@ enum Lane {
         return folder + "/container-init"
     }
 
-    /// Why the lane cannot be used here.
+    /// The reason why the lane cannot run on this machine, or nil if it can.
     static var obstacle: String? {
         if getuid() != 0 { return "not root" }
         if !File.exists("/bin/busybox") { return "no /bin/busybox (package busybox-static)" }
@@ -44,7 +44,7 @@ enum Lane {
         return nil
     }
 
-    /// Runs this program's tests whose names match in a lane; returns the exit code.
+    /// Runs the tests that match `filter` in a lane, and returns the exit code.
     static func run(filter: String) throws -> Int32 {
         var template = Array("/tmp/swarm-lane-XXXXXX\0".utf8CString)
         guard let made = mkdtemp(&template) else { throw Errno.current }
@@ -71,7 +71,7 @@ enum Lane {
     private static var ownCommand: [String] {
         let text = (try? File.readText("/proc/self/cmdline")) ?? ""
         var words = text.split(separator: "\0").map(String.init)
-        // The filters of the outer run would be added to the lane's, and its report overwritten.
+        // The outer run's filters would be added to the lane's, and its report would be overwritten.
         for option in ["--filter", "--xunit-output"] {
             while let index = words.firstIndex(of: option), index + 1 < words.count {
                 words.removeSubrange(index...index + 1)

@@ -57,7 +57,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// The kernel says of the script that there is none.
+        /// The kernel's error suggests that the script itself is missing.
         @Test func aScriptWithoutItsInterpreterSaysSo() async throws {
             let fixture = try Fixture("interpreter")
             try File.open(fixture.folder + "/image/bin/lost", O_WRONLY | O_CREAT, mode: 0o755)
@@ -122,15 +122,15 @@ extension ContainerLaneTests {
             let result = try await container.exec(
                 ["sh", "-c", "cat /proc/1/comm; tr '\\0' ' ' </proc/1/cmdline; (sleep 0.01 &)"],
                 timeout: .seconds(10))
-            // Not the supervisor's, whose child it is.
+            // The init shows its own name and command line, not those of its parent, the supervisor.
             #expect(
                 String(decoding: result.output, as: UTF8.self).hasPrefix("swarm-init\ncontainer-init -- sleep "))
-            // As pid 1 itself, sleep would ignore it.
+            // If sleep were pid 1, it would ignore SIGTERM.
             #expect(try await container.stop(grace: .seconds(20)).exitCode == 143)
             try await container.remove()
         }
 
-        /// Often before its pid 1 has looked: it was then taken to run for good.
+        /// The program often exits before pid 1 first checks for it; pid 1 must not wait forever then.
         @Test func aProgramThatEndsAtOnceEndsItsInit() async throws {
             let fixture = try Fixture("brief")
             for number in 0..<20 {

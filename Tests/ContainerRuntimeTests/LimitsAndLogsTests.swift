@@ -38,7 +38,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// Also by a daemon that did not make the container.
+        /// A daemon that did not create the container can also remove its cgroup.
         @Test func aCgroupMayBeElsewhere() async throws {
             let fixture = try Fixture("elsewhere")
             let group = try Cgroup(layout: .ofThisNode(), path: Lane.cgroupParent + "/batch")
@@ -74,7 +74,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// The log is where nothing is kept: one place is full, the other forgets.
+        /// The log is a device that stores nothing: one is always full, the other discards writes.
         @Test(arguments: [
             ("/dev/full", "1 lines of its output"), ("/dev/null", "the end of its log may be lost: sync"),
         ])
@@ -118,8 +118,8 @@ extension ContainerLaneTests {
             let supervisor = try StateRecord(
                 versionedBytes: File.read(fixture.folder + "/state/small/state", maximumBytes: 1 << 20)
             ).supervisor
-            // Not the whole Pss: pages of the program's file are there once for all supervisors, and since Linux 6.18 one that is
-            // touched counts with its whole folio, which has up to 2 MB if the file was written in large pieces.
+            // Checks Pss_Anon, not the whole Pss: all supervisors share the executable's pages, and since Linux 6.18 a
+            // touched page counts with its whole folio, which is up to 2 MB if the file was written in large chunks.
             try await eventually("the supervisor has less than 512 kB of its own") {
                 let rollup = try File.readText("/proc/\(supervisor.pid)/smaps_rollup")
                 let line = try #require(rollup.split(separator: "\n").first { $0.hasPrefix("Pss_Anon:") })

@@ -68,7 +68,7 @@ import Testing
         #expect(read(&cursor) == [10, 11])
     }
 
-    /// A rotation renames one file after the other, so that one name is free for a moment.
+    /// A rotation renames the files one by one, so one name is briefly missing.
     @Test(arguments: 0...2) func aRotationUnderWayHidesNoLine(free: Int) throws {
         let names = [0, 1, 2, 3].filter { $0 != free }.map { $0 == 0 ? path : "\(path).\($0)" }
         for (place, name) in names.enumerated() { try append((5 - 2 * place)...(6 - 2 * place), to: name) }
@@ -104,7 +104,7 @@ import Testing
         #expect(read(&cursor) == [3, 4, 5, 6, 7, 8])
     }
 
-    /// Clients remove a container whose output they have not yet read to its end.
+    /// Clients may remove a container before they have read all its output.
     @Test(.timeLimit(.minutes(5))) func aFollowerGetsAllOfALogWhoseContainerIsRemoved() async throws {
         try append(1...3, to: path)
         let log = ContainerLog(path: path, exitPath: folder + "/exit", pool: try BlockingPool(threads: 1))
@@ -116,7 +116,7 @@ import Testing
         #expect(count == 3)
     }
 
-    /// Compose follows each run by itself: lines of the next one would be there twice.
+    /// Compose follows each run separately, so it would otherwise print the next run's lines twice.
     @Test(.timeLimit(.minutes(5))) func aFollowerEndsWithItsRunHoweverSoonTheNextBegins() async throws {
         func begin(_ run: Int) throws {
             let process = RecordedProcess(pid: Int32(run), startTime: 1)

@@ -5,7 +5,7 @@ import LinuxSystem
 import Testing
 
 extension ContainerLaneTests {
-    /// How mounts meet each other, links of the image and what the runtime mounts itself.
+    /// How mounts interact with each other, with symlinks in the image, and with the runtime's own mounts.
     @Suite(.serialized) struct Mounts {
         /// A folder of the node with a file `text` that contains its name.
         private func folder(_ name: String, _ fixture: Fixture) throws -> String {
@@ -19,7 +19,7 @@ extension ContainerLaneTests {
             LaunchMount(.bind(source: source, propagation: .private, isRecursive: isRecursive), target: target)
         }
 
-        /// Such as an image's `VOLUME /var/run/db`, which would hide the data that the user mounts at /run/db.
+        /// For example, an image's `VOLUME /var/run/db` would hide the data that the user mounts at /run/db.
         @Test func aVolumeYieldsToAMountThatALinkLeadsTo() async throws {
             let fixture = try Fixture("yielding")
             try File.createFolders(fixture.folder + "/image/var")
@@ -57,7 +57,7 @@ extension ContainerLaneTests {
             try MountTree.detach(folder + "/disk")
         }
 
-        /// As lxcfs has them, so that programs see the container's own limits.
+        /// lxcfs replaces these files so that programs see the container's own limits.
         @Test func figuresOfTheMachineCanBeReplaced() async throws {
             let fixture = try Fixture("figures")
             let file = try folder("figures", fixture) + "/text"
@@ -69,7 +69,7 @@ extension ContainerLaneTests {
             #expect(output.hasPrefix("figures\n") && output.contains("ead-only"), "\(output) \(record)")
         }
 
-        /// Programs that follow disks and USB devices as they come and go need them.
+        /// Programs that watch for hot-plugged disks and USB devices need the node's /dev.
         @Test func aContainerCanHaveTheNodesDevices() async throws {
             let fixture = try Fixture("devices")
             let (record, output) = try await fixture.run(

@@ -6,7 +6,7 @@ import Primitives
 import Testing
 
 extension ContainerLaneTests {
-    /// Programs that are run beside the container's own, with streams of their own.
+    /// Additional programs run in a container (exec), with their own streams.
     @Suite(.serialized) struct Programs {
         private func container(
             _ name: String, _ fixture: Fixture, _ change: (inout ContainerConfiguration) -> Void = { _ in }
@@ -77,7 +77,7 @@ extension ContainerLaneTests {
             ])
             var shown = silent
             shown.terminal = true
-            // More than a terminal keeps for whoever does not look.
+            // More output than a terminal buffers without a reader.
             shown.arguments = ["sh", "-c", "seq 100000; touch /shown; exec sleep 1000"]
             silent.user = "root"
             let first = try await container.run(silent)
@@ -108,7 +108,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// The container's filter of system calls stays the program's, whatever else it may do.
+        /// The container's seccomp filter also applies to a privileged program.
         @Test(arguments: [true, false]) func privilegesAreTheProgramsAlone(hasFilter: Bool) async throws {
             let fixture = try Fixture("run-privileged")
             let container = try await container("privileged", fixture) { if !hasFilter { $0.seccompFilter = [] } }
@@ -136,7 +136,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        /// Its root may mount, and has put its own devices where a terminal would be opened.
+        /// The container's root user may mount, and replaces the device that opens a terminal.
         @Test func aReplacedTerminalDeviceIsNotUsed() async throws {
             let fixture = try Fixture("run-replaced")
             let container = try await container("replaced", fixture) {

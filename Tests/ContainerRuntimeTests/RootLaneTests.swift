@@ -1,6 +1,6 @@
 import Testing
 
-/// The way into the lane: everything that needs root runs in there, in one process.
+/// Entry point of the lane, where all tests that need root run in one process.
 @Suite struct RootLaneTests {
     @Test(.enabled(if: Lane.folder == nil))
     func containersInALaneOfTheirOwn() throws {

@@ -5,7 +5,7 @@ import LinuxSystem
 import Testing
 
 extension ContainerLaneTests {
-    /// Containers in namespaces that are not their own, and containers that are started again.
+    /// Containers that share namespaces, and containers that are restarted.
     @Suite(.serialized) struct Sharing {
         @Test func aContainerCanBeInAnothersNamespacesAndEndsAlone() async throws {
             let fixture = try Fixture("shared")
@@ -38,7 +38,7 @@ extension ContainerLaneTests {
                     == "shared\nbox\n" + String(decoding: network.output, as: UTF8.self) + "1\n")
             let other = try await second.exec(["hostname"], timeout: .seconds(10))
             #expect(other.output == Array("box\n".utf8))
-            // No pid namespace ends with it, and its processes end all the same.
+            // The second container's processes end with it, although its pid namespace lives on.
             let process = try #require(try await second.processes().last)
             #expect(process != second.pid)
             let client = try ByteStream(try await second.attach(input: true, output: false, error: false))
@@ -50,7 +50,8 @@ extension ContainerLaneTests {
             try await first.remove()
         }
 
-        /// As `--network container:NAME` has it: its pids are its own, and the other one is not seen among them.
+        /// As with `--network container:NAME`: the container has its own pid namespace and does not see the other's
+        /// processes.
         @Test func aContainerCanShareAnothersNetworkAlone() async throws {
             let fixture = try Fixture("joined")
             let first = try await fixture.runtime.create(try fixture.configuration("first", ["sleep", "1000"]))
@@ -101,13 +102,13 @@ extension ContainerLaneTests {
             configuration.devices = [LaunchDevice(path: "/dev/full", isBlock: false, major: 1, minor: 3, mode: 0o666)]
             let container = try await fixture.runtime.create(configuration)
             try await container.start()
-            // The usual one takes nothing; this is the node's /dev/null.
+            // The default /dev/full rejects every write; this one is the node's /dev/null.
             let result = try await container.exec(["sh", "-c", "echo text > /dev/full"], timeout: .seconds(10))
             #expect(result.exitCode == 0)
             try await container.remove()
         }
 
-        /// Others write to a volume: what a link there means is looked for inside.
+        /// Other containers can write to a volume, so its symlinks are resolved inside the volume.
         @Test func aPartOfAFolderIsMountedAndNoLinkLeadsOut() async throws {
             let fixture = try Fixture("part")
             let folder = fixture.folder + "/volume"
@@ -156,7 +157,7 @@ extension ContainerLaneTests {
                 #expect(try await container.wait().exitCode == 4)
             }
             #expect(try await fixture.text(of: fixture.runtime.log(of: "again")) == "1\n2\n")
-            // What cannot be made again is not lost.
+            // A failed restart does not lose the container's files.
             var broken = configuration
             broken.mounts = [
                 LaunchMount(.bind(source: "/nowhere", propagation: .private, isRecursive: false), target: "/data")
@@ -192,7 +193,7 @@ extension ContainerLaneTests {
             configuration.limits = CgroupLimits(memoryBytes: 64 << 20, pids: 20)
             let container = try await fixture.runtime.create(configuration)
             try await container.start()
-            // Up and down: memory alone may never exceed memory and swap.
+            // Raise and lower the limit: the memory limit may never exceed the limit for memory plus swap.
             for megabytes: Int64 in [256, 32] {
                 try await container.update(CgroupLimits(memoryBytes: megabytes << 20, pids: megabytes))
                 let statistics = try await container.statistics()

@@ -5,7 +5,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
-/// The daemon that is killed: this very program in another role.
+/// The daemon that the test kills: this test program in another role.
 @Suite(.enabled(if: Lane.role == "daemon"))
 struct ShortLivedDaemon {
     @Test func createsTwoContainersAndHangs() async throws {
@@ -39,7 +39,7 @@ extension ContainerLaneTests {
                 versionedBytes: File.read(folder + "/state/long/state", maximumBytes: 1 << 20))
             kill(daemon, SIGKILL)
             _ = try ChildProcess.wait(daemon)
-            // Ends while nobody is there.
+            // This container exits while no daemon runs.
             try File.open(folder + "/data/go", O_CREAT | O_WRONLY).close()
             try await eventually("the exit is recorded") { File.exists(folder + "/state/short/exit") }
 
@@ -112,7 +112,7 @@ extension ContainerLaneTests {
             try await again.remove()
         }
 
-        /// Supervisors run on while swarmd is replaced, the first released ones too.
+        /// Supervisors keep running while swarmd is upgraded, including those of the first release.
         @Test(.enabled(if: Lane.hasReleasedPrograms, "no programs of earlier commits in ../shared/released"))
         func anEarlierSupervisorDoesWhatItKnowsAndSaysWhatItDoesNot() async throws {
             let fixture = try Fixture("earlier")
@@ -132,7 +132,7 @@ extension ContainerLaneTests {
             #expect(other?.code == .failedPrecondition)
             #expect(try await container.stop(grace: .zero).exitCode == 137)
             try await container.remove()
-            // What it would get wrong it does not begin.
+            // An old supervisor rejects a launch that it would handle incorrectly.
             var configuration = try fixture.configuration("terminal", ["true"])
             configuration.terminal = true
             let failure = await #expect(throws: LaunchFailure.self) { _ = try await runtime.create(configuration) }

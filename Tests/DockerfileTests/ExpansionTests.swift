@@ -69,7 +69,7 @@ import Testing
 
     // MARK: Properties
 
-    /// A plain way to say whether a pattern matches all of a text.
+    /// A naive reference matcher: whether the pattern matches the whole text.
     private func matches(_ pattern: ArraySlice<Character>, _ text: ArraySlice<Character>) -> Bool {
         guard let first = pattern.first else { return text.isEmpty }
         let rest = pattern.dropFirst()

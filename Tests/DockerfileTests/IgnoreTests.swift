@@ -3,7 +3,7 @@ import Testing
 @testable import Dockerfile
 
 @Suite struct IgnoreTests {
-    /// Those of the reference, and what follows from them.
+    /// The examples from Docker's reference, and cases that follow from them.
     @Test(arguments: [
         ("*/temp*", "somedir/temporary.txt", true), ("*/temp*", "somedir/temp/x", true), ("*/temp*", "temp", false),
         ("*/*/temp*", "somedir/subdir/temporary.txt", true), ("*/*/temp*", "somedir/temp", false),

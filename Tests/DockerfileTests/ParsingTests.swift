@@ -46,7 +46,7 @@ import Testing
         #expect(script?.arguments == ["/usr/bin/env", "python3", RunStep.scriptPath])
         #expect(script?.script == "#!/usr/bin/env python3\nprint(1)\n")
         #expect(try run("RUN cat <<A <<B > x\n1\nA\n2\nB")?.arguments.last == "cat <<A <<B > x\n1\nA\n2\nB")
-        // Whoever is named behind it reads it.
+        // The command after the marker reads the heredoc.
         #expect(try run("RUN <<EOF bash\nset -e\nEOF")?.arguments.last == "<<EOF bash\nset -e\nEOF")
         #expect(try run("RUN <<\"E F\"\na\nE F")?.arguments.last == "a\n")
         #expect(try run("RUN x $((1<<2))")?.arguments.last == "x $((1<<2))")
@@ -188,7 +188,7 @@ import Testing
         #expect(try plan("# check=skip=all\n" + text) { $0.arguments = ["V": "7"] }.warnings.isEmpty)
     }
 
-    /// No text is a reason to crash, or to take for ever.
+    /// No input may cause a crash or a hang.
     @Test func damagedFilesAreReadOrRefused() throws {
         let text = """
             # escape=\\

@@ -68,7 +68,7 @@ import Testing
         }
         #expect(try undefined(["base": ["HOME=/"]]) == [3, 5])
         #expect(try undefined(["base": [], "unknown": []]) == [3, 3, 5, 10])
-        // An image that nobody has seen may define them.
+        // A base image with an unknown environment may define the variables.
         #expect(try undefined([:]).isEmpty)
         #expect(throws: DockerfileError.self) {
             try plan("# check=error=true\nFROM scratch\nLABEL a=$b").warnings(BuildOptions(), environments: [:])
@@ -81,7 +81,7 @@ import Testing
         #expect(run.environment == ["A=1", "C=1", "TARGETARCH=amd64"])
         let given = try steps(text) { $0.arguments = ["A": "9", "http_proxy": "p", "typo": ""] }.last
         #expect(given?.run?.environment.prefix(2) == ["A=9", "C=9"])
-        // Programs look for one or the other.
+        // Some programs read the uppercase name, others the lowercase one.
         #expect(given?.run?.proxies == ["HTTP_PROXY=p", "http_proxy=p"])
         #expect(given?.history == "RUN |3 A=9 C=9 TARGETARCH=amd64 /bin/sh -c x")
         #expect(
@@ -147,7 +147,7 @@ import Testing
         #expect(try plan("FROM --platform=$BUILDPLATFORM a").stages.count == 1)
         #expect(fault("FROM --platform=linux/s390x a").contains("1:6: --platform=linux/s390x: images are built for"))
         #expect(platform.isMeant(by: "linux/x86_64") && !platform.isMeant(by: "windows/amd64"))
-        // One that nothing needs may be another one's.
+        // A stage that is not needed may be for another platform.
         let several = "FROM --platform=linux/arm64 a AS arm64\nFROM a AS amd64\nARG TARGETARCH\nFROM amd64"
         #expect(try plan(several).needed == [1, 2])
     }
@@ -175,7 +175,7 @@ import Testing
         #expect(throws: DockerfileError.self) { try ParsedDockerfile(old, checks: "error=true") }
     }
 
-    /// A stranger's Dockerfile has no more of the network than whoever builds it allows.
+    /// An untrusted Dockerfile gets no more network access than the user allows for the build.
     @Test func aCommandHasTheNetworkOfItsBuildOrNone() throws {
         func network(_ wanted: String, in build: RunInstruction.Network) throws -> RunInstruction.Network? {
             try steps("FROM a\nRUN --network=\(wanted) x") { $0.network = build }[0].run?.network
@@ -214,7 +214,7 @@ import Testing
         let query = GitAddress("https://x.org/a.git?tag=v1&subdir=a%20b&submodules=0")
         #expect(query?.remote == "https://x.org/a.git" && query?.reference == "refs/tags/v1" && query?.folder == "a b")
         #expect(query?.hasSubmodules == false && query?.commit == nil)
-        // A server's own.
+        // An unknown query belongs to the server and stays in the URL.
         #expect(GitAddress("https://x.org/a.git?key=1")?.remote == "https://x.org/a.git?key=1")
         let timed = GitAddress("https://x.org/a.git?branch=b&commit=abc1&mtime=commit&fetch-by-commit=true")
         #expect(timed?.remote == "https://x.org/a.git" && timed?.reference == "abc1" && timed?.hasCommitTimes == true)

@@ -10,7 +10,7 @@ func plan(_ text: String, _ change: (inout BuildOptions) -> Void = { _ in }) thr
     return try BuildPlan(ParsedDockerfile(text), options, platform: platform)
 }
 
-/// What the last stage's instructions come to on an image with these variables.
+/// Returns the steps of the target stage, on a base image with this environment.
 func steps(
     _ text: String, on environment: [String] = [], _ change: (inout BuildOptions) -> Void = { _ in }
 ) throws -> [Step] {
@@ -21,7 +21,7 @@ func steps(
     return try plan.stages[plan.target].instructions.map { try scope.step(for: $0) }
 }
 
-/// What is wrong with a file, as it is printed.
+/// Returns the Dockerfile's error as it is printed.
 func fault(_ text: String, _ change: (inout BuildOptions) -> Void = { _ in }) -> String {
     do {
         _ = try steps(text, change)

@@ -9,7 +9,7 @@ import Testing
 
 @testable import ImageBuild
 
-/// Whole builds, but for containers.
+/// Complete builds, with a fake in place of containers.
 @Suite(.enabled(if: isRoot, "layers are mounted: needs root"))
 struct BuildTests {
     @Test func filesAreCopiedAndStepsAreKnownAgain() async throws {
@@ -44,12 +44,12 @@ struct BuildTests {
             let again = TestBuilder.Story()
             #expect(try await test.build(dockerfile, files, story: again).id == image.id)
             #expect(again.done == ["exporting to image"])
-            // What does not depend on a change is not done again.
+            // Steps that do not depend on the change are not run again.
             let changed = TestBuilder.Story()
             _ = try await test.build(dockerfile, files.merging(["sub/b.txt": "B"]) { $1 }, story: changed)
             #expect(!changed.done.contains("[build 2/4] WORKDIR /src"), "\(changed.done)")
             #expect(changed.done.contains("[build 4/4] RUN write /src/made one"), "\(changed.done)")
-            // Of a build nothing is left but what the cache has.
+            // A build leaves nothing behind except its cache entries.
             #expect(try File.names(in: test.folder + "/build/builds") == [])
         }
     }
@@ -62,7 +62,7 @@ struct BuildTests {
         }
     }
 
-    /// The files are the same, and the place is not.
+    /// The source files are the same, but the destination differs.
     @Test func aCopyWithParentsIsAnotherStep() async throws {
         try await TestBuilder.with { test in
             for (option, path) in [("", "/x"), ("--parents ", "/x/a")] {
@@ -72,7 +72,7 @@ struct BuildTests {
         }
     }
 
-    /// The repository is the same, and not fetched again to see what is taken of it.
+    /// The repository is the same, and is not fetched again to see which files are copied.
     @Test func whatIsLeftOutOfARepositoryIsPartOfTheStep() throws {
         func recipe(_ option: String) throws -> StepRecipe {
             let address = "https://x.org/a.git#" + String(repeating: "a1", count: 20)
@@ -105,7 +105,8 @@ struct BuildTests {
         }
     }
 
-    /// Whoever sends a folder has left out what is ignored, but for the files that the builder reads. Repositories are as they are.
+    /// The client omits ignored files from a directory, except for those that the builder reads. Repositories are not
+    /// filtered.
     @Test func whatIsIgnoredIsForFolders() async throws {
         try await TestBuilder.with { test in
             let files = ["a.md": "a", "b.txt": "b"]
@@ -134,14 +135,14 @@ struct BuildTests {
             try File.replace(test.folder + "/secret", with: [1], isDurable: false)
             await #expect(throws: Failure.self) {
                 try await test.build("FROM scratch\nCOPY --from=out secret /") {
-                    // Behind the upload's folder there are five up to the test's.
+                    // The test's directory is five levels above the upload's.
                     $0.contexts = ["out": .uploaded("../../../../..")]
                 }
             }
         }
     }
 
-    /// It does not wait for itself.
+    /// The command must not deadlock on its own lock.
     @Test func aCommandMayHaveALockedCacheTwice() async throws {
         try await TestBuilder.with { test in
             let mount = "--mount=type=cache,id=c,sharing=locked,target="
@@ -154,7 +155,7 @@ struct BuildTests {
         let dockerfile = "FROM scratch\nCOPY . /x\nRUN write /y z\n"
         let ids = Mutex<[String]>([])
         for _ in 0..<2 {
-            // With a cache of its own each time.
+            // Each round has its own cache.
             try await TestBuilder.with { test in
                 let image = try await test.build(dockerfile, ["a": "1", "b/c": "2"]) {
                     $0.options.arguments = ["SOURCE_DATE_EPOCH": "1000000000"]
@@ -196,7 +197,7 @@ struct BuildTests {
         }
     }
 
-    /// Some clients show that alone.
+    /// Some clients show only the first line.
     @Test func theFirstLineHasTheExitCode() async throws {
         try await TestBuilder.with { test in
             let failure = await #expect(throws: CommandFailed.self) {
@@ -233,7 +234,8 @@ struct BuildTests {
         }
     }
 
-    /// `system df` shows a layer with its image, and `system prune` frees it with the cache: the sizes are the same.
+    /// `system df` counts a layer under its image, and `system prune` frees it with the cache. Both must report the
+    /// same size.
     @Test func theCacheCountsLayersAsImagesDo() async throws {
         try await TestBuilder.with { test in
             let files = ["a": String(repeating: "a", count: 5_000)]
@@ -241,7 +243,7 @@ struct BuildTests {
             #expect(try await test.images.list().map(\.layerSizes) == [[5_000]])
             let id = try #require(ContentDigest(image.id))
             let layer = try await test.images.layers(of: id).first
-            // Another step that has come to the same.
+            // Another step that produced the same layer.
             _ = await test.builder.cache.add(layer, for: ContentDigest(hashing: [1]), "COPY a /a")
             #expect(await test.builder.entries().map(\.sizeBytes) == [5_000, 0])
             _ = try await test.images.remove("web:1", users: { [:] })

@@ -29,7 +29,7 @@ import Testing
         _ = index.add(layer("1"), for: keys[0], also: [keys[1]], "step", at: time(1))
         _ = index.add(layer("2"), for: keys[2], "step", at: time(2))
         #expect(index.use(keys[1], at: time(3))?.layer == layer("1"))
-        // What was done last under a key counts.
+        // The latest result for a key wins.
         index.link([keys[1]], to: keys[2])
         let read = try #require(CacheIndex(decoding: index.encoded()))
         #expect(read.record(keys[1])?.layer == layer("2") && read.record(keys[0])?.layer == layer("1"))
@@ -46,7 +46,7 @@ import Testing
             .init(created: time(2), createdBy: "RUN x", comment: RecipeMark.text(of: recipe), isEmptyLayer: false),
             .init(created: time(3), createdBy: "RUN y", comment: RecipeMark.text(of: recipe), isEmptyLayer: false),
         ]
-        // Of the last one the layer is missing.
+        // The last step's layer is missing.
         let steps = config.steps(of: [layer("1"), layer("2")])
         #expect(steps.map(\.key) == [recipe.key(onto: [layer("1")])] && steps.first?.layer == layer("2"))
         #expect(steps.first?.created == time(2))
@@ -60,7 +60,7 @@ import Testing
         }
         #expect(index.use(keys[0], at: time(9))?.uses == 2)
         #expect(index.surplus(above: 20, shared: []) == [keys[1]])
-        // What an image has takes no room of the cache's.
+        // A layer that an image uses does not count toward the cache limit.
         #expect(index.surplus(above: 20, shared: [layer("2").diffID]) == [])
         let read = try #require(CacheIndex(decoding: index.encoded()))
         #expect(read.records == index.records)

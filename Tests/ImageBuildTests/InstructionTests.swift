@@ -4,7 +4,7 @@ import Testing
 
 @testable import ImageBuild
 
-/// What `--change` of `docker commit` and `docker import` says.
+/// The `--change` instructions of `docker commit` and `docker import`.
 @Suite struct InstructionTests {
     private func changed(_ lines: String...) throws(Failure) -> ImageConfig {
         var config = ImageConfig()

@@ -4,7 +4,7 @@ import NIOHTTP1
 import NIOPosix
 import Synchronization
 
-/// A registry on loopback that keeps what it is sent in memory.
+/// An in-memory registry on loopback.
 final class MemoryRegistry: Sendable {
     private struct Content {
         /// Uploads and blobs, by their paths.
@@ -37,7 +37,7 @@ final class MemoryRegistry: Sendable {
     /// Paths of blobs, as `/v2/web/blobs/sha256:…`.
     var blobs: [String] { store.content.withLock { $0.blobs.keys.filter { !$0.contains("/uploads/") } } }
 
-    /// All but the texts that manifests name as their configuration.
+    /// Removes all blobs except JSON ones, which are the manifests' configurations.
     func forgetLayers() {
         store.content.withLock { content in
             content.blobs = content.blobs.filter { $0.value.getInteger(at: 0, as: UInt8.self) == UInt8(ascii: "{") }

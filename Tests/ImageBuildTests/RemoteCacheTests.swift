@@ -5,7 +5,7 @@ import Testing
 
 @testable import ImageBuild
 
-/// What one machine has built and another one need not.
+/// Sharing the build cache between machines through a registry.
 @Suite(.enabled(if: isRoot, "layers are mounted: needs root"))
 struct RemoteCacheTests {
     private static let dockerfile = """
@@ -18,7 +18,8 @@ struct RemoteCacheTests {
         """
     private static let files = ["a.txt": "a"]
 
-    /// Titles of steps that a machine with nothing has done, where another one has written a cache.
+    /// Exports a cache from one builder, then builds on an empty one. Returns the titles of the steps that the second
+    /// had to run.
     private func rest(
         _ target: String, from source: String, of dockerfile: String = dockerfile, at registry: MemoryRegistry
     ) async throws -> (done: [String], isSame: Bool) {
@@ -54,7 +55,7 @@ struct RemoteCacheTests {
         try await registry.stop()
     }
 
-    /// The stage that files are copied of is not needed for that.
+    /// The stage that files are copied from does not have to be built.
     @Test func aChangeInTheLastStepIsAllThatIsDone() async throws {
         let registry = try await MemoryRegistry()
         let (done, isSame) = try await rest(
@@ -89,7 +90,7 @@ struct RemoteCacheTests {
         try await registry.stop()
     }
 
-    /// Its blobs may be gone while its list of steps is there.
+    /// A cache's blobs may be deleted while its list of steps still exists.
     @Test func aLostLayerIsBuiltAnew() async throws {
         let registry = try await MemoryRegistry()
         let cache = "type=registry,ref=\(registry.host)/cache:main"

@@ -38,7 +38,7 @@ private final class FileServer: Sendable {
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
             guard case .head(let head) = unwrapInboundIn(data) else { return }
             let status: HTTPResponseStatus =
-                // As GitHub's API.
+                // Like GitHub's API, require a User-Agent.
                 if head.headers["User-Agent"].isEmpty {
                     .forbidden
                 } else if head.headers["Authorization"].first

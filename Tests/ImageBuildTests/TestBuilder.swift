@@ -14,7 +14,7 @@ import Testing
 
 let isRoot = geteuid() == 0
 
-/// A builder with a store of its own, gone when the test ends, and a stand-in for containers.
+/// A builder with its own temporary image store, and a fake in place of containers.
 final class TestBuilder: Sendable {
     let folder: String
     let images: LocalImages
@@ -43,10 +43,10 @@ final class TestBuilder: Sendable {
         builder = try await ImageBuilder.open(folder: folder + "/build", images: images, files: files, log: log)
     }
 
-    /// What a build has told, but for times.
+    /// Records the events of a build.
     final class Story: Sendable {
         let events = Mutex<[BuildEvent]>([])
-        /// Titles of the steps that were done anew.
+        /// Titles of the steps that ran instead of being cached.
         var done: [String] {
             let events = events.withLock { $0 }
             return events.compactMap { event in
@@ -56,9 +56,9 @@ final class TestBuilder: Sendable {
         }
     }
 
-    /// Builds a Dockerfile with these files beside it.
+    /// Builds a Dockerfile with these files as its context.
     ///
-    /// - Parameter seconds: when the context was made, as if it had been fetched.
+    /// - Parameter seconds: the context's timestamp, as if it had been fetched.
     @discardableResult
     func build(
         _ dockerfile: String, named name: String = "Dockerfile", _ context: [String: String] = [:],
@@ -84,7 +84,7 @@ final class TestBuilder: Sendable {
         }
     }
 
-    /// The files of an image, as find(1) would list them: a path each, with a file's content.
+    /// Returns the content of each file in an image, by path.
     func content(of image: BuiltImage) async throws -> [String: String] {
         let id = try #require(ContentDigest(image.id))
         let tree = ContainerTree(
@@ -103,7 +103,7 @@ final class TestBuilder: Sendable {
     }
 }
 
-/// Knows three commands: `write PATH TEXT…`, `fail TEXT…` and `show PATH`, which says what a secret is.
+/// Supports three commands: `write PATH TEXT…`, `fail TEXT…`, and `show PATH`, which prints a secret.
 struct FakeRunner: CommandRunner {
     let folder: String
 
@@ -122,7 +122,7 @@ struct FakeRunner: CommandRunner {
         case "show":
             let file = command.files.first { $0.target == words[1] }
             said(String(decoding: file?.contents ?? [], as: UTF8.self))
-            // The runtime mounts it on an empty file.
+            // The runtime mounts the secret on an empty file.
             try File.createFolders(place + "/upper" + UnixPath.parent(of: words[1]))
             try File.replace(place + "/upper" + words[1], with: [], isDurable: false)
         default:

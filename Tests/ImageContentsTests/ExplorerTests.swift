@@ -60,7 +60,8 @@ private func example() throws -> ImageContents {
         #expect(throws: Failure.self) { try image.add(.end) }
     }
 
-    /// A folder that a file takes the place of loses what was in it, also where the order of the files says otherwise.
+    /// A file that replaces a directory removes its contents. Removals affect only lower layers, in any order of
+    /// entries.
     @Test func aLayersRemovalsAreAboutTheLayersBelow() {
         var tree = FileTree()
         tree.add([.init(path: "a/b/c", kind: .file, sizeBytes: 1), .init(path: "d/e", kind: .file, sizeBytes: 2)])
@@ -121,7 +122,7 @@ extension ImageFiguresTests {
         #expect(explorer.rows.count == 3)
         for key in [Key.down, .character(" "), .down] { _ = explorer.press(key) }
         #expect(explorer.rows.count == 5 && explorer.cursor == 2)
-        // From a file to its folder, which then closes.
+        // The first key moves from a file to its directory; the second collapses it.
         for key in [Key.left, .left] { _ = explorer.press(key) }
         #expect(explorer.rows.count == 3 && explorer.cursor == 1)
         for key in [Key.end, .end, .pageDown, .down] { _ = explorer.press(key) }
@@ -155,7 +156,7 @@ extension ImageFiguresTests {
         #expect(explorer.rows.isEmpty)
     }
 
-    /// The last layer removes what the first one had.
+    /// The last layer removes files of the first.
     @Test func allLayersAreComparedWithTheLowest() throws {
         let explorer = try explorer(.end, .character("l"), .tab, .control(" "), .character("o"), .character("u"))
         let names = explorer.rows.map { explorer.image.tree.nodes[$0.node].name }
@@ -188,7 +189,7 @@ extension ImageFiguresTests {
             ])
     }
 
-    /// A name in an image must not write to the terminal of whoever looks at it.
+    /// A name in an image must not send control sequences to the user's terminal.
     @Test func noNameReachesTheTerminalAsItIs() throws {
         var image = ImageContents()
         try image.add(.image(id: "1", names: [PrintableText(escaping: "\u{1b}]0;x\u{7}")]))

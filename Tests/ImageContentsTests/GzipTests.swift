@@ -2,7 +2,7 @@ import ImageContents
 import Primitives
 import Testing
 
-/// What other programs compressed, in each of the three forms that a block can have.
+/// Data compressed by other programs, in each of the three DEFLATE block types.
 @Suite struct GzipTests {
     private static let text = (0..<60).map { "line \($0 * $0 % 97) of a text, and of no other\n" }.joined()
 
@@ -13,7 +13,7 @@ import Testing
                 + "4faa28a9818d7859bea7f0942634c4b1548149de25b351136811d8163e88b00b1b65cec5b845ae283073c646990f0adc"
                 + "a209bf55f88a7cb4e729c6b81481288e2e722e5e689a99632c8d93ab5c5115a6c44b2497ac2b1c2d4457ae2851404100"
                 + "4ac0f23fdc3ff8e9e4822b080000") ?? []
-    /// With a file's name in its head.
+    /// Has a file name in its header.
     private static let fixed =
         Hexadecimal.bytes(
             of: "1f8b08080000000000036e616d65004b4cc40e9200baaa8d9b19000000") ?? []
@@ -21,7 +21,7 @@ import Testing
         Hexadecimal.bytes(
             of: "1f8b0800000000000003010800f7ff6173206974206973b3244e9608000000") ?? []
 
-    /// - Parameter count: of bytes that come at once.
+    /// - Parameter count: bytes per input chunk.
     private func unpack(_ bytes: [UInt8], _ count: Int = 7) throws -> String {
         var rest = bytes[...]
         var reader = GzipReader {
@@ -37,7 +37,7 @@ import Testing
         #expect(try unpack(Self.dynamic) == Self.text)
         #expect(try unpack(Self.fixed, 1) == String(repeating: "a", count: 24) + "b")
         #expect(try unpack(Self.stored, 1_000) == "as it is")
-        // Several of them behind each other are one content; a tape's block is filled up.
+        // Concatenated members form one stream; zero padding, as in tape blocks, is ignored.
         #expect(try unpack(Self.stored + Self.fixed + [0, 0]) == "as it is" + String(repeating: "a", count: 24) + "b")
         #expect(GzipReader.isGzip(Self.stored) && !GzipReader.isGzip([0x1f]))
     }
@@ -48,11 +48,11 @@ import Testing
         }
     }
 
-    /// Whatever is wrong is found, and nothing traps.
+    /// Every corruption is detected, and none traps.
     @Test(arguments: 0..<40) func damageIsFound(seed: Int) {
         var random = SeededRandom(seed: UInt64(seed))
         var bytes = Self.dynamic
-        // What stands in the head is of no matter, but for its first three bytes.
+        // Skip the header: only its first three bytes matter.
         let place = Int.random(in: 10..<bytes.count, using: &random)
         bytes[place] ^= UInt8.random(in: 1...255, using: &random)
         #expect(throws: Failure.self) { try unpack(bytes) }

@@ -12,11 +12,11 @@ import Testing
     func nothingThatMovesACursorIsLeft(name: String, printed: String) {
         let text = PrintableText(escaping: name)
         #expect(text.text == printed)
-        // A second time it stays as it is.
+        // Escaped text is not escaped again.
         #expect(PrintableText(escaped: text.text) == text)
     }
 
-    /// Whoever sends text need not have escaped it.
+    /// The sender may not have escaped the text.
     @Test func whatIsSaidToBeEscapedIsLookedAtAgain() {
         #expect(PrintableText(escaped: "a\u{1b}c\\x1b").text == #"a\x1bc\x1b"#)
     }

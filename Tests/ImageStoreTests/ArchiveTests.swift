@@ -5,7 +5,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Archives of images both ways, in the forms that Docker's releases write.
+/// Loading and saving image archives, in the formats that Docker's releases write.
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct ArchiveTests {
     let folder: TemporaryFolder
@@ -89,7 +89,7 @@ struct ArchiveTests {
             try await store.tag("web:1", as: ImageReference(parsing: "web:2"))
             let nameless = try await store.importRootfs(.file(path: second))
             var bytes: [UInt8] = []
-            // The repository alone means both of its tags.
+            // A repository without a tag selects both of its tags.
             for try await piece in try await store.save(["web", nameless.id.short]) { bytes += piece.readableBytesView }
             try folder.write(bytes, to: "saved.tar")
             return [web.manifest, nameless.manifest]
@@ -98,13 +98,13 @@ struct ArchiveTests {
             let images = try await store.load(.file(path: archive))
             #expect(images.map(\.manifest) == ids)
             #expect(images.map { $0.tags.map(\.familiar) } == [["web:1", "web:2"], []])
-            // Names that the archive does not have are not told.
+            // Names that are not in the archive are not reported.
             try await store.tag("web:1", as: ImageReference(parsing: "other:1"))
             #expect(try await store.load(.file(path: archive)).first?.tags.map(\.familiar) == ["web:1", "web:2"])
         }
     }
 
-    /// Whoever builds an archive gives its image names that this node does not get.
+    /// A build that exports an archive names the image in the archive, but not on this node.
     @Test func anImageIsSavedWithOtherNames() async throws {
         let path = try folder.write(rootfs("one"), to: "one.tar")
         let archive = folder.path + "/renamed.tar"
@@ -125,7 +125,7 @@ struct ArchiveTests {
         }
     }
 
-    /// A person may have it here to take it elsewhere.
+    /// A user may load such an image to transfer it elsewhere.
     @Test func anImageForAnotherPlatformIsKnownAsThat() async throws {
         let path = try folder.write(
             savedImage("web:1", layers: [rootfs("far")], architecture: "riscv64"), to: "far.tar")
@@ -147,7 +147,7 @@ struct ArchiveTests {
 
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct ImageUseTests {
-    /// The container is made while it is asked who uses the image.
+    /// A container is created while the store is asking for the image's users.
     @Test func whoComesMeanwhileKeepsTheImage() async throws {
         let folder = try TemporaryFolder()
         let path = try folder.write(rootfs("one"), to: "one.tar")
@@ -181,7 +181,7 @@ struct ImageUseTests {
                 manifest: digest(number), lastUse: lastUse, parts: [digest(100 + number): own, digest(200): 50],
                 mayGo: mayGo)
         }
-        // 50 of the layer that all have, and 10 to 40 of their own.
+        // Each image has the shared layer of 50 bytes, and 10 to 40 bytes of its own.
         let images = [
             image(1, lastUse: 3, own: 10), image(2, lastUse: 1, own: 20), image(3, lastUse: 2, own: 30),
             image(4, lastUse: 0, own: 40, mayGo: false),

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ImageStore
 
-/// A pulled image before the disk has it.
+/// Pulled images that are not synced to disk yet.
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct ArrivalTests {
     private let folder: TemporaryFolder
@@ -18,7 +18,7 @@ struct ArrivalTests {
         try Files.names(in: folder.path + "/store/arrivals")
     }
 
-    /// The store as a crash at this moment leaves it.
+    /// Copies the store as a crash at this moment would leave it.
     private func copy() throws -> TemporaryFolder {
         let copy = try TemporaryFolder()
         try run("/bin/cp", ["-a", folder.path + "/store", copy.path])
@@ -34,7 +34,7 @@ struct ArrivalTests {
             #expect(try told(in: folder).count == 1)
             try await body(store, reference)
         }
-        // Whoever ends it waits for the disk.
+        // Shutting down the store waits for the sync.
         #expect(try told(in: folder).isEmpty)
         try await registry.stop()
     }
@@ -68,7 +68,7 @@ struct ArrivalTests {
         }
     }
 
-    /// Nobody could pull it again.
+    /// A local image cannot be pulled again, so the layers that it shares must be synced.
     @Test func aLocalImageWaitsForWhatItShares() async throws {
         let path = try folder.write(content.layer, to: "rootfs.tar")
         try await withPulledImage { (store, _) async throws in
@@ -77,7 +77,7 @@ struct ArrivalTests {
         }
     }
 
-    /// A manager counts it as a copy.
+    /// A manager counts a served image as a stored copy.
     @Test func whatOtherNodesTakeIsOnTheDisk() async throws {
         try await withPulledImage { (store, _) async throws in
             _ = try await store.open(content.digest, at: 0)

@@ -36,7 +36,7 @@ struct CommitTests {
             #expect(image.config.history.map(\.comment) == ["imported", "by hand"])
             let mounted = try await store.layersForMount(imageID: image.id)
             #expect(try contents(mounted[0] + "/new") == "two")
-            // The image below may go: the layer that both have stays.
+            // The parent image can be removed; the shared layer stays.
             _ = try await store.remove("web:1", inUse: [])
             #expect(try contents(mounted[1] + "/bin/app") == "one")
             let failure = await #expect(throws: Failure.self) {

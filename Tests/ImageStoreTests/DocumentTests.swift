@@ -59,7 +59,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(list.platforms == "linux/arm64/v8, windows/amd64, linux/amd64")
     }
 
-    /// Managers count on it.
+    /// Managers rely on this.
     @Test func aProcessorOf64BitsRunsWhatIsFor32() throws {
         let narrow = index.replacing(
             #""architecture": "amd64", "os": "linux""#, with: #""architecture": "386", "os": "linux""#)
@@ -192,7 +192,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(throws: Failure.self) { try InsecureRegistries(["http://registry.lan"]) }
     }
 
-    /// Which networks a registry is in, its name does not say.
+    /// A registry's name alone does not show which networks it is in.
     @Test func aNamesAddressesAreComparedWithNetworks() throws {
         let insecure = try InsecureRegistries(["10.1.0.0/16"])
         #expect(insecure.hasNetworks && !insecure.contains("registry.lan:5000"))
@@ -234,7 +234,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
             storedAtNanoseconds: 3)
     }
 
-    /// A build gives names by digest, too: they must not make its images such that a limit may take.
+    /// A build also adds references by digest. These must not make its images eligible for eviction by the size limit.
     @Test func whatWasBuiltHereIsAtNoRegistryBeforeItIsPushed() throws {
         var index = ReferenceIndex()
         var built = try image("a")

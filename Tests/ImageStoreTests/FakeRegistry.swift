@@ -4,7 +4,7 @@ import NIOPosix
 import NIOSSL
 import Synchronization
 
-/// An HTTP server on loopback that answers as a test says: for what a real registry does only on bad days.
+/// An HTTP server on loopback with scripted responses, to simulate registry failures.
 final class FakeRegistry: Sendable {
     struct Request: Sendable {
         var method: HTTPMethod
@@ -32,13 +32,13 @@ final class FakeRegistry: Sendable {
 
     var requests: [Request] { log.requests.withLock { $0 } }
 
-    /// Answers may wait: not on the threads that this project's own clients use.
+    /// Responses may block, so they do not run on the threads that the project's clients use.
     private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 4)
 
     /// - Parameters:
-    ///   - isSecure: speaks TLS alone.
-    ///   - asksClients: for a certificate.
-    ///   - context: in place of a self-signed certificate.
+    ///   - isSecure: accepts only TLS.
+    ///   - asksClients: requires a client certificate.
+    ///   - context: replaces the default self-signed certificate.
     init(
         isSecure: Bool = false, asksClients: Bool = false, context: NIOSSLContext? = nil,
         _ answer: @escaping @Sendable (Request) -> Answer

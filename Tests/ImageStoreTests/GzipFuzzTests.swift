@@ -7,7 +7,7 @@ import Testing
 
 @testable import ImageStore
 
-/// What ISA-L makes of compressed bytes, beside what zlib makes of them, which libarchive has inside.
+/// Compares gzip decoding by ISA-L with that by zlib, which is called through libarchive.
 @Suite struct GzipFuzzTests {
     @Test func whatWasCompressedComesBack() throws {
         try Fuzzing.play(rounds: 80) { random, seed in
@@ -17,7 +17,7 @@ import Testing
                 expected += part
                 stream += try compressed(part, level: Int.random(in: 0...9, using: &random))
             }
-            // As a tape has it.
+            // Zero padding, as on a tape.
             stream += [UInt8](repeating: 0, count: Int.random(in: 0...600, using: &random))
             let decoded = try decoded(stream, &random)
             #expect(decoded == expected, "seed \(seed)")
@@ -62,7 +62,7 @@ import Testing
     @Test func headersMayHaveMoreInThem() throws {
         var random = SeededRandom(seed: 1)
         let plain = try compressed(Array("content".utf8), level: 6)
-        // Further fields, a name, a remark and a checksum of the header.
+        // Extra field, file name, comment and header checksum.
         let fields: [UInt8] = [3, 0, 1, 2, 3] + Array("name".utf8) + [0] + Array("remark".utf8) + [0, 9, 9]
         let stream = [0x1f, 0x8b, 8, 2 | 4 | 8 | 16] + plain[4..<10] + fields + plain[10...]
         #expect(try decoded(stream + plain, &random) == Array("contentcontent".utf8))
@@ -71,7 +71,7 @@ import Testing
 
     // MARK: Helpers
 
-    /// Text, noise and repetitions: each is compressed in a way of its own.
+    /// Generates text, noise and repetitions, which each compress differently.
     private func content(_ random: inout SeededRandom) -> [UInt8] {
         var bytes: [UInt8] = []
         for _ in 0..<Int.random(in: 0...6, using: &random) {
@@ -83,14 +83,14 @@ import Testing
                 let words = random.bytes(count)
                 for _ in 0..<Int.random(in: 1...60, using: &random) { bytes += words }
             default:
-                // Far enough to need all of the history.
+                // A back-reference that needs the whole 32 KiB window.
                 bytes += bytes.suffix(32_768).prefix(count)
             }
         }
         return bytes
     }
 
-    /// In pieces of any size.
+    /// Decodes with random input and output chunk sizes.
     private func decoded(_ stream: [UInt8], _ random: inout SeededRandom) throws -> [UInt8] {
         var rest = stream[...]
         var sizes = random

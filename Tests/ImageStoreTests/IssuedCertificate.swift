@@ -1,6 +1,7 @@
 import NIOSSL
 
-/// A server's certificate for 127.0.0.1 that an intermediate authority has issued. Until 2124 but for the expired one.
+/// A server certificate for 127.0.0.1, issued by an intermediate CA. All certificates except the expired one are valid
+/// until 2124.
 enum IssuedCertificate {
     static func context() throws -> NIOSSLContext {
         try NIOSSLContext(
@@ -30,7 +31,7 @@ enum IssuedCertificate {
         -----END PRIVATE KEY-----
         """
 
-    /// The root has signed it.
+    /// The intermediate CA, signed by the root.
     static let issuer = """
         -----BEGIN CERTIFICATE-----
         MIIBZTCCAQugAwIBAgIBAjAKBggqhkjOPQQDAjAPMQ0wCwYDVQQDDARSb290MCAX
@@ -44,7 +45,7 @@ enum IssuedCertificate {
         -----END CERTIFICATE-----
         """
 
-    /// The same authority and key, until 2025.
+    /// The same CA and key, expired in 2025.
     static let expiredIssuer = """
         -----BEGIN CERTIFICATE-----
         MIIBZDCCAQmgAwIBAgIBBTAKBggqhkjOPQQDAjAPMQ0wCwYDVQQDDARSb290MB4X
@@ -58,7 +59,7 @@ enum IssuedCertificate {
         -----END CERTIFICATE-----
         """
 
-    /// Another authority of the same root.
+    /// Another intermediate CA under the same root.
     static let otherIssuer = """
         -----BEGIN CERTIFICATE-----
         MIIBYzCCAQmgAwIBAgIBAzAKBggqhkjOPQQDAjAPMQ0wCwYDVQQDDARSb290MCAX

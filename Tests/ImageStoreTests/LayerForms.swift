@@ -5,10 +5,10 @@ import Testing
 
 @testable import ImageStore
 
-/// How this kernel shows images of layers; nil: not at all.
+/// How this kernel can mount layer images; nil if it cannot.
 let layerImageWay = isRoot ? LayerMounts.bestWay(tryingAt: "/var/tmp/swarm-layer-trial-\(getpid())") : nil
 
-/// The same layers as images of a file system and as folders.
+/// Stores the same layers as file system images and as directories.
 struct LayerForms {
     private static let checker = "/usr/bin/fsck.erofs"
 
@@ -44,7 +44,7 @@ struct LayerForms {
         return folders.diffPath(try folders.unpack(bytes, expecting: nil, isDurable: false).diffID)
     }
 
-    /// All that a program could see of the files, a line each.
+    /// Describes everything that a program can see of the files, one line per entry.
     func described(_ path: String) throws -> [String] {
         var lines: [String] = []
         try describe(OpenFile(path, O_RDONLY | O_DIRECTORY), "", &lines)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Any layer, as an image of a file system and as a folder.
+/// Compares random layers stored as file system images and as directories.
 @Suite(.enabled(if: layerImageWay != nil, "needs root and a kernel that has EROFS below overlays"))
 struct LayerImageFuzzTests {
     private let forms: LayerForms
@@ -27,7 +27,7 @@ struct LayerImageFuzzTests {
         }
     }
 
-    /// - Returns: false where there is no image of it.
+    /// - Returns: false if the layer cannot be stored as an image.
     private func compare(_ layer: [UInt8], _ seed: UInt64) throws -> Bool {
         let image: String
         do { image = try forms.image(layer) } catch { return false }
@@ -38,7 +38,7 @@ struct LayerImageFuzzTests {
         return true
     }
 
-    /// Most of its members lie in folders that it has; some replace others.
+    /// Generates a layer. Most entries are in directories that it contains; some replace earlier entries.
     private func layer(_ random: inout SeededRandom) -> [UInt8] {
         var tar = TarWriter()
         tar.folder("./", mode: 0o750, uid: 3)

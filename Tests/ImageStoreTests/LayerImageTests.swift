@@ -6,7 +6,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Layers as images of a file system, beside the same layers as folders.
+/// Compares layers stored as file system images with the same layers stored as directories.
 @Suite(.enabled(if: layerImageWay != nil, "needs root and a kernel that has EROFS below overlays"))
 struct LayerImageTests {
     private let forms: LayerForms
@@ -53,7 +53,7 @@ struct LayerImageTests {
         #expect(try images.bytes(of: ContentDigest(hashing: layer)) < 1 << 20)
     }
 
-    /// An archive can lead further down than its paths are long: whatever removes the folder has to go there.
+    /// With symlinks, an archive can nest deeper than its paths are long, and removal would have to descend that far.
     @Test func linksLeadToNoEndlessDepth() throws {
         var tar = TarWriter()
         var place = ""
@@ -67,7 +67,7 @@ struct LayerImageTests {
         #expect(failure?.message.contains("above it") == true)
     }
 
-    // MARK: Where there is none
+    // MARK: Layers without an image
 
     @Test func whatDependsOnLayersBelowBecomesAFolder() throws {
         let odd: [(inout TarWriter) -> Void] = [
@@ -77,7 +77,7 @@ struct LayerImageTests {
                 $0.folder("d/")
                 $0.hardLink("l", to: "d")
             },
-            // What no file system has, or no kernel.
+            // Values that no file system or no kernel supports.
             { $0.file("n", pax: [("path", String(repeating: "n", count: 256))]) },
             { $0.file(".wh.n", pax: [("path", ".wh." + String(repeating: "n", count: 256))]) },
             { $0.device("d", major: 4_096, minor: 0) },
@@ -109,7 +109,7 @@ struct LayerImageTests {
         #expect(try !next.contains(diffID) && next.diffIDs().isEmpty)
     }
 
-    /// A release without images sees none, and may have pulled the layer again.
+    /// A release without layer image support ignores the image, and may have pulled the layer again.
     @Test func aFolderTakesAnImagesPlace() throws {
         var tar = TarWriter()
         tar.file("a", "again")
@@ -128,14 +128,14 @@ struct LayerImageTests {
         #expect(!Files.exists(forms.file(of: diffID)))
     }
 
-    /// As kernels before Linux 6.15 need it.
+    /// Kernels before Linux 6.15 need loop devices.
     @Test(.enabled(if: File.exists("/dev/loop-control"))) func loopDevicesShowImagesToo() throws {
         var tar = TarWriter()
         tar.file("a", "by a device")
         let layer = ContentDigest(hashing: tar.finished())
         _ = try forms.image(tar.finished())
         let place = folder.path + "/mounts"
-        // The first one is left behind, as by a crash.
+        // The first mount is left behind, as after a crash.
         for isLast in [false, true] {
             let mounts = try LayerMounts(.loopDevice, in: place)
             try mounts.mount(forms.file(of: layer), of: layer)
@@ -153,7 +153,7 @@ struct LayerImageTests {
         }
     }
 
-    /// By a kernel that has no EROFS, or because of a damaged disk. Nobody need pull it.
+    /// The kernel may lack EROFS, or the disk may be corrupt. No new pull is needed.
     @Test func whatCannotBeMountedAnyMoreIsUnpackedAgain() async throws {
         let content = Content("layer")
         let registry = try await FakeRegistry { content.answer($0) }
@@ -179,7 +179,7 @@ struct LayerImageTests {
         try await registry.stop()
     }
 
-    /// As containers have them.
+    /// Mounts the layers as for a container.
     @Test func anOverlayHidesWhatALayerRemoves() throws {
         var (lower, upper) = (TarWriter(), TarWriter())
         lower.folder("opt/")

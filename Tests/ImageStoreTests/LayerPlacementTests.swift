@@ -5,7 +5,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Layers that name a file and not its folder, above others that say what the folder is.
+/// Layers that contain a file but no entry for its directory, on top of layers that define the directory.
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct LayerPlacementTests {
     let folder: TemporaryFolder
@@ -20,7 +20,7 @@ struct LayerPlacementTests {
         return tar.finished()
     }
 
-    /// Loads images with these layers; the trees of each, topmost first.
+    /// Loads images with these layers, and passes each image's layer directories to `body`, topmost first.
     private func trees(_ images: [[[UInt8]]], _ body: ([[String]]) throws -> Void) async throws {
         try await withStore(in: folder) { (store) async throws in
             var all: [[String]] = []
@@ -28,13 +28,13 @@ struct LayerPlacementTests {
                 let path = try folder.write(savedImage("web:\(number)", layers: layers), to: "image.tar")
                 let image = try #require(try await store.load(.file(path: path)).first)
                 all.append(try await store.layersForMount(imageID: image.id))
-                // What is built on it sees the same.
+                // A build on this image gets the same directories.
                 let folders = try await store.folders(of: try await store.layers(of: image.id))
                 #expect(folders == all.last)
             }
             try body(all)
         }
-        // Its next life knows them, too.
+        // The images are still there after the store is reopened.
         try await withStore(in: folder) { (store) async throws in #expect(try await store.list().count == images.count)
         }
     }
@@ -58,13 +58,13 @@ struct LayerPlacementTests {
             #expect(status(tree + "/tmp")?.st_mode == S_IFDIR | 0o1770)
             #expect(status(tree + "/srv")?.st_mode == S_IFDIR | 0o500)
             #expect(try contents(tree + "/home/app") == "a")
-            // Alone the layer is as before, and its files are there once.
+            // Used alone, the layer is unchanged, and its files are stored only once.
             #expect(status(trees[1][0] + "/home")?.st_mode == S_IFDIR | 0o755)
             #expect(status(trees[1][0] + "/home/app")?.st_ino == status(tree + "/home/app")?.st_ino)
         }
     }
 
-    /// Debian's `/lib` is a link: a layer with `lib/x` would take all programs their libraries.
+    /// Debian's `/lib` is a symlink: if a layer with `lib/x` hid it, all programs would lose their libraries.
     @Test func aLinkBelowIsFollowed() async throws {
         let base = layer { tar in
             tar.folder("usr/lib/", mode: 0o711)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Builds and pulls that come to the same layer at the same time.
+/// Builds and pulls that unpack the same layer concurrently.
 @Suite(.enabled(if: isRoot, "layers are unpacked by root")) struct LayerRaceTests {
     @Test func whoeverComesLateHasTheLayerToo() throws {
         let folder = try TemporaryFolder()

@@ -1,8 +1,8 @@
 import NIOSSL
 
-/// A certificate of nobody's, for a server on loopback that tests speak to.
+/// A self-signed certificate for test servers on loopback.
 enum LoopbackCertificate {
-    /// - Parameter asksClients: for this same certificate.
+    /// - Parameter asksClients: requires clients to present this same certificate.
     static func context(asksClients: Bool = false) throws -> NIOSSLContext {
         let own = try NIOSSLCertificate(bytes: Array(certificate.utf8), format: .pem)
         var configuration = TLSConfiguration.makeServerConfiguration(

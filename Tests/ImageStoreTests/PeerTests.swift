@@ -5,11 +5,11 @@ import Testing
 
 @testable import ImageStore
 
-/// What another node's store has; nodes named `off` do not answer.
+/// Fake peers that serve another node's store. Nodes named `off` do not answer.
 struct Neighbours: ImagePeers {
     var store: LocalImages
     var found: FoundImage?
-    /// Sent in place of what is there.
+    /// Sent instead of the real content.
     var lie: [UInt8]?
 
     func find(_ image: ImageReference) async -> FoundImage? { found }
@@ -22,7 +22,7 @@ struct Neighbours: ImagePeers {
     }
 }
 
-/// Images that nodes take from each other.
+/// Pulling images from other nodes.
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct PeerTests {
     let folder: TemporaryFolder
@@ -34,7 +34,7 @@ struct PeerTests {
         other = try TemporaryFolder()
     }
 
-    /// Its layer comes in three parts, and no registry is asked.
+    /// The layer arrives in three chunks, and no registry is contacted.
     @Test func whatWasPushedToTheClusterComesFromItsNodes() async throws {
         let reference = try ImageReference(parsing: "own:1")
         let path = try folder.write(rootfs(String(repeating: "own ", count: 2_500_000)), to: "rootfs.tar")
@@ -51,7 +51,7 @@ struct PeerTests {
                 #expect(named.id == image.id && named.tags == [reference])
                 let lower = try await second.layersForMount(imageID: image.id)
                 #expect(try Files.names(in: lower[0]) == ["bin"])
-                // Under another name it is there already: nobody is asked for its parts.
+                // The image is still stored under another name, so no peer is asked for its blobs.
                 _ = try await second.remove("own:1", inUse: [image.manifest], force: true)
                 await second.ask(
                     Neighbours(
@@ -64,7 +64,7 @@ struct PeerTests {
         }
     }
 
-    /// One that refuses somebody has its reasons.
+    /// Peers must not be used to bypass a registry that denies access.
     @Test func nodesStandInForARegistryThatIsAwayAndForNoOther() async throws {
         let path = try folder.write(rootfs("shared"), to: "rootfs.tar")
         try await withStore(in: folder) { (store) async throws in

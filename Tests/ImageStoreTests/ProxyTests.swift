@@ -51,7 +51,7 @@ import Testing
         #expect(error?.message.contains("HTTPS_PROXY") == true && error?.message.contains("secret") == false)
     }
 
-    /// A registry beyond the proxy sends its clients on to one on this side of it.
+    /// A registry behind the proxy redirects to a host that is reached directly.
     @Test func eachHostOfARedirectIsReachedInItsOwnWay() async throws {
         let inner = try await FakeRegistry { _ in .init(body: Array("blob".utf8)) }
         let proxy = try await FakeProxy(redirect: "http://\(inner.host)/blob")
@@ -73,7 +73,7 @@ import Testing
     }
 }
 
-/// A proxy on loopback that is at the same time what is behind it: it answers every request with a redirect.
+/// A proxy on loopback that also plays the server behind it, and answers every request with a redirect.
 private final class FakeProxy: Sendable {
     let host: String
     private let channel: any Channel

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ImageStore
 
-/// What clients of the cluster's registry push into the store.
+/// Content that clients push into the store through the cluster's registry.
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct PushedContentTests {
     let folder: TemporaryFolder
@@ -18,7 +18,7 @@ struct PushedContentTests {
         web = try ImageReference(parsing: "web:1")
     }
 
-    /// In pieces, as a client sends it.
+    /// Uploads a blob in chunks, as a client does.
     private func push(_ bytes: [UInt8], to store: LocalImages) async throws -> ContentDescriptor {
         let blob = try await store.beginBlob()
         for start in stride(from: 0, to: bytes.count, by: 1_000) {
@@ -71,11 +71,11 @@ struct PushedContentTests {
         }
     }
 
-    /// This machine has no other node to ask.
+    /// There is no other node to pull from.
     @Test func aPushedImageIsUnpackedFromWhatIsHere() async throws {
         try await withStore(in: folder) { (store) async throws in
             let image = try await pushImage("pushed", for: ImagePlatform.host.architecture, to: store)
-            // Its blobs have no name yet, and stay.
+            // The blobs have no name yet, but are not collected.
             try await store.removeUnneeded()
             let found = FoundImage(digest: image.digest, isOfCluster: true, holders: [])
             await store.ask(Neighbours(store: store, found: found))
@@ -89,7 +89,7 @@ struct PushedContentTests {
         }
     }
 
-    /// Whoever waits for the copy learns that it will not come.
+    /// A client that waits for the copy learns that it has failed.
     @Test func aCopyWithoutRoomIsReported() async throws {
         try await withStore(in: folder) { (store) async throws in
             let image = try await pushImage("large", for: ImagePlatform.host.architecture, to: store)
@@ -111,7 +111,7 @@ struct PushedContentTests {
         }
     }
 
-    /// A manager has all of a list, though it can run one of its images only; and what is no image at all.
+    /// A manager copies all images of an index, although it can run only one, and also artifacts that are not images.
     @Test func copiesAreOfAllPlatforms() async throws {
         let host = ImagePlatform.host.architecture
         try await withStore(in: folder) { (store) async throws in
@@ -139,7 +139,7 @@ struct PushedContentTests {
                 let manifest = try await second.manifest(images[1].digest, of: web, isListed: false)
                 #expect(manifest?.mediaType == MediaType.ociManifest)
             }
-            // What it keeps survives a restart.
+            // The copies survive a restart.
             try await store.removeUnneeded()
         }
         try await withStore(in: other) { (second) async throws in

@@ -3,7 +3,7 @@ import Primitives
 
 @testable import ImageStore
 
-/// Debian's `docker-registry` on a loopback port, with its own configuration and storage, ended with the test.
+/// Debian's `docker-registry` on a loopback port, with its own configuration and storage. Killed when the test ends.
 final class RealRegistry: Sendable {
     static let program = "/usr/bin/docker-registry"
     static let isInstalled = Files.exists(program)

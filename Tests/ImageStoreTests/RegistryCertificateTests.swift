@@ -9,7 +9,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Certificates where `docker` has them.
+/// Registry certificates in the directory layout that `docker` uses.
 @Suite struct RegistryCertificateTests {
     private func write(_ files: [String: String], for registry: String, in folder: TemporaryFolder) throws {
         try Files.makeFolder("\(folder.path)/\(registry)")
@@ -52,7 +52,7 @@ import Testing
         #expect(try RegistryCertificates.read(for: "..", in: folder.path + "/a:1") == nil)
     }
 
-    /// As with Docker: whoever names an intermediate authority means that one, and no other of its root.
+    /// As with Docker, configuring an intermediate CA trusts only that CA, not others under its root.
     @Test(arguments: [
         ([IssuedCertificate.issuer], true), ([IssuedCertificate.otherIssuer, IssuedCertificate.issuer], true),
         ([IssuedCertificate.otherIssuer], false), ([IssuedCertificate.expiredIssuer], false),
@@ -62,7 +62,7 @@ import Testing
         let folder = try TemporaryFolder()
         try write(["ca.crt": authorities.joined(separator: "\n")], for: "a:1", in: folder)
         let registry = try await FakeRegistry(isSecure: true, context: IssuedCertificate.context()) { _ in .init() }
-        // Not by the transport, which trusts all of loopback.
+        // Uses a plain client, because the transport trusts every loopback address.
         let client = HTTPClient(
             eventLoopGroupProvider: .singleton,
             configuration: .init(tlsConfiguration: try RegistryCertificates.read(for: "a:1", in: folder.path)))

@@ -6,7 +6,7 @@ import Testing
 
 @testable import ImageStore
 
-/// What a registry holds for the fake one to serve.
+/// An image for the fake registry to serve.
 struct Content {
     let layer: [UInt8]
     let config: [UInt8]
@@ -58,7 +58,7 @@ struct RegistryProtocolTests {
         try await registry.stop()
     }
 
-    /// Whoever creates a service waits for it, and can do without.
+    /// Service creation waits for the digest, but can proceed without it.
     @Test func aSilentRegistryIsNotAskedForADigestForLong() async throws {
         let gate = DispatchSemaphore(value: 0)
         try await withRegistry { request in
@@ -75,7 +75,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// With the reason, in place of another attempt that would come too late.
+    /// Fails with the registry's error instead of scheduling a retry that would come too late.
     @Test func aFailingRegistryIsNotAskedForADigestForLong() async throws {
         try await withRegistry { request in
             request.uri.contains("/manifests/")
@@ -89,7 +89,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// "Implementations SHOULD support" them (OCI image spec, image-index.md).
+    /// "Implementations SHOULD support" nested indexes (OCI image spec, image-index.md).
     @Test func anImageMayBeInAnIndexOfAnIndex() async throws {
         let content = content
         func index(of type: String, _ bytes: [UInt8], _ platform: String = "") -> [UInt8] {
@@ -114,7 +114,7 @@ struct RegistryProtocolTests {
             #expect(try await store.pull(reference).manifest == content.digest)
             let platforms = await store.platforms(of: reference)
             #expect(platforms.map(\.architecture) == [architecture])
-            // Nodes give it to each other, the inner index included.
+            // Nodes can pull the image from each other, including the inner index.
             try await store.removeUnneeded()
             let found = FoundImage(
                 digest: ContentDigest(hashing: outer), isOfCluster: true,
@@ -127,7 +127,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// Docker Hub's limits are those of its token server, too.
+    /// Docker Hub's rate limits also apply to its token server.
     @Test func aTokenServerIsNotAskedBeforeItWantsToBe() async throws {
         try await withRegistry { request in
             if request.uri.hasPrefix("/token") {
@@ -144,7 +144,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// A task that is not wanted any more must not hold its slot for as long as its image takes.
+    /// A cancelled task must not hold its slot until the pull finishes.
     @Test func whoeverIsCancelledWaitsNoLongerForAPull() async throws {
         let content = self.content
         let (gate, opener) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
@@ -255,7 +255,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// Some registries refuse tokens for a repository that they do not have, whoever asks.
+    /// Some registries reject every token request for a repository that does not exist.
     @Test func aLoginAsksForATokenOfNoRepository() async throws {
         let host = Mutex("")
         try await withRegistry { request in
@@ -294,7 +294,8 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// Accounts must not go to a registry in clear text that has TLS, whoever vouches for its certificate.
+    /// Credentials must not be sent in clear text to a registry that supports TLS, even if its certificate is
+    /// untrusted.
     @Test func aRegistryWithoutAnyonesCertificateIsAskedByTLS() async throws {
         let content = self.content
         try await withRegistry(isSecure: true) {
@@ -304,7 +305,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// What `docker login` keeps where the registry gives tokens for accounts.
+    /// `docker login` stores an identity token if the registry issues one for the account.
     @Test func anIdentityTokenIsChangedForAnother() async throws {
         let content = self.content
         let host = Mutex("")
@@ -326,7 +327,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// The second place is as a registry behind a proxy says it.
+    /// The second origin is what a registry behind a proxy returns in its links.
     @Test(arguments: ["", "https://127.0.0.1:5000"]) func allTagsAreListedPageByPage(origin: String) async throws {
         try await withRegistry { request in
             switch request.uri {
@@ -345,7 +346,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    /// The account may not read there, or the registry knows no mounts.
+    /// The account may lack read access to the other repository, or the registry may not support blob mounts.
     @Test func whatCannotBeTakenFromAnotherRepositoryIsSent() async throws {
         let content = self.content
         try await withRegistry { request in
@@ -378,7 +379,7 @@ struct RegistryProtocolTests {
             }
             let layer = "\(ContentDigest(hashing: content.layer))"
             #expect(registry.requests.filter { $0.uri.hasSuffix(layer) }.count == 1)
-            // Pinned and here: no request at all.
+            // A pinned image that is already stored needs no request.
             let before = registry.requests.count
             try await store.pull(reference.pinned(to: content.digest))
             #expect(registry.requests.count == before)
@@ -387,7 +388,7 @@ struct RegistryProtocolTests {
 
     @Test func theErrorSaysWhichImageWhichRegistryAndWhy() async throws {
         try await withStore(in: folder) { (store) async throws in
-            // Port 1 of loopback: nobody listens.
+            // Nothing listens on loopback port 1.
             let reference = try ImageReference(parsing: "127.0.0.1:1/app:1")
             let refused = await #expect(throws: Failure.self) { try await store.pull(reference) }
             #expect(refused?.description == "cannot pull 127.0.0.1:1/app:1: registry 127.0.0.1:1: connection refused")

@@ -6,7 +6,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Against a real registry, as a user would have.
+/// Tests against a real registry.
 @Suite(.enabled(if: isRoot && RealRegistry.isInstalled, "needs root and the package docker-registry"))
 struct RegistryTests {
     let folder: TemporaryFolder
@@ -24,7 +24,7 @@ struct RegistryTests {
             let image = try await store.importRootfs(.file(path: path), as: reference)
             let digest = try await store.push(reference)
             #expect(digest == image.manifest)
-            // Again: all is there.
+            // A second push finds that all blobs already exist.
             let events = Mutex<[ImageProgress]>([])
             try await store.push(reference) { event in events.withLock { $0.append(event) } }
             #expect(events.withLock { $0 }.allSatisfy { if case .alreadyExists = $0 { true } else { false } })
@@ -109,7 +109,7 @@ struct RegistryTests {
         }
     }
 
-    /// Another implementation reads what was pushed, and its archive is loaded.
+    /// skopeo reads the pushed image, and the store loads skopeo's archives.
     @Test(.enabled(if: Files.exists("/usr/bin/skopeo"), "needs the package skopeo"))
     func skopeoUnderstandsIt() async throws {
         let registry = try RealRegistry()

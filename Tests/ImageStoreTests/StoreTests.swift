@@ -6,7 +6,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Root folders with one file each, for images that differ.
+/// Returns a root file system archive with one file. Different content gives a different image.
 func rootfs(_ content: String) -> [UInt8] {
     var tar = TarWriter()
     tar.folder("bin/")
@@ -15,14 +15,14 @@ func rootfs(_ content: String) -> [UInt8] {
 }
 
 extension LocalImages {
-    /// - Parameter inUse: by a container `web.1`.
+    /// - Parameter inUse: images that a container `web.1` uses.
     func remove(_ image: String, inUse: Set<ContentDigest>, force: Bool = false) async throws -> ImageRemoval {
         let user = ImageUser.container(name: "web.1", id: "0123456789abcdef")
         return try await remove(image, force: force) { Dictionary(uniqueKeysWithValues: inUse.map { ($0, user) }) }
     }
 }
 
-/// Opens a store for a test and ends it afterwards.
+/// Opens a store for a test and shuts it down afterwards.
 func withStore<Value>(
     in folder: TemporaryFolder, insecure: [String] = [], _ body: (LocalImages) async throws -> Value
 ) async throws -> Value {
@@ -86,7 +86,7 @@ struct StoreTests {
         }
     }
 
-    /// Of `FROM scratch` with nothing but labels; a container may have its program in a volume.
+    /// `FROM scratch` with only labels gives such an image. A container can still run a program from a volume.
     @Test func anImageWithoutLayersIsMountedAsAnEmptyFolder() async throws {
         var tar = TarWriter()
         tar.file("config.json", #"{"os":"linux","rootfs":{"type":"layers","diff_ids":null}}"#)
@@ -102,7 +102,7 @@ struct StoreTests {
         }
     }
 
-    /// As Docker does it: unpacked, a file with two names once.
+    /// As in Docker: the unpacked size, with hard links counted once.
     @Test func anImagesSizeIsThatOfItsFiles() async throws {
         var tar = TarWriter()
         tar.folder("d/")
@@ -114,12 +114,12 @@ struct StoreTests {
         try await withStore(in: folder) { (store) async throws in
             let image = try await store.importRootfs(.file(path: path))
             #expect(image.layerSizes == [10_003])
-            // After a restart nobody knows it of a layer that the build cache alone has.
+            // After a restart, the size of a layer that only the build cache uses is not known.
             let layer = image.config.diffIDs[0]
             store.layers.sizes[layer] = nil
             #expect(await store.fileBytes(of: [layer]) == [layer: 10_003])
         }
-        // An earlier release has not counted them.
+        // An index from an earlier release has no sizes.
         let counted = try contents(index)
         let former = counted.replacing("\"fileBytes\":[10003],", with: "")
         #expect(former != counted)
@@ -175,7 +175,7 @@ struct StoreTests {
             let used = await #expect(throws: Failure.self) { try await store.remove("one", inUse: [one.id]) }
             #expect(used?.code == .conflict && used?.message.contains("container web.1 (0123456789ab)") == true)
             #expect(try await store.remove("one", inUse: []).deleted == [one.id])
-            // The layer is the other image's too.
+            // The other image also uses the layer.
             #expect(try names("layers").count == 2)
             #expect(try await store.remove(same.id.description, inUse: []).deleted == [same.id])
             #expect(try names("layers") == [two.config.diffIDs[0].hex])
@@ -191,7 +191,8 @@ struct StoreTests {
         }
     }
 
-    /// `docker rmi -f $(docker images -q)` must not take the names of images that run: nothing would find them again.
+    /// `docker rmi -f $(docker images -q)` must not untag images of running containers: they could not be found by name
+    /// again.
     @Test func byItsIDAnImageOfARunningContainerKeepsItsNames() async throws {
         let path = try folder.write(rootfs("one"), to: "one.tar")
         try await withStore(in: folder) { (store) async throws in
@@ -205,12 +206,12 @@ struct StoreTests {
                 #expect(failure?.code == .conflict && failure?.message.contains("cannot be forced") == true)
             }
             #expect(try await store.inspect("web:1").tags == [web])
-            // Whoever names it means the name.
+            // Removal by name still removes that name.
             #expect(try await store.remove("web:1", force: true, users: { running }).untagged == [web])
         }
     }
 
-    /// Whoever removes images of a full disk wants its room, and the list of what is left takes some, too.
+    /// Removing images must free a full disk, even though writing the new index needs space too.
     @Test func removalFreesAFullDisk() async throws {
         let path = try folder.write(rootfs("full"), to: "rootfs.tar")
         try await withStore(in: folder) { (store) async throws in
@@ -235,7 +236,7 @@ struct StoreTests {
         }
         try await withStore(in: folder) { (store) async throws in
             #expect(try await store.list().isEmpty)
-            // What is left of it goes with the next collection.
+            // The next garbage collection removes the image's remaining blobs.
             try await store.prune(inUse: [])
             #expect(try names("blobs/sha256").isEmpty)
         }

@@ -3,7 +3,7 @@ import Glibc
 
 @testable import ImageStore
 
-/// Writes ustar headers by hand, so that tests can say what no tar program would.
+/// Writes ustar headers directly, so that tests can create archives that no tar program would.
 struct TarWriter {
     private(set) var bytes: [UInt8] = []
 
@@ -30,7 +30,7 @@ struct TarWriter {
         member(path, type: "3", mode: 0o666, major: major, minor: minor)
     }
 
-    /// The archive with its end marks.
+    /// The archive with its end-of-archive blocks.
     func finished() -> [UInt8] { bytes + [UInt8](repeating: 0, count: 1024) }
 
     mutating func member(
@@ -71,7 +71,7 @@ struct TarWriter {
     }
 }
 
-/// A folder that is gone when the test ends.
+/// A directory that is removed when the test ends.
 final class TemporaryFolder: Sendable {
     let path: String
 
@@ -90,7 +90,7 @@ final class TemporaryFolder: Sendable {
     }
 }
 
-/// What lies at a path, without following links.
+/// The result of lstat(2), or nil on error.
 func status(_ path: String) -> stat? {
     var result = stat()
     return lstat(path, &result) == 0 ? result : nil
@@ -108,7 +108,7 @@ func xattr(_ path: String, _ name: String) -> String? {
 
 let isRoot = geteuid() == 0
 
-/// Runs a program to its end and returns its exit status.
+/// Runs a program to completion and returns its exit status.
 @discardableResult
 func run(_ program: String, _ arguments: [String], output: String = "/dev/null") throws -> Int32 {
     let child = try start(program, arguments, output: output)
@@ -117,7 +117,7 @@ func run(_ program: String, _ arguments: [String], output: String = "/dev/null")
     return result
 }
 
-/// Starts a program; the caller ends and reaps it.
+/// Starts a program; the caller must stop and reap it.
 func start(_ program: String, _ arguments: [String], output: String) throws -> pid_t {
     var actions = posix_spawn_file_actions_t()
     posix_spawn_file_actions_init(&actions)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ImageStore
 
-/// Layers as a hostile or merely strange image would have them. Root: owners and devices are kept.
+/// Malicious and unusual layers. Needs root, because unpacking preserves owners and devices.
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct UnpackTests {
     let folder: TemporaryFolder
@@ -87,7 +87,7 @@ struct UnpackTests {
         #expect(xattr(root + "/opt", "trusted.overlay.opaque") == "y")
         #expect(try contents(root + "/opt/new") == "n")
         #expect(status(root + "/opt/.wh..wh..opq") == nil && status(root + "/.wh..wh.plnk") == nil)
-        // Removed below and made anew in the same layer, in either order.
+        // A whiteout and a new entry for the same path in one layer, in either order.
         #expect(xattr(root + "/var", "trusted.overlay.opaque") == "y")
         #expect(try contents(root + "/var/fresh") == "f")
         #expect(xattr(root + "/srv", "trusted.overlay.opaque") == "y")
@@ -155,7 +155,7 @@ struct UnpackTests {
         }
         #expect(try contents(root + "/usr/lib/one") == "1")
         #expect(try #require(status(root + "/lib")).st_mode & S_IFMT == S_IFLNK)
-        // `lib` was followed, and what is above it is `usr`.
+        // `lib` was followed to `usr/lib`, so its parent is `usr`.
         #expect(try contents(root + "/usr/local/two") == "2")
         #expect(try contents(victim.path + "/file") == "safe")
         #expect(try contents(root + victim.path + "/file") == "inside")

@@ -51,7 +51,7 @@ import Testing
     private func survives<Value: LaunchCodable & Equatable>(_ value: Value) throws {
         let bytes = value.versionedBytes
         #expect(try Value(versionedBytes: bytes) == value)
-        // A crash would end the test: every shorter input must be an error.
+        // Every truncated input must throw an error; a crash would abort the test.
         for count in bytes.indices {
             #expect(throws: DecodeError.self) { try Value(versionedBytes: Array(bytes[..<count])) }
         }
@@ -112,7 +112,7 @@ import Testing
         ]
     }
 
-    /// Each of them alone makes a configuration one that earlier supervisors would get wrong.
+    /// Each of these changes gives a configuration that older supervisors would handle incorrectly.
     @Test func whatIsNewIsSaidInTheSecondVersionOnly() throws {
         let changes: [(inout LaunchConfiguration) -> Void] = [
             { $0.streams = .pipes(.ofFirstClient) },
@@ -185,12 +185,12 @@ import Testing
 
     @Test func aListLongerThanTheInputIsRefusedBeforeRoomIsMadeForIt() {
         var bytes = LaunchMount(.tmpfs(sizeBytes: 0, mode: 0), target: "/t").versionedBytes
-        // The length of the target's text.
+        // The length prefix of the target string.
         for index in 15..<19 { bytes[index] = 0xff }
         #expect(throws: DecodeError.self) { try LaunchMount(versionedBytes: bytes) }
     }
 
-    /// As a later version would have it: one more field, written only where it says something.
+    /// Simulates a later version with one more field, which is written only if it is set.
     private struct Grown: Equatable, LaunchCodable {
         var name: String
         var color = ""
@@ -217,7 +217,7 @@ import Testing
             let read = try ControlMessage<Grown>(versionedBytes: message.versionedBytes, of: 1...2)
             #expect(read.body == message.body)
         }
-        // A program of the first version reads the one and refuses the other, rather than leave out what matters.
+        // A version 1 program reads the first message, and rejects the second instead of dropping its field.
         #expect(try ControlMessage<Grown>(versionedBytes: plain.versionedBytes, of: 1...1).body == plain.body)
         let error = #expect(throws: DecodeError.self) {
             try ControlMessage<Grown>(versionedBytes: colored.versionedBytes, of: 1...1)

@@ -3,10 +3,10 @@ import Testing
 
 @testable import LaunchProtocol
 
-/// The first version's bytes, as programs of commit 5b6f965 write them. They never change: supervisors of that time run on under
-/// today's daemon, and their records are read by it.
+/// Golden bytes of version 1, as programs of commit 5b6f965 write them. They must never change: supervisors of that
+/// release keep running under the current daemon, which reads their records.
 @Suite struct FirstVersionTests {
-    /// Both ways: what a supervisor of then says is read, and it reads what is said to it.
+    /// Checks that the value encodes to the golden bytes, and that they decode to the value.
     private func isWrittenAsThen<Value: LaunchCodable & Equatable>(
         _ value: Value, _ golden: String, sourceLocation: SourceLocation = #_sourceLocation
     ) throws {

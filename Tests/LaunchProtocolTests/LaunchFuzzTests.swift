@@ -4,12 +4,12 @@ import Testing
 
 @testable import LaunchProtocol
 
-/// What daemon, supervisor and stage say to each other, damaged on the way or made up.
+/// Corrupt and random messages between daemon, supervisor and stage.
 @Suite struct LaunchFuzzTests {
-    /// Of one kind of message: a valid one's bytes, and what reading damaged ones shows.
+    /// One message type: the bytes of a valid message, and a check for corrupt ones.
     private struct Kind: Sendable {
         var valid: [UInt8]
-        /// Whether the bytes were refused, or are the only ones of their version that say what was read.
+        /// Whether the bytes are rejected, or are the only encoding of the decoded value in their version.
         var isSound: @Sendable ([UInt8]) -> Bool
 
         init<Value: LaunchCodable & Equatable & Sendable>(_ value: Value) {
@@ -44,7 +44,7 @@ import Testing
             let kind = try #require(Self.kinds.randomElement(using: &random))
             let damaged = random.damaged(kind.valid)
             #expect(kind.isSound(damaged), "seed \(seed): \(damaged)")
-            // Behind a version that is known, or nothing would be looked at.
+            // Keep a valid version prefix, or the decoder would not look at the random bytes.
             let made = Array(kind.valid.prefix(2)) + random.bytes(Int.random(in: 0...200, using: &random))
             #expect(kind.isSound(made), "seed \(seed): \(made)")
         }

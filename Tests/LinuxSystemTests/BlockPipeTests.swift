@@ -7,7 +7,7 @@ import Testing
 @Suite struct BlockPipeTests {
     private struct Interruption: Error {}
 
-    /// Blocks with their numbers in all bytes, each as long as its number and one.
+    /// Starts a producer thread. Block n, counting from 1, has n bytes with the value n.
     private func numbered(_ pipe: BlockPipe, _ count: Int, ending error: (any Error)? = nil) throws(Errno) {
         try SystemThread.start(name: "filling") {
             var number = 0
@@ -43,7 +43,7 @@ import Testing
         #expect(throws: Interruption.self) { try pipe.next() }
     }
 
-    /// Else a thread would wait for ever.
+    /// Otherwise the producer thread would block forever.
     @Test func whoeverFillsEndsWithTheOneWhoTakes() throws {
         let pipe = try BlockPipe(blocks: 2, ofBytes: 10)
         let hasEnded = try Semaphore()

@@ -3,7 +3,7 @@ import Testing
 
 @testable import LinuxSystem
 
-/// Folders that look like cgroup trees: the files are there, and what is written to them can be read.
+/// Uses ordinary directories as fake cgroup trees, so that the written values can be read back.
 @Suite final class CgroupTests {
     private let folder: String
 
@@ -42,7 +42,7 @@ import Testing
         try cgroup.create()
         try cgroup.apply(limits)
         try cgroup.add(process: 42)
-        // A plain file keeps the last word over the beginning of the ones before.
+        // In a plain file, each write overwrites the start of the previous one.
         #expect(try text("cgroup.subtree_control").hasPrefix("+pids"))
         #expect(try text("swarm/cgroup.subtree_control").hasPrefix("+pids"))
         #expect(try text("swarm/a/cpu.max") == "150000 100000")
@@ -84,7 +84,7 @@ import Testing
     }
 
     @Test func aRefusedValueIsNamedInTheError() throws {
-        // A folder cannot be written to, whoever asks.
+        // Not even root can write to a directory.
         try File.createFolders(folder + "/pids/swarm/pids.max")
         let layout = CgroupLayout.legacy(
             hierarchies: [CgroupLayout.Hierarchy(controllers: ["pids"], root: folder + "/pids")], unified: nil)
@@ -114,7 +114,7 @@ import Testing
         let unified = Cgroup(layout: .unified(root: folder + "/two"), path: "a")
         #expect(try unified.apply(limits) == ["memory-swap", "memory-swappiness", "oom-kill-disable"])
         #expect(unified.missing(limits) == ["memory-swap", "memory-swappiness", "oom-kill-disable"])
-        // The last word of each file.
+        // The last write to each file.
         #expect(try text("two/a/io.weight").hasPrefix("8:0 10000"))
         #expect(try text("two/a/io.max").hasPrefix("8:0 wiops=max"))
 
@@ -133,7 +133,7 @@ import Testing
         #expect(try text("one/blkio/a/blkio.throttle.write_iops_device") == "8:0 0")
     }
 
-    /// A new group has none, and could give none to those in it.
+    /// A new cgroup has no real-time budget, so it could not give any to its children.
     @Test func realtimeTimeComesFromTheGroupsAbove() throws {
         let none = ["cpu.rt_runtime_us": "0\n", "cpu.rt_period_us": "1000000\n"]
         try makeFiles("cpu", ["cpu.rt_runtime_us": "950000\n"])
@@ -150,7 +150,7 @@ import Testing
         #expect(try unified.apply(limits) == ["cpu-rt-period", "cpu-rt-runtime"])
     }
 
-    /// The ends of both ranges, and what is usual in both.
+    /// The bounds and the defaults of both ranges.
     @Test(arguments: [(Int64(2), Int64(1)), (1024, 100), (262_144, 10_000), (0, 1), (1 << 40, 10_000)])
     func sharesBecomeWeights(shares: Int64, weight: Int64) {
         #expect(CgroupLimits.weight(ofShares: shares) == weight)
@@ -200,7 +200,7 @@ import Testing
         var legacy = CgroupGauge(Cgroup(layout: .legacy(hierarchies: hierarchies, unified: nil), path: "a")).read()
         #expect(unified.memoryDetails == ["anon": 1, "inactive_file": 300])
         #expect(legacy.memoryDetails["inactive_file"] == 1 && legacy.memoryDetails["total_inactive_file"] == 300)
-        // The one part that the kernel names otherwise.
+        // The only part whose names differ between v1 and v2.
         legacy.memoryDetails = unified.memoryDetails
         #expect(unified == legacy)
         #expect(unified.cpuNanoseconds == 5_000_000)
@@ -211,7 +211,7 @@ import Testing
         #expect(unified.blockDevices.map(\.reads) == [1, 1] && unified.blockDevices.map(\.writes) == [4, 0])
         #expect(unified.extras.memoryPeakBytes == 2000 && unified.extras.memoryLimitHits == 6)
         #expect(unified.extras.outOfMemoryKills == 1)
-        // The files are open by now, and are read from their beginning again.
+        // The files are already open, and are read again from the start.
         try makeFiles("two/a", ["memory.stat": "anon 20\ninactive_file 0\n", "pids.current": "12\n"])
         let later = gauge.read(like: unified.memoryDetails.names)
         #expect(later.pids == 12 && later.memoryDetails == ["anon": 20, "inactive_file": 0])
@@ -234,7 +234,7 @@ import Testing
         #expect(CgroupGauge(legacy("b")).read().extras == CgroupExtras())
     }
 
-    /// A kernel's file has always the same names; where one differs, none of the former is taken for another.
+    /// A kernel file normally has the same names in every read. If they differ, the cached names must not be reused.
     @Test(
         arguments: [
             ("a 1\nbc 2\n", true), ("a 1\nbc 2", true), ("a 1\nbd 2\n", false), ("a 1\n", false), ("", false),
@@ -257,7 +257,7 @@ import Testing
         let cgroup = legacy("swarm/a")
         #expect(try cgroup.visit { cgroup.exists })
         #expect(!File.exists(folder + "/swarm"))
-        // Somebody has moved in meanwhile.
+        // A child cgroup is created during the visit.
         try cgroup.visit { try? cgroup.child("b").create() }
         #expect(cgroup.child("b").exists)
         try cgroup.child("b").visit {}
@@ -288,7 +288,7 @@ import Testing
         #expect(CgroupLayout(mountInfo: text) == .unified(root: "/sys/fs/cgroup"))
     }
 
-    /// A container without device rules reads the host's disks.
+    /// Without device rules, a container could read the host's disks.
     @Test(arguments: ["name=systemd", "net_cls,net_prio"])
     func aTreeThatLimitsNothingDoesNotHideVersionTwo(options: String) {
         let text = """

@@ -3,7 +3,7 @@ import Testing
 @testable import LinuxSystem
 
 @Suite struct DeviceProgramTests {
-    /// Does what the kernel would do with the few instructions that the programs use.
+    /// Interprets the few BPF instructions that the programs use, as the kernel would.
     private func allows(
         _ rules: [DeviceRule], _ kind: DeviceRule.Kind, _ major: UInt32, _ minor: UInt32, _ access: DeviceRule.Access
     ) throws -> Bool {

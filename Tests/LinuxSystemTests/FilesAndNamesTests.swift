@@ -76,7 +76,7 @@ import Testing
         #expect(Errno.accessDenied.description == "permission denied")
     }
 
-    /// A container whose socket cannot be opened for lack of open files is not one that is gone.
+    /// A container must not count as gone just because no descriptor is available to open its socket.
     @Test func aShortageIsToldFromWhatIsNotThere() {
         #expect([EMFILE, ENFILE, ENOMEM].allSatisfy { Errno($0).isShortage })
         #expect([Errno.noSuchFile, .connectionRefused, .accessDenied].allSatisfy { !$0.isShortage })

@@ -16,7 +16,7 @@ import Testing
 
     private static let forEver = Duration.seconds(86_400)
 
-    /// Each by itself, and all at once: two may wait for the same folder.
+    /// Each kind of change wakes all waiters: two may wait for the same directory.
     @Test(.timeLimit(.minutes(1))) func whoeverWaitsHearsOfEachKindOfChange() async throws {
         let changes = try FolderChanges()
         let file = folder + "/log"

@@ -8,7 +8,7 @@ import Testing
         #expect(try found.get() == [true, true])
     }
 
-    /// To a listener in a namespace that the thread has left again.
+    /// Connects to a listener in a namespace that the thread has already left.
     private static func connect() throws -> [Bool] {
         let home = try File.open("/proc/thread-self/ns/net", O_RDONLY)
         try Namespaces.network.unshare()

@@ -98,7 +98,7 @@ import Testing
                 + "0a000200" + "02420a000009" + "0000")
     }
 
-    /// The kernel tells of them in the words in which it is asked for them.
+    /// The kernel reports addresses and routes in the same format as the requests that create them.
     @Test func `Addresses and routes of IPv6 are read as they are written`() throws {
         let address = IPv6LinkAddress(link: 3, address: try #require(IPv6Address("fd20::5")), prefixLength: 64)
         #expect(

@@ -11,7 +11,7 @@ import Testing
         defer { for descriptor in many { close(descriptor) } }
         let inside = try SystemThread.runWithOwnDescriptors(name: "apart") { opened() }
         #expect(inside == 3)
-        // The process has kept its own.
+        // The process's descriptors are still open.
         #expect(many.allSatisfy { fcntl($0, F_GETFD) >= 0 })
     }
 }

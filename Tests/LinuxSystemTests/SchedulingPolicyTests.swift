@@ -5,12 +5,14 @@ import Testing
 
 @testable import LinuxSystem
 
-/// Each on a thread of its own: a test's own thread belongs to others, too. In turns, as one of them is about all threads.
+/// Each test runs on a new thread, because test threads are shared. The suite is serialized, because one test changes
+/// all threads.
 @Suite(.serialized) struct SchedulingPolicyTests {
     private func onThread<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
         try await withCheckedThrowingContinuation { continuation in
             do {
-                // Whoever resumes may start a thread of Swift's pool, which then has its policy: not the one that is tested.
+                // Resuming may start a thread of Swift's pool, which inherits the policy. So resume from a thread other
+                // than the tested one.
                 try SystemThread.start(name: "outer") {
                     let result = Mutex<Result<Value, any Error>>(.failure(Errno.timedOut))
                     let isKnown = ThreadSignal()
@@ -80,7 +82,7 @@ import Testing
     }
 }
 
-/// What `cat` says of itself when this thread starts it: field 41 of proc_pid_stat(5).
+/// The scheduling policy of a `cat` that this thread starts: field 41 of proc_pid_stat(5).
 private func policyOfAProgram() throws -> Int32? {
     let pipe = try Pipe()
     let output = pipe.reading

@@ -5,7 +5,7 @@ import Testing
 @testable import LinuxSystem
 
 @Suite struct ServiceNoticeTests {
-    /// By a path and by a name of the abstract namespace, as systemd and other supervisors have it.
+    /// systemd and other supervisors use either a socket path or a name in the abstract namespace.
     @Test(arguments: [false, true])
     func aServiceSaysThatItIsReady(isAbstract: Bool) throws {
         let name = "notice-\(UUID().uuidString)"

@@ -13,7 +13,7 @@ import Testing
         return stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0..<$0 + 2]), radix: 16) }
     }
 
-    /// As Linux 6.18 answered: 127.0.0.1:40000 sent to 127.0.0.9:514, which a rule led to 127.0.0.1:5514.
+    /// Captured from Linux 6.18: 127.0.0.1:40000 sent to 127.0.0.9:514, which a rule redirected to 127.0.0.1:5514.
     private static let datagram = bytes(
         "a4000000" + "0001" + "2200" + "01000000" + "02000000" + "02000000"
             + "34000180" + "14000180" + "08000100" + "7f000001" + "08000200" + "7f000009"
@@ -23,7 +23,7 @@ import Testing
             + "08000300" + "000001a8" + "08000800" + "00000000" + "08000c00" + "79a31b34"
             + "08000b00" + "00000001" + "08000700" + "0000001d")
 
-    /// The same of IPv6: [fd00::1]:40000 to [fd00::9]:514, which a rule led to [fd00::1]:5514.
+    /// The same for IPv6: [fd00::1]:40000 sent to [fd00::9]:514, which a rule redirected to [fd00::1]:5514.
     private static let datagramOfIPv6 = bytes(
         "d4000000" + "0001" + "2200" + "01000000" + "024b0000" + "0a000000"
             + "4c000180" + "2c000180" + "14000300" + "fd000000000000000000000000000001"
@@ -89,7 +89,7 @@ import Testing
                 + "08000300" + "00000000" + "08001a00" + "00000002")
     }
 
-    /// A message as the kernel writes it, with other attributes between in any order.
+    /// Encodes a flow as the kernel does, mixed with unrelated attributes in random order.
     private func message(_ flow: TrackedFlow, from source: TrackedFlow.End, _ random: inout SeededRandom) -> [UInt8] {
         func port(_ value: UInt16) -> [UInt8] { [UInt8(value >> 8), UInt8(value & 255)] }
         func tuple(_ from: TrackedFlow.End, _ to: TrackedFlow.End) -> [UInt8] {

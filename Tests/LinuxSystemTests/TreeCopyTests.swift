@@ -45,7 +45,7 @@ import Testing
         #expect(try File.names(in: "\(folder)/to") == ["inner", "link", "pipe"])
     }
 
-    /// A copy that was cut off goes on: what is there is kept, and a half-written file has no name yet.
+    /// An interrupted copy resumes: existing files are kept, and a half-written file does not have its final name yet.
     @Test func whatIsThereIsKeptAndTheRestIsAdded() throws {
         for name in ["one", "two"] { try File.replace("\(folder)/from/inner/\(name)", with: Array(name.utf8)) }
         try File.createFolders("\(folder)/to/inner")

@@ -14,7 +14,7 @@ import Testing
 
     deinit { try? File.removeTree(folder) }
 
-    /// Deeper than a path can be long, and than a process usually may have files open.
+    /// The depth exceeds both the maximum path length and the usual limit of open files.
     @Test func aTreeOfAnyDepthIsRemoved() throws {
         try File.createFolders(folder + "/deep")
         var current = try File.open(folder + "/deep", O_RDONLY | O_DIRECTORY)

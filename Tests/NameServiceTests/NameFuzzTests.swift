@@ -4,7 +4,7 @@ import Testing
 
 @testable import NameService
 
-/// What containers ask and what upstreams answer, damaged or made up.
+/// Corrupt and random queries from containers, and answers from upstreams.
 @Suite struct NameFuzzTests {
     private let now = Instant(nanoseconds: 1_000_000_000)
 
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    /// Of what comes back only an answer to that very question goes to the client.
+    /// Only an answer to the exact question is forwarded to the client.
     @Test func `An upstream's answer is taken if it repeats the question`() throws {
         let client = NameClient(.udp(IPv4Address(127, 0, 0, 1), port: 5000))
         let (question, unasked) = (Self.message("example.com"), Self.resolver())
@@ -68,11 +68,11 @@ import Testing
             answer += [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 9, 9, 9, 9]
             let damaged = random.damaged(answer)
             let directives = resolver.onUpstreamAnswer(damaged, exchange: exchange, now: now, using: &random)
-            // Some servers write names in another case.
+            // Some servers change the case of names.
             let isOwn =
                 damaged.starts(with: answer[..<2]) && damaged.count > 12 && damaged[2] & 0x80 != 0
                 && damaged.dropFirst(12).map(Self.lowercase).starts(with: question[12...])
-            // Of an error without a question the client is told in an answer of our own.
+            // For an error without a question section, the resolver builds its own answer for the client.
             let isBare = damaged.count >= 12 && DNSCode.isBare(damaged)
             for case .answer(let told, _) in directives where !isBare && !DNSCode.isOfServer(told[3] & 0x0f) {
                 #expect(isOwn && told.dropFirst(2) == damaged.dropFirst(2), "seed \(seed): \(damaged)")
@@ -80,11 +80,11 @@ import Testing
         }
     }
 
-    /// The name of each of its records is a pointer to 120 labels.
+    /// Each record's name is a compression pointer to 120 labels.
     @Test func `The longest message costs no more than its length`() throws {
         var message = Self.message("web")
         message[10...11] = [0xff, 0xff]
-        // One label after the other, then records whose names point to the first.
+        // First the labels, then records whose names point to the first label.
         let start = message.count
         message += (0..<120).flatMap { _ in [1, 97] as [UInt8] } + [0]
         message += [0, 1, 0, 1, 0, 0, 0, 0, 0, 0]

@@ -109,7 +109,7 @@ import Testing
         #expect(first == [5, 6, 5, 6] || first == [6, 5, 6, 5])
     }
 
-    /// Whatever a container's networks are, in the order that its user gave them.
+    /// A container's networks are searched in the order that the user gave them.
     @Test func `r11 Of two networks that have a name the first with a task that serves is meant`() throws {
         let (front, back) = (NameTable([Self.entry(5), Self.entry(6)]), NameTable([Self.entry(7)]))
         let idle = NameTable([Self.entry(8, isServing: false)])
@@ -136,7 +136,7 @@ import Testing
         #expect(reply[7] == 0)
     }
 
-    /// What a lookup in these tables finds, by the last byte; nil where it is asked outside.
+    /// Returns the last byte of each address found in these tables; nil if the query goes upstream.
     private func found(_ name: String, in tables: [NameTable], stack: String = "") throws -> [UInt8]? {
         var (resolver, random) = (NameResolver(tables: tables, upstreams: ["192.0.2.1"], stack: stack), random)
         let message = Self.query(name)
@@ -145,7 +145,7 @@ import Testing
         return addresses(try answer(directives), question: message).sorted()
     }
 
-    /// Members of a cluster find each other before any of them serves.
+    /// Members of a clustered application must find each other before any of them is serving.
     @Test func `A container's own names lead there while it runs, those of its service while it serves`() throws {
         func entry(_ host: UInt8, isServing: Bool, _ names: [String]) -> NameTable.Entry {
             NameTable.Entry(
@@ -167,7 +167,7 @@ import Testing
         #expect(try found("kafka.other", in: [table]) == nil)
     }
 
-    /// One that bootstraps by its peers' names, and is ready only with them, can start.
+    /// A task that bootstraps from its peers' names, and is ready only after reaching them, must be able to start.
     @Test func `r41 A task that is not ready is found among its service's tasks alone`() throws {
         func entry(_ host: UInt8, isServing: Bool) -> NameTable.Entry {
             NameTable.Entry(
@@ -246,7 +246,7 @@ import Testing
         #expect(pair(98).allSatisfy { table.name(of: $0) == "web" })
     }
 
-    /// A program that looks a name up once, at its start, does not end for a service that comes later.
+    /// A program that resolves a name once at startup must not fail because the service's tasks start later.
     @Test func `A virtual IP is found without any task, but for a service of the same name that serves`() throws {
         func service(_ name: String, _ host: UInt8, stack: String = "") -> NameTable.Service {
             NameTable.Service(name: name, aliases: ["API"], stack: stack, virtualIPs: [IPv4Address(10, 0, 0, host)])
@@ -350,7 +350,8 @@ import Testing
         }
     }
 
-    /// Asked one after the other while each does as `says`; nil: it is silent.
+    /// Runs a query and returns the upstreams asked, in order. `says` gives an upstream's response code, or nil for no
+    /// response.
     private mutating func asked(
         _ resolver: inout NameResolver, at time: inout Instant, _ says: (String) -> UInt8?
     ) throws -> (upstreams: [String], code: UInt8) {
@@ -382,7 +383,7 @@ import Testing
         #expect(try test.asked(&resolver, at: &time) { _ in 3 } == (["192.0.2.1"], 3), "unknown is an answer")
     }
 
-    /// As servers of before EDNS answer it; the client that hears so asks again without.
+    /// Servers that predate EDNS answer like this; the client then retries without EDNS.
     @Test mutating func `A refusal without the question is no silence, and reaches the client with it`() throws {
         var resolver = resolver([])
         let query = Self.query("example.com", suffix: [0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0])
@@ -484,7 +485,7 @@ import Testing
             broken[Int.random(in: 0..<broken.count, using: &random)] = UInt8.random(in: 0...255, using: &random)
             _ = resolver.onQuery(broken, from: client, now: now, using: &random)
         }
-        // To itself, and to the header, which has no names.
+        // Compression pointers to themselves, and into the header, which has no names.
         for target in [12, 4] as [UInt8] {
             let pointer: [UInt8] = [0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0xc0, target, 0, 1, 0, 1]
             let reply = try answer(resolver.onQuery(pointer, from: client, now: now, using: &random))

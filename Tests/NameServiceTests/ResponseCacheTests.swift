@@ -4,7 +4,7 @@ import Testing
 
 @testable import NameService
 
-/// Answers that are ready for the next who asks the same.
+/// The cache of encoded answers for repeated queries.
 @Suite struct ResponseCacheTests {
     private let now = Instant(nanoseconds: 1_000_000_000)
     private let client = NameClient(.udp(IPv4Address(127, 0, 0, 1), port: 5000))
@@ -47,7 +47,7 @@ import Testing
 
     private static let options: [UInt8] = [0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0]
 
-    /// 40 addresses fit a datagram with EDNS alone.
+    /// 40 addresses fit in a datagram only with EDNS.
     @Test(arguments: [
         (query("web"), 3), (query("WEB.shop"), 3), (query("web", type: 28), 3), (query("web", type: 15), 1),
         (query("many"), 40), (query("many", suffix: options), 40), (query("1.1.0.10.in-addr.arpa", type: 12), 1),
@@ -89,7 +89,7 @@ import Testing
         #expect(repeated(message, &resolver) == nil)
     }
 
-    /// As a program does that asks for its database and then for its cache, or for IPv4 and IPv6 each time.
+    /// A program may alternate between its database and its cache, or ask for IPv4 and IPv6 each time.
     @Test func `r10 Names that are asked for in turns go round each by itself`() throws {
         var random = SeededRandom(seed: 1)
         var resolver = NameResolver(tables: [try Self.table(["cache": 2, "web": 2])], upstreams: [])
@@ -119,7 +119,7 @@ import Testing
         #expect(firsts.count == 2 && firsts.values.allSatisfy { $0 > 50 }, "\(firsts)")
     }
 
-    /// Each client's own cookie would take the place of answers that others want.
+    /// Queries with per-client cookies would evict answers that other clients need.
     @Test func `Questions with something of their client's are not kept`() throws {
         var random = SeededRandom(seed: 1)
         var resolver = NameResolver(tables: [try Self.table(["web": 1])], upstreams: [])

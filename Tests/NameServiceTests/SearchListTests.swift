@@ -3,7 +3,8 @@ import Testing
 
 @testable import NameService
 
-/// Names of one word that the container's networks do not have. musl's programs take them as they are, glibc's try the list themselves.
+/// Single-label names that are not in the container's networks. musl queries them as they are; glibc applies the search
+/// list itself.
 @Suite struct SearchListTests {
     private static let start = Instant(nanoseconds: 1_000_000_000)
     private static let client = NameClient(.udp(IPv4Address(127, 0, 0, 1), port: 5000))
@@ -14,17 +15,17 @@ import Testing
             + (hasOptions ? options : [])
     }
 
-    /// What servers say: a code, and records behind the question.
+    /// An upstream's reply: a response code, and the records after the question.
     private struct Reply {
         var code: UInt8 = 0
         var count: UInt8 = 0
         var records: [UInt8] = []
-        /// Whether there are more than a datagram has room for.
+        /// Whether the reply is truncated (TC bit).
         var isCut = false
     }
 
-    /// Asks, and has servers answer as they know it; nil: they are silent. Returns the names that they were asked for, and what the client is
-    /// told in the end.
+    /// Runs a query, with `known` supplying the upstream's replies (nil for no reply). Returns the names that the
+    /// upstream was asked for, and the final answer to the client.
     private func lookUp(
         _ name: String, type: UInt8 = 1, hasOptions: Bool = false, search: [String], in tables: [NameTable] = [],
         _ known: (String) -> Reply?
@@ -61,7 +62,7 @@ import Testing
         }
     }
 
-    /// `intranet.corp.example` is another name for a host with two addresses.
+    /// `intranet.corp.example` is a CNAME for a host with two addresses.
     private static let records: [UInt8] =
         [0xc0, 12, 0, 5, 0, 1, 0, 0, 0, 9, 0, 4, 1, 0x68, 0xc0, 12] + [
             0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 10, 1, 1, 5,
@@ -79,7 +80,7 @@ import Testing
         let records = Array(found.answer[26...].prefix(32))
         let head: [UInt8] = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4]
         #expect(records == head + [10, 1, 1, 5] + head + [10, 1, 1, 6])
-        // Its other family has no address, which is not the same as no such name.
+        // The name has no IPv6 address, which is not the same as NXDOMAIN.
         let other = try lookUp("intranet", type: 28, search: ["corp.example"]) { Reply(code: $0 == "intranet" ? 3 : 0) }
         #expect(other.answer[3] & 15 == 0 && other.answer[7] == 0)
         let cut = try lookUp("intranet", search: ["lan"]) { $0 == "intranet" ? Reply(code: 3) : Reply(isCut: true) }
@@ -90,7 +91,7 @@ import Testing
         #expect(try lookUp("intranet", search: ["lan"]) { _ in Reply(code: 3) }.answer[3] & 15 == 3)
         let refused = try lookUp("intranet", search: ["lan"]) { Reply(code: $0 == "intranet" ? 5 : 3) }
         #expect(refused.asked == ["intranet", "intranet.lan"] && refused.answer[3] & 15 == 5)
-        // Nobody can say yet that there is no such name.
+        // Without a reply, the resolver cannot claim that the name does not exist.
         let silent = try lookUp("intranet", search: ["lan"]) { $0 == "intranet" ? Reply(code: 3) : nil }
         #expect(silent.answer[3] & 15 == 2)
     }

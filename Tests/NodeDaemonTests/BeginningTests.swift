@@ -7,7 +7,7 @@ import Testing
 
 @testable import NodeDaemon
 
-/// What a cluster begins with.
+/// The initial state of a new or restored cluster.
 @Suite struct BeginningTests {
     private let addresses: NodeAddresses
     private let machine = NodeDescription(
@@ -24,7 +24,8 @@ import Testing
         let node = try #require(founding.tables.nodes.sorted.first)
         #expect(founding.tables.nodes.sorted.count == 1)
         #expect(node.id == founding.credentials.identity.node && node.spec.role == .manager)
-        // Its agent tells the same a moment later. Until then jobs would be refused, as on nodes of an unknown version.
+        // The agent reports the same description a moment later. Without it, jobs would be rejected until then, as for
+        // nodes of an unknown version.
         #expect(node.description == machine)
         #expect(node.manager?.raftID == founding.membership.raftID && node.manager?.address == "10.0.0.1:2377")
         let cluster = try #require(founding.tables.cluster)

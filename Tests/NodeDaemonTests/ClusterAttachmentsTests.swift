@@ -6,12 +6,12 @@ import Testing
 
 @testable import NodeDaemon
 
-/// What managers hear of a node's plain containers in the cluster's networks.
+/// How a node reports its plain containers in cluster networks to the managers.
 @Suite struct ClusterAttachmentsTests {
-    /// Decides as the leader does, for one node.
+    /// A fake leader that allocates addresses for one node.
     private actor Managers: AttachingManagers {
         private(set) var known = Node(id: NodeID(value: 1), spec: NodeSpec(role: .worker))
-        /// Answers that get lost: the first are not even heard.
+        /// The next calls that fail: false loses the request, true loses the response.
         private var losses: [Bool] = []
         private var last: UInt8 = 1
 
@@ -63,7 +63,7 @@ import Testing
         #expect(await managers.known.attachments.map(\.address) == (first + second).map(\.address))
         await attachments.keep([], for: TaskID(value: 1))
         try await waitUntilKnown(2)
-        // A start of the daemon that remembers what runs.
+        // A restarted daemon resumes the attachments of running containers.
         let again = ClusterAttachments(log: Logger(label: "test"))
         await again.resume(second, of: TaskID(value: 2))
         await again.enter(.member(managers))

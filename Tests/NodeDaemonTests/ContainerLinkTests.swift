@@ -6,7 +6,7 @@ import Testing
 
 @testable import NodeDaemon
 
-/// What `docker run --link` tells a container in `bridge`.
+/// The variables and hosts entries that `docker run --link` gives a container in `bridge`.
 @Suite struct ContainerLinkTests {
     private static let link = ContainerLink(
         alias: "my-sql", id: "aaaa", name: "db", hostname: "aaaaaaaaaaaa", address: IPv4Address(172, 17, 0, 2))

@@ -8,7 +8,7 @@ import X509
 
 @testable import NodeDaemon
 
-/// A folder that is gone when the test ends.
+/// A directory that is removed when the test ends.
 final class TemporaryFolder: Sendable {
     let path: String
 
@@ -30,7 +30,7 @@ final class TemporaryFolder: Sendable {
     func exists(_ name: String) -> Bool { File.exists("\(path)/\(name)") }
 }
 
-/// A node of a cluster, and who certifies it.
+/// A cluster node and its CA.
 struct TestMember {
     static let now = Timestamp(nanoseconds: 1_800_000_000_000_000_000)
 
@@ -74,7 +74,7 @@ extension NodeMembership {
 }
 
 extension [Interfaces.Address] {
-    /// Each as `NAME ADDRESS`.
+    /// Parses entries of the form `NAME ADDRESS`.
     init(_ texts: String...) {
         self = texts.compactMap { text in
             let parts = text.split(separator: " ").map(String.init)

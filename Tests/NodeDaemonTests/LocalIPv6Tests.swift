@@ -6,7 +6,7 @@ import Testing
 
 @testable import NodeDaemon
 
-/// `docker network create --ipv6` and `enable_ipv6` of compose files, for networks of this machine.
+/// `docker network create --ipv6` and `enable_ipv6` in compose files, for local networks.
 @Suite struct LocalIPv6Tests {
     private static func request(_ subnets: String..., driver: String? = nil) -> Docker.NetworkCreate {
         var request = Docker.NetworkCreate(Name: "six")
@@ -56,7 +56,7 @@ import Testing
         request.Options = ["parent": "eth0"]
         let lan = try Self.definition(request)
         #expect(lan.local?.parent == "eth0" && lan.local?.dualSubnet?.ipv6 == IPv6Network("2001:db8::/64"))
-        // Of the machine's own LAN.
+        // The subnet is the machine's own LAN, so a route to it is no conflict.
         try lan.checkIPv6Routes()
         (request.Driver, request.ConfigOnly) = (nil, true)
         let office = try Self.definition(request, besides: [(try #require(lan.dualSubnet?.ipv6), "network lan")])
@@ -105,7 +105,7 @@ import Testing
             table.started(id)
             return table.endpoints(of: id)["six"]?.GlobalIPv6Address
         }
-        // As in the example of Docker's documentation: 16 of IPv6 is written 10.
+        // As in Docker's documentation example, the host parts differ: `::10` is hexadecimal for 16.
         #expect(try start(try reserve(1, ip: "172.20.0.10", ip6: "fd20::10")) == "fd20::10")
         #expect(try start(try reserve(2)) == "fd20::2")
         let (late, same) = (try reserve(3, ip: "172.20.0.16"), try reserve(4, ip6: "fd20::2"))

@@ -6,7 +6,7 @@ import Testing
 
 @testable import NodeDaemon
 
-/// Which subnets and addresses local networks give.
+/// Subnet and address allocation for local networks.
 @Suite struct NetworkTableTests {
     private static let webID = String(repeating: "a", count: 64)
 
@@ -24,7 +24,7 @@ import Testing
             request, id: NetworkDefinition.predefinedID("of \(name)"), now: .zero, besides: taken)
     }
 
-    /// With Docker's `bridge`, `back` (10.5.0.0/24) and `vault`, which is internal.
+    /// Creates a table with Docker's `bridge`, `back` (10.5.0.0/24) and the internal `vault`.
     private static func table() throws -> NetworkTable {
         var bridge = NetworkDefinition.predefined("bridge", .bridge)
         bridge.addresses = try definition("x", "172.17.0.0/16").addresses
@@ -74,7 +74,7 @@ import Testing
         #expect(wrong.contradiction == "container web is twice in a network")
     }
 
-    /// One of the cluster's, as managers describe it.
+    /// Uses a cluster network, as the managers describe it.
     @Test func `An overlay's addresses are the managers'`() throws {
         var table = try Self.table()
         let network = ClusterModel.Network(
@@ -102,7 +102,8 @@ import Testing
         #expect(placed.map(\.address) == [IPv4Address(10, 0, 1, 9), IPv4Address(10, 5, 0, 2)])
         #expect(table.heldClusterPlaces(of: Self.id(1)).map(\.address) == [IPv4Address(10, 0, 1, 9)])
         #expect(table.locals.count == 3 && table.unusedOverlays.isEmpty)
-        // As Watchtower makes a container anew; who asks for a hardware address is refused.
+        // Watchtower recreates a container with its reported endpoint settings. An explicit request for a MAC address
+        // is rejected.
         var told = try #require(table.endpoints(of: Self.id(1))["shop"])
         told.IPAMConfig = nil
         #expect(told.MacAddress?.isEmpty == false)
@@ -123,7 +124,7 @@ import Testing
         let lan = [Docker.IPAMConfig(Subnet: "192.0.2.0/24", IPRange: "192.0.2.128/25")]
         request.IPAM = Docker.IPAM(Config: lan)
         let (id, own) = (NetworkDefinition.predefinedID("of office"), try #require(IPv4Network("192.0.2.0/24")))
-        // It is the machine's own.
+        // The subnet is the machine's own LAN.
         let office = try NetworkDefinition(request, id: id, now: .zero, besides: [(own, "a route")])
         #expect(try NetworkDefinition(stored: office.docker) == office && office.local == nil)
         var table = try Self.table()
@@ -188,7 +189,7 @@ import Testing
         }
     }
 
-    /// Whatever is started, stopped and removed in whichever order: no two that run have one address of a network.
+    /// After any sequence of starts, stops and removals, no two running containers share an address in a network.
     @Test(arguments: 0..<20) func `Addresses belong to one container at a time`(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var table = try Self.table()
@@ -245,7 +246,7 @@ import Testing
         #expect(throws: Failure.self) { try table.assign(Self.id(4)) }
     }
 
-    /// As `docker-compose` makes a container anew beside the stopped one that has its address.
+    /// `docker-compose` creates the replacement while the stopped container with the same address still exists.
     @Test func `An address that was asked for is another's only while that runs`() throws {
         var table = try Self.table()
         for number in 1...2 {
@@ -279,7 +280,7 @@ import Testing
         #expect(names == ["web", "db", "aaaaaaaaaaaa"])
     }
 
-    /// `docker ps` shows published ports that answer.
+    /// `docker ps` shows only published ports that are reachable.
     @Test(arguments: [("vault", false), ("back", true), ("bridge", true), ("none", false), ("lan", false)])
     func `Ports are published by networks with a way outside`(network: String, isLedIn: Bool) throws {
         var table = try Self.table()
@@ -302,7 +303,7 @@ import Testing
             try table.reserve(Self.id(3), id: "c", name: "x", Self.create(nil, links: ["nobody"]))
         }
         #expect(table.members[Self.id(3)] == nil)
-        // A place in another network may bring links of its own, which go with it.
+        // An endpoint in another network may have its own links, which are removed with it.
         var settings = Docker.EndpointSettings()
         settings.Links = ["app:shop"]
         try table.connect(Self.id(1), to: "back", settings)
@@ -324,7 +325,7 @@ import Testing
         table.started(Self.id(1))
         let found = try table.bridgeLinks(of: Self.id(2), ["/db:/app/SQL"])
         #expect(found.map(\.hostsLine) == ["172.17.0.2\tSQL aaaaaaaaaaaa db"])
-        // In other networks names are enough.
+        // In other networks, links need only DNS names.
         try table.reserve(Self.id(3), id: "c", name: "x", Self.create("back", links: ["db"]))
         #expect(try table.bridgeLinks(of: Self.id(3), ["db"]).isEmpty)
         try table.reserve(Self.id(4), id: "d", name: "y", Self.create(nil, links: ["x"]))
@@ -333,7 +334,7 @@ import Testing
         #expect(try table.bridgeLinks(of: Self.id(2), ["/db:/app/SQL"]).isEmpty, "it is gone")
     }
 
-    /// Unit files do it before each start.
+    /// systemd units do this before each start.
     @Test func `A container that does not run can be connected again`() throws {
         var table = try Self.table()
         let id = Self.id(1)
@@ -352,7 +353,7 @@ import Testing
         return settings
     }
 
-    /// As Docker's clients ask for them since 28, and unknown options, which Docker takes.
+    /// Docker's clients request endpoint sysctls this way since version 28. Unknown options are accepted, as in Docker.
     @Test func `An endpoint has the kernel parameters that were asked for`() throws {
         var table = try Self.table()
         func reserve(_ number: Int, _ options: [String: String]) throws -> [InterfaceParameter] {
@@ -421,7 +422,7 @@ import Testing
         #expect(table == before)
     }
 
-    /// As scripts do with `--network none`.
+    /// Scripts do this with `--network none`.
     @Test func `A container that has left none may be in other networks, and come back`() throws {
         var table = try Self.table()
         let id = Self.id(1)

@@ -4,7 +4,7 @@ import Testing
 @testable import NodeDaemon
 
 @Suite struct NodeMembershipTests {
-    /// What is on disks already.
+    /// The format of existing files on disk.
     private static let text = """
         listen=0.0.0.0:2377
         advertise=10.0.0.1:2377

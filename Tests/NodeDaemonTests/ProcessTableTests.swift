@@ -3,7 +3,7 @@ import Testing
 @testable import NodeDaemon
 
 @Suite struct ProcessTableTests {
-    /// As `swarmctl top web -o pid,user,args` asks ps for it.
+    /// The output of ps for `swarmctl top web -o pid,user,args`.
     @Test func aCommandBeginsInItsColumnHoweverLongTheNameBeforeItIs() throws {
         let text = """
                 PID USER     COMMAND

@@ -10,9 +10,10 @@ import Testing
 
 /// Records on a node's disk keep their format, so that an upgraded swarmd finds its tasks, containers and networks.
 ///
-/// If these records are not read after a change, the change is wrong.
+/// If a change makes these records unreadable, the change is wrong.
 @Suite struct RecordBytesTests {
-    /// The task as assigned and as observed, each after its length, as Google's Protocol Buffers for Python writes them.
+    /// The assigned task and the observed task, each with a length prefix, as Google's Protocol Buffers for Python
+    /// encodes them.
     private static let taskBytes = """
         0000005b0122580a100000000000000000000000000000000112001a10000000000000000000000000000000022003320174\
         3a017340044a1f0a0d0a0169a00180c8afa025d2010012001a00220808021080e497d0122a00500168800472000000007601\
@@ -117,7 +118,7 @@ import Testing
         try expect(member, isWrittenAs: memberText)
     }
 
-    /// Compares as JSON, whatever the order of the keys.
+    /// Compares as JSON, ignoring key order.
     private func expect(_ value: some Encodable, isWrittenAs text: String) throws {
         let written = try DockerJSON.decode(JSONValue.self, from: try DockerJSON.encode(value))
         let recorded = try DockerJSON.decode(JSONValue.self, from: text.utf8)

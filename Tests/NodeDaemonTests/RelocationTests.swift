@@ -3,7 +3,7 @@ import Testing
 
 @testable import NodeDaemon
 
-/// A machine that has another address than when its node was last started.
+/// A machine whose address has changed since its node last started.
 @Suite struct RelocationTests {
     private let place: TemporaryFolder
     private let folder: StateFolder
@@ -18,7 +18,7 @@ import Testing
     ) throws -> NodeMembership {
         folder.remove("identity/node.conf")
         let settled = try Relocation(told: told, interfaces: interfaces).settle(known, in: folder, log: .silent)
-        // What is not on the disk is as it was there.
+        // The file is either rewritten with the result, or not written because nothing has changed.
         #expect(try folder.read("identity/node.conf") ?? known.text == settled.text)
         return settled
     }
@@ -51,7 +51,7 @@ import Testing
         #expect(try settle(known, of: .init("eth1 10.8.0.1", "eth2 10.7.0.1")).host == "10.0.0.1")
     }
 
-    /// As where a machine starts before its network: every machine has `lo`.
+    /// Simulates a start before the network is up. Uses `lo` because every machine has it.
     @Test func anInterfaceWithoutAnAddressIsWaitedFor() throws {
         var known = NodeMembership.manager
         known.interface = "lo"
@@ -65,7 +65,7 @@ import Testing
         #expect(try settle(known, of: .init("eth0 10.9.0.1")).advertiseAddress == "node.example:2377")
     }
 
-    /// The other nodes may have no other kind.
+    /// The other nodes may have only IPv6.
     @Test func anAddressOfIPv6IsFollowedByOneOfIPv6() throws {
         var known = NodeMembership.manager
         (known.advertiseAddress, known.dataPathAddress) = ("[2001:db8::1]:2377", "2001:db8::1")

@@ -5,7 +5,7 @@ import Testing
 @testable import NodeDaemon
 
 @Suite struct RemoteContainersTests {
-    /// It would take what it is asked for the beginning of HTTP/2, and answer likewise.
+    /// An old node would mistake the tunnel request for the start of HTTP/2, and answer in HTTP/2.
     @Test func nodesThatKnowNoTunnelsAreNamed() throws {
         func refusal(_ version: String?) -> String? {
             var node = Node(id: NodeID(value: 1), spec: NodeSpec(role: .worker))
@@ -16,7 +16,7 @@ import Testing
         }
         #expect(try #require(refusal("0.1.0")).hasPrefix("node n3 runs 0.1.0, "))
         #expect(refusal("0.2.0") == nil && refusal("1.0.0") == nil)
-        // Who knows: it is tried.
+        // With an unknown version, the tunnel is attempted.
         #expect(refusal(nil) == nil && refusal("next") == nil)
     }
 }

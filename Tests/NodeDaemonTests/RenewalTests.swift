@@ -9,7 +9,7 @@ import Testing
 @Suite struct RenewalTests {
     private let begin = Instant(nanoseconds: 1_000_000_000_000)
 
-    /// Rests differ by a quarter, so that nodes that failed together do not ask together.
+    /// The backoff has ±25% jitter, so that nodes that failed together do not retry together.
     private func expect(_ pace: RenewalBackoff, restsFor seconds: Double, from now: Instant) {
         #expect(!pace.allows(now + .seconds(seconds * 0.74)))
         #expect(pace.allows(now + .seconds(seconds * 1.26)))
@@ -28,7 +28,7 @@ import Testing
         expect(pace, restsFor: 1, from: begin)
     }
 
-    /// Only a clock can be wrong then.
+    /// This can happen only if a clock is wrong.
     @Test func aNewCertificateThatIsDueAtOnceMakesNoStorm() {
         var pace = RenewalBackoff()
         pace.onSuccess(begin, isStillDue: true)
@@ -59,7 +59,7 @@ import Testing
         #expect(refusal?.message.contains("\(other.node)") == true)
     }
 
-    /// It would be worse than the one that the node has.
+    /// Such a certificate would be worse than the node's current one.
     @Test func r27aCertificateThatDoesNotCountByTheClockHereIsRefused() throws {
         let member = try TestMember()
         let answer = try answer(member.certificate(at: TestMember.now + .seconds(86_400)), member)

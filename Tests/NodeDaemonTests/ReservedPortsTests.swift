@@ -9,7 +9,7 @@ import Testing
     private let second = TaskID(value: 2)
     private let now = Instant(nanoseconds: 1_000_000_000)
 
-    /// As many containers as a range has ports can have one each: `-p 8000-8001:80`, twice.
+    /// A range serves one container per port, for example `-p 8000-8001:80` twice.
     @Test func `A container gets at its start the port that it got when it was made`() {
         var ports = ReservedPorts()
         ports.promise(8000, to: first, now: now)

@@ -4,7 +4,7 @@ import Testing
 import WorkerNode
 
 @Suite struct SeccompFileTests {
-    /// A call that a profile opens under a condition stays closed where that does not hold as a whole.
+    /// A conditionally allowed system call stays denied unless the whole condition holds.
     @Test(arguments: [
         (#""includes":{"caps":["CAP_A","CAP_B"]}"#, false), (#""includes":{"caps":["CAP_A"]}"#, true),
         (#""excludes":{"caps":["CAP_A","CAP_B"]}"#, false), (#""excludes":{"caps":["CAP_B"]}"#, true),

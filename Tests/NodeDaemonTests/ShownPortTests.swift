@@ -13,7 +13,7 @@ import Testing
         }
     }
 
-    /// Clients that take the first alone want that of IPv4.
+    /// Clients that use only the first binding expect the IPv4 one.
     @Test func aPortOfAllAddressesIsShownOnceForIPv4AndThenForIPv6() {
         #expect(shown(nil) == ["80/tcp": ["0.0.0.0 8080", ":: 8080"]])
         #expect(shown("", .udp) == ["80/udp": ["0.0.0.0 8080", ":: 8080"]])

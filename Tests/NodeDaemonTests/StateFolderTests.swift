@@ -59,7 +59,7 @@ import Testing
         #expect(!has("raft.aside"))
     }
 
-    /// It was cut off between the two steps of a removal.
+    /// An earlier removal was interrupted between its two steps.
     @Test func whatIsLeftOfARemovedLogGoesWithTheNextOne() throws {
         let folder = try StateFolder(path)
         try makeLog("raft")
@@ -77,7 +77,7 @@ import Testing
         #expect(has("raft.aside/segment") && !has("raft.aside/older"))
     }
 
-    /// Somebody has moved the identity away: the logs may be the last copy of a cluster's state.
+    /// An operator has moved the identity away: the logs may be the last copy of a cluster's state.
     @Test func logsWithoutTheirKeyAreKeptWhereANewMemberBegins() throws {
         let folder = try StateFolder(path)
         try makeLog("raft")

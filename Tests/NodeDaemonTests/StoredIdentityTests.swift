@@ -27,13 +27,13 @@ import Testing
         return cluster
     }
 
-    /// What a start finds where the keys lie open.
+    /// The identity that a starting daemon loads; nil if it is missing or locked.
     private func opened() throws -> (NodeMembership, Credentials, KeyRing)? {
         guard case .open(let membership, let credentials, let keys) = try folder.loadIdentity() else { return nil }
         return (membership, credentials, keys)
     }
 
-    /// What a start finds where somebody has to unlock the keys.
+    /// The locked node that a starting daemon loads; nil if the identity is missing or not locked.
     private func locked() throws -> LockedNode? {
         if case .locked(let node) = try folder.loadIdentity() { node } else { nil }
     }
@@ -90,14 +90,14 @@ import Testing
         #expect(try ring.follow(cluster(lock, version: 5)))
         #expect(try locked() != nil)
         #expect(try !ring.follow(cluster(lock, version: 6)))
-        // A manager that starts sees its past once more.
+        // A starting manager replays older settings from its log.
         #expect(try !ring.follow(cluster(nil, version: 4)))
         #expect(try locked() != nil)
         #expect(try ring.follow(cluster(nil, version: 7)))
         #expect(try opened() != nil)
     }
 
-    /// The file says for which settings it was written.
+    /// The file records the version of the settings that it was written for.
     @Test func keysFollowNoOlderSettingsAfterARestartEither() throws {
         let ring = ring()
         try ring.save(lock: nil)

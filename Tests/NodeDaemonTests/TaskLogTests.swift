@@ -6,7 +6,7 @@ import Testing
 
 @testable import NodeDaemon
 
-/// What managers make of the logs that nodes give them.
+/// How a manager merges the logs that nodes send.
 @Suite struct TaskLogTests {
     private func line(_ time: Int64, of node: Int) -> LogLine {
         LogLine(
@@ -16,7 +16,7 @@ import Testing
 
     private func times(_ lines: [LogLine]) -> [Int64] { lines.map(\.time.nanoseconds) }
 
-    /// Node 0 has the times 0, 3, 6 …, node 1 those between.
+    /// Node 0 has the timestamps 0, 3, 6 …; the other nodes have those in between.
     private func merge(tail: Int?, nodes: Int = 3, lines: Int64 = 20) -> LineMerge {
         var merge = LineMerge(tail: tail)
         for node in 0..<nodes { merge.open(node) }
@@ -48,7 +48,7 @@ import Testing
         #expect(times(merge.take()) == [59, 60, 70])
     }
 
-    /// No node gives more than a little that nobody has taken.
+    /// Only a limited number of lines is buffered per node.
     @Test func aNodeThatIsAheadWaits() {
         var merge = LineMerge(tail: nil)
         merge.open(0)
@@ -60,7 +60,7 @@ import Testing
         #expect(merge.take().count == TaskLogLimits.linesWaiting + 1 && !merge.isFull(0))
     }
 
-    /// R34: one node is dead, the others' lines come as they are written.
+    /// R34: while one node is dead, the lines of the others arrive as they are written.
     @Test func r34ADeadNodeHoldsNobodyUpAndIsNamed() {
         var merge = merge(tail: nil, nodes: 2, lines: 1)
         merge.open(2)
@@ -72,7 +72,7 @@ import Testing
         merge.endPast(of: 1)
         merge.add([line(7, of: 0)], from: 0)
         #expect(times(merge.take()) == [1, 7])
-        // A task that comes later, on whatever node.
+        // A task that starts later, on any node.
         merge.open(3)
         merge.add([line(8, of: 3)], from: 3)
         merge.add([line(9, of: 1)], from: 1)
@@ -98,7 +98,7 @@ import Testing
         #expect(size(merge) == before)
     }
 
-    // MARK: Whose log is read
+    // MARK: Followed tasks
 
     private let service = ServiceID(value: 1)
     private let start = Instant(nanoseconds: 1_000_000_000)
@@ -112,7 +112,7 @@ import Testing
                     status: TaskStatus(state: state))))
     }
 
-    /// R34: a task that restarts is followed by the one in its place, and a node that is back by its tasks.
+    /// R34: following continues with a task's replacement, and with the tasks of a node that reconnects.
     @Test func r34WhatTakesATasksPlaceIsFollowedToo() throws {
         var tables = ClusterTables()
         var index: UInt64 = 0

@@ -7,11 +7,12 @@ import Testing
 
 @testable import NodeNetwork
 
-/// The working half of the network process in a thread of this one, as its other half sees it. It ends with this object.
+/// The carrier of the network process, run in a thread of the test and driven as the keeper drives it. It stops with
+/// this object.
 private final class Carrier {
     private let socket: ProcessSocket
     private var lastQuestion: UInt32 = 0
-    /// nil until it has said so.
+    /// nil until the carrier has reported it.
     private(set) var unreachable: Set<NodeID>?
 
     init(threads: Int = 1) throws {
@@ -30,7 +31,7 @@ private final class Carrier {
         try ask(.take(record), file + descriptors)
     }
 
-    /// Once all before is done.
+    /// Returns the counters after all earlier requests are processed.
     func counters() throws -> [String: UInt64] {
         lastQuestion += 1
         try ask(.count(lastQuestion))
@@ -48,7 +49,7 @@ private final class Carrier {
         throw Failure(.unavailable, "the carrier has ended")
     }
 
-    /// Reads until that many duties were refused.
+    /// Reads replies until `count` duties are rejected, and returns their names.
     func refused(_ count: Int) throws -> Set<String> {
         var names: Set<String> = []
         while names.count < count, let message = try socket.receive() {
@@ -70,7 +71,7 @@ private final class Carrier {
     }
 }
 
-/// What a node of two is told; its socket outlives its carriers.
+/// The configuration of one of two nodes. Its socket outlives its carriers.
 private struct Member {
     let socket: SharedDescriptor
     let membership: ClusterNetwork.Membership
@@ -97,7 +98,7 @@ private struct Member {
 @Suite struct CarrierTests {
     enum Former: CaseIterable {
         case handsOver
-        /// One of before there was a handover.
+        /// A version without handover support.
         case doesNotKnowHow
         case isKilled
     }
@@ -127,7 +128,7 @@ private struct Member {
                 try former.ask(.handOver, [SharedDescriptor(try pair.first.descriptor.duplicate())])
             }
         }
-        // It has what it gets; then the other one reads no more from the socket.
+        // Wait until the new carrier has received any handover, then stop the old one from reading the socket.
         _ = try next.counters()
         if kind != .handsOver { try former.ask(.drop(DutyName.membership)) }
         #expect(try former.counters()["sessions"] == nil)
@@ -161,7 +162,7 @@ private struct Member {
         return poll(&polled, 1, 10_000) == 1
     }
 
-    /// Both ends of a connection.
+    /// Returns both ends of a new TCP connection.
     private func connect() throws -> (SharedDescriptor, SharedDescriptor) {
         let listener = try InternetSocket.listenTCP("127.0.0.1", port: 0)
         let caller = SharedDescriptor(
@@ -170,7 +171,7 @@ private struct Member {
         return (caller, SharedDescriptor(called))
     }
 
-    /// As that of a client by IPv6.
+    /// Such a connection comes from an IPv6 client.
     @Test func `A relayed connection goes on in the next process, and in the one after that`() throws {
         let (client, clientSide) = try connect()
         let (container, containerSide) = try connect()
@@ -208,12 +209,12 @@ private struct Member {
         #expect(try carrier.counters()["sessions"] == 1)
     }
 
-    /// Port and resolver would be dead, and nobody would know.
+    /// Otherwise the port and the resolver would fail silently.
     @Test func `It refuses sockets that it cannot watch, and serves them when it is told again`() throws {
         let carrier = try Carrier()
         let relay = PortRelay(.tcp, 8080, at: IPv6Address(value: 1))
         let container = ServedContainer(task: TaskID(value: 1), networks: [])
-        // A file is always ready, so that the kernel watches none.
+        // The kernel refuses to watch a file, because a file is always ready.
         let file = SharedDescriptor(try File.open("/dev/null", O_RDWR))
         for _ in 0..<2 {
             try carrier.take(.relay(relay, port: 80), [file])
@@ -225,11 +226,11 @@ private struct Member {
         try carrier.take(.relay(relay, port: 80), [port])
         try carrier.take(.container(container), [udp, tcp])
         let client = try InternetSocket.connectUDP("127.0.0.1", port: try InternetSocket.port(of: udp.descriptor))
-        // Who has the address of x?
+        // An A query for the name `x`.
         try client.write(all: [7, 7, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 1, 0x78, 0, 0, 1, 0, 1])
         let isAnswered = isReady(client)
         #expect(isAnswered)
-        // What was refused before the first answer would come before the second one.
+        // A rejection caused before the first reply would arrive before the second.
         for _ in 0..<2 { _ = try carrier.counters() }
     }
 
@@ -237,11 +238,11 @@ private struct Member {
         SharedDescriptor(try InternetSocket.listenTCP("127.0.0.1", port: 0))
     }
 
-    /// More than fit into the socket, both ways.
+    /// More messages than the socket buffers hold, in both directions.
     @Test func `It listens while nobody reads what it refuses`() throws {
         let carrier = try Carrier()
         let networks: Range<UInt32> = 1..<1_500
-        // Without its TAP.
+        // The TAP descriptor is missing, so each duty is rejected.
         for vni in networks { try carrier.take(.tap(vni: vni, mtu: 1398)) }
         #expect(try carrier.refused(networks.count) == Set(networks.map(DutyName.tap)))
     }

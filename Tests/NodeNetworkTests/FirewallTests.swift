@@ -4,7 +4,8 @@ import NodeNetwork
 import Testing
 
 @Suite struct FirewallTests {
-    /// A node with hundreds of containers: libnftables calls select(2), which ends a process at descriptor 1,024.
+    /// On a node with hundreds of containers: libnftables calls select(2), which aborts the process for descriptors
+    /// from 1,024 up.
     @Test(.enabled(if: getuid() == 0, "nftables needs root")) func rulesAreReadWithAThousandFilesOpen() throws {
         try CurrentProcess.raiseOpenFiles()
         let many = (0..<1_100).map { _ in open("/dev/null", O_RDONLY) }

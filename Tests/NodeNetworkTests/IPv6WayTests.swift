@@ -5,7 +5,7 @@ import Testing
 
 @testable import NodeNetwork
 
-/// How containers get outside by IPv6, and what keeps their networks apart.
+/// IPv6 egress of containers, and isolation between their networks.
 @Suite struct IPv6WayTests {
     private static func local(_ number: UInt8, isInternal: Bool = false) throws -> LocalNetwork {
         let subnet = try #require(IPv4Network("172.\(number).0.0/16"))
@@ -63,7 +63,7 @@ import Testing
             ])
     }
 
-    /// br_netfilter shows them to rules for what is forwarded.
+    /// br_netfilter passes bridged frames through the forward chain.
     @Test func `Frames that stay within a bridge of the host are not its to drop`() {
         let text = Rulesets.forwarding(besides: [], bridges: ["br0"], .ipv6)
         let rules = text.split(separator: "\n").filter { $0.hasPrefix("add rule") }
@@ -83,7 +83,7 @@ import Testing
             }
         }
         #expect(ways() == ["eth0 - -", "eth1 - -", "eth2 fd50::15 fd50::1"])
-        // Where IPv4's way has both, it is IPv6's as well.
+        // If the network with the IPv4 default route is dual-stack, it also gets the IPv6 default route.
         view.networks[0].spec.ipv6Subnet = IPv6Network("fd10::/64")
         #expect(ways() == ["eth0 - -", "eth1 fd10::15 fd10::1", "eth2 fd50::15 -"])
         view.networks[0].spec.isInternal = true

@@ -36,7 +36,7 @@ import Testing
         var numbers = InnerPorts(in: 20_000...20_001)
         _ = numbers.assign(Self.table(Self.loopback(1)))
         numbers.hostFollowed(relaysChanged: false)
-        // The host's rules could not be replaced: they lead from 1 to 20000.
+        // The host's rules could not be replaced, so they still map port 1 to 20000.
         #expect(given(numbers.assign(Self.table(Self.loopback(2)))) == [2: 20_001])
         #expect(given(numbers.assign(Self.table(Self.loopback(2, 3)))) == [2: 20_001])
         numbers.hostFollowed(relaysChanged: true)
@@ -55,19 +55,19 @@ import Testing
         let before = numbers.assign(Self.table(ports))
         #expect(before.ports.map(\.innerPort) == [80, 20_003, 20_004, 20_005])
         var next = InnerPorts(PortRules(Rulesets.host(before)), relays: before.relays)
-        // One that comes in front, and one that has gone meanwhile.
+        // One port is added at the front, and one was removed in the meantime.
         let after = next.assign(Self.table(Self.loopback(4) + ports.dropLast()))
         #expect(after.ports.map(\.innerPort) == [20_000, 80, 20_003, 20_004])
         #expect(next.former.values.contains(20_005))
     }
 
-    /// What the kernel and the network process do at a moment.
+    /// The current port mappings in the kernel and in the network process.
     private struct Ways {
         var host = PortRules(PortTable())
         var node = PortTable()
         var relays: [PortRelay: UInt16] = [:]
 
-        /// Published ports whose clients come to what another one publishes.
+        /// Published ports whose traffic reaches the target of a different port.
         var wrong: [String] {
             let led = host.led.map { ($0.key, $0.value) }
             let relayed = relays.map { relay, number in
@@ -93,10 +93,11 @@ import Testing
     @Test(arguments: 0..<60 as Range<UInt64>)
     func `No number leads to two containers, in whatever order rules are replaced`(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
-        // So few that each is used again and again.
+        // A small range, so that each number is reused often.
         let range: ClosedRange<UInt16> = 20_000...20_015
         var (numbers, ways, duties) = (InnerPorts(in: range), Ways(), [PortRelay: UInt16]())
-        // The node's rules are not read back: they are to be replaced first then, as they always are.
+        // The node's rules are not read back after a restart, so they must be replaced first, as the daemon always
+        // does.
         var isRestarted = false
         for step in 0..<120 {
             let published = Self.all.filter { _ in Int.random(in: 0..<6, using: &random) == 0 }

@@ -22,14 +22,15 @@ import Testing
     private struct Node {
         let server: NameServer
 
-        /// A container's resolver, asked without a rule that leads port 53 there; its TCP and UDP ports.
+        /// Starts a container's resolver and returns its TCP and UDP ports. Tests query them directly, without the
+        /// redirect of port 53.
         func serve(_ task: UInt8, _ networks: [NetworkID]) throws -> (tcp: UInt16, udp: UInt16) {
             let tcp = SharedDescriptor(try InternetSocket.listenTCP("127.0.0.1", port: 0))
             let udp = SharedDescriptor(try InternetSocket.bindUDP("127.0.0.1", port: 0))
             let ports = (
                 try InternetSocket.port(of: tcp.descriptor), try InternetSocket.port(of: udp.descriptor)
             )
-            // Nobody listens at that upstream, and says so at once.
+            // Nothing listens at this upstream, so queries fail immediately.
             server.post(
                 .serve(
                     NameServer.Container(
@@ -47,7 +48,8 @@ import Testing
         try body(Node(server: server))
     }
 
-    /// A connection to a resolver, with a bounded buffer: larger than a segment of the loopback, or each would wait.
+    /// A TCP connection to a resolver. Its receive buffer is bounded, but larger than a loopback segment, or each
+    /// segment would stall.
     private final class Client {
         let socket: OwnedDescriptor
         var received: [UInt8] = []
@@ -58,7 +60,7 @@ import Testing
             setsockopt(socket.number, SOL_SOCKET, SO_RCVBUF, &bytes, 4)
         }
 
-        /// The answer's code; nil when there is none.
+        /// Returns the response code; nil if there is no answer.
         func code(of query: [UInt8]) -> UInt8? {
             guard (try? send(NameServerTests.framed(query))) != nil else { return nil }
             return message().map { $0[3] & 15 }
@@ -77,7 +79,7 @@ import Testing
             }
         }
 
-        /// nil: closed, or silent for ten seconds.
+        /// The next message; nil on EOF or after a timeout of ten seconds.
         func message() -> [UInt8]? {
             while true {
                 if received.count >= 2 {
@@ -116,7 +118,7 @@ import Testing
         }
     }
 
-    /// As many as fit the socket's buffer: some are asked for the first time, most again.
+    /// Sends as many queries as the socket buffer holds. A few are new, and most are repeats.
     @Test func `Datagrams that come together are all answered, each under its own number`() throws {
         try withNode(patience: .seconds(60)) { node in
             let port = try node.serve(21, [Example.shop]).udp

@@ -15,14 +15,14 @@ extension NodeNetwork {
     private let all = BoundPort(protocol: .tcp, number: 8080, binding: .allIPv4)
     private let local = BoundPort(protocol: .tcp, number: 8080, binding: .ipv4(loopback))
 
-    /// A service's port 8080, at all addresses or at one.
+    /// A service's port 8080, on all addresses or on one.
     private func ports(at address: String? = nil) -> PortTable {
         var view = Example.view
         for index in view.endpoints.indices { view.endpoints[index].ports[0].hostAddress = address }
         return PortTable(view: view, node: Example.node, tasks: Example.tasks)
     }
 
-    /// Looks again and again, each time long enough after the last one.
+    /// Simulates the polling of listeners, advancing the clock by the poll interval each time.
     private struct Looks {
         var claims = PortClaims()
         var now = Instant(nanoseconds: 0)
@@ -50,7 +50,7 @@ extension NodeNetwork {
                 add rule ip swarm output fib daddr type local dnat ip addr . port to tcp dport \
                 map { 8080 : 169.254.57.2 . 8080 }
                 """))
-        // It is the services' from now on, also for the daemon's next run.
+        // The port belongs to the service from now on, even after a daemon restart.
         #expect(looks.look(ports(), [all]) == led)
         var next = Looks(claims: PortClaims(rules: text))
         #expect(next.claims.holders == looks.claims.holders && next.look(ports(), [all]) == led)
@@ -68,7 +68,7 @@ extension NodeNetwork {
         let serving = table { _ in }
         var looks = Looks()
         let led = looks.look(serving, [])
-        // An update that stops first: the next task is known, and its image may take long.
+        // A stop-first update: the next task is known, but pulling its image may take long.
         let starting = table { $0.isServing = false }
         for _ in 0..<looksUntilForgotten { #expect(looks.look(starting, [all]).ports.isEmpty) }
         #expect(looks.look(serving, [all]) == led)
@@ -76,7 +76,7 @@ extension NodeNetwork {
         for _ in 0..<3 { #expect(looks.look(PortTable(), [all]).ports.isEmpty) }
         #expect(looks.look(serving, [all]) == led)
 
-        // With the client's address kept, a task elsewhere is nothing to this node.
+        // If the service preserves client addresses, a task on another node does not hold the port here.
         let elsewhere = table { ($0.node, $0.keepsClientAddress) = (Example.other, true) }
         for _ in 0..<looksUntilForgotten { _ = looks.look(elsewhere, [all]) }
         #expect(looks.claims.holders.isEmpty)
@@ -100,10 +100,10 @@ extension NodeNetwork {
         let led = looks.look(ports(), [apart])
         #expect(led.ports.map(\.isForeign) == [false] && led.ports.map(\.foreignAddresses) == [[]])
         #expect(Array(led.relays.values) == [8080])
-        // One that has all addresses has those of IPv6, too.
+        // A program that listens on all addresses also holds the IPv6 ones.
         looks = Looks()
         #expect(looks.look(ports(), [BoundPort(protocol: .tcp, number: 8080)]).relays.isEmpty)
-        // Of an address of IPv6 there are no rules, and the relay's socket says whose it is.
+        // An IPv6 address needs no rules: the relay's socket determines who owns the port.
         looks = Looks()
         let relayed = looks.look(ports(at: "::1"), nil)
         #expect(relayed.relays.count == 1 && looks.claims.holders.isEmpty)
@@ -124,13 +124,13 @@ extension NodeNetwork {
         _ = looks.look(ports(), [all])
         for _ in 0..<3 {
             #expect(looks.look(ports(), []).ports.map(\.isForeign) == [true])
-            // Changes of services may come by the dozen meanwhile.
+            // Many service changes may arrive between two polls.
             #expect(looks.claims.claim(ports(), now: looks.now) { _ in [] }.ports.map(\.isForeign) == [true])
             #expect(looks.look(ports(), [all]).ports.map(\.isForeign) == [true])
         }
         _ = looks.look(ports(), [])
         #expect(looks.look(ports(), [local]).ports.map(\.foreignAddresses) == [[Self.loopback]])
-        // So with the address that it has left.
+        // The same applies to a single address that the program has released.
         #expect(looks.look(ports(), []).ports.map(\.foreignAddresses) == [[Self.loopback]])
         #expect(looks.look(ports(), [local]).ports.map(\.foreignAddresses) == [[Self.loopback]])
         #expect(looks.look(ports(), []).ports.map(\.foreignAddresses) == [[Self.loopback]])
@@ -207,7 +207,7 @@ extension NodeNetwork {
         #expect(
             sockets.map { $0.port.binding.place($0.port.number) } == [
                 "0.0.0.0:8080", "127.0.0.1:9090", "127.0.0.1:8082",
-                // nginx has one for each family.
+                // nginx has one socket per address family.
                 "[::]:8080", "0.0.0.0:8083", "[::1]:8084",
             ])
         #expect(sockets.map(\.port.binding)[3...4] == [.allIPv6, .everywhere])
@@ -219,7 +219,7 @@ extension NodeNetwork {
 
     @Test(.enabled(if: File.exists("/proc/net/if_inet6"), "the kernel has no IPv6"))
     func `A socket of all IPv6 addresses has the IPv4 port unless it was told not to`() throws {
-        /// Listens at a free port.
+        /// Listens on a free port.
         func port(isIPv6Only: Bool) throws -> BoundPort {
             let socket = OwnedDescriptor(adopting: Glibc.socket(AF_INET6, Int32(SOCK_STREAM.rawValue), 0))
             var option: Int32 = isIPv6Only ? 1 : 0

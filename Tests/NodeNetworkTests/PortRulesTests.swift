@@ -77,7 +77,7 @@ import Testing
         try thread.start(name: "rules")
         defer { thread.stop() }
         let (host, node) = try await thread.run {
-            // It ends with the thread.
+            // The namespace is destroyed when the thread exits.
             try Namespaces.network.unshare()
             try Firewall.apply(Rulesets.host(table))
             let host = Firewall.listing(of: NetworkLimits.table)

@@ -5,9 +5,9 @@ import Testing
 
 @testable import NodeNetwork
 
-/// What `swarmd` and the network process say to each other, damaged or made up.
+/// Corrupt and random messages between `swarmd` and the network process.
 @Suite struct ProcessFuzzTests {
-    /// What was read is written and read as the same again.
+    /// Whether the bytes are rejected, or their re-encoding survives another round trip unchanged.
     private func isStable(_ bytes: [UInt8], _ rewritten: ([UInt8]) throws(DecodeError) -> [UInt8]) -> Bool {
         guard let once = try? rewritten(bytes) else { return true }
         return (try? rewritten(once)) == once
@@ -38,7 +38,7 @@ import Testing
         ].map(\.bytes)
         try Fuzzing.play(rounds: 1_500) { random, seed in
             let valid = (requests + replies)[Int.random(in: 0..<8, using: &random)]
-            // Behind the version that is spoken.
+            // Random bytes after a valid version prefix.
             let made = valid.prefix(2) + random.bytes(Int.random(in: 0...60, using: &random))
             for bytes in [random.damaged(valid), Array(made)] {
                 let isRequest = isStable(bytes) { bytes throws(DecodeError) in try ProcessRequest(bytes: bytes).bytes }

@@ -92,7 +92,7 @@ import Testing
         #expect(pace.onEnd(at: now) == .zero)
     }
 
-    // MARK: swarmd's end
+    // MARK: swarmd's side
 
     private static func process(
         _ report: @escaping @Sendable (String) -> Void = { _ in }
@@ -104,7 +104,7 @@ import Testing
         process.take(.tap(vni: 4097, mtu: 1398))
         #expect(process.nextRequest()?.name == DutyName.tap(4097))
         async let answer = process.counters()
-        // The question is there, and nothing was told since it was looked for.
+        // Wait until the counters request is pending. No duty has changed since the last `nextRequest`.
         while process.demand.nextDeadline == nil { await Task.yield() }
         process.drop(DutyName.tap(4097))
         #expect(process.nextRequest(holding: DutyName.upstreams)?.name == DutyName.tap(4097))
@@ -116,7 +116,7 @@ import Testing
         #expect(counters == NetworkCounters())
     }
 
-    /// Its socket stays open as long as anybody holds it, and would be reported as ready without end.
+    /// The socket stays open while any reference to it exists, and would be reported as ready forever.
     @Test func `The socket of a process that has ended is watched no more`() async throws {
         let reports = AsyncStream.makeStream(of: String.self)
         let process = try Self.process { reports.continuation.yield($0) }
@@ -134,7 +134,7 @@ import Testing
         let reports = Mutex<[String]>([])
         let process = try Self.process { text in reports.withLock { $0.append(text) } }
         let pair = try MessageSocket.makePair()
-        // The least that the kernel allows: a long message does not fit.
+        // The smallest buffer that the kernel allows, so that a long message does not fit.
         var size: Int32 = 1
         setsockopt(pair.first.descriptor.number, SOL_SOCKET, SO_SNDBUF, &size, socklen_t(MemoryLayout<Int32>.size))
         let other = ProcessSocket(pair.second)
@@ -183,7 +183,7 @@ import Testing
         #expect(reports.withLock { $0.count } == 3)
     }
 
-    /// The port that it leads to is nobody else's until then.
+    /// Until then, the relay's target port must not be reassigned.
     @Test func `A relay that was not given up is one until the process is told again`() throws {
         let process = try Self.process()
         process.refuse(DutyName.tap(4097), "no memory")
@@ -195,13 +195,13 @@ import Testing
         #expect(!process.refusesRelays)
     }
 
-    /// Packets of all containers wait for it while theirs keep the processors busy.
+    /// All containers' packets depend on this process, even while containers saturate the CPUs.
     @Test func `The process has a group of its own, which comes before containers`() throws {
         var template = Array("/tmp/swarm-groups-XXXXXX".utf8CString)
         let root = String(cString: try #require(mkdtemp(&template)))
         defer { try? File.removeTree(root) }
         try File.createFolders(root + "/network")
-        // As the kernel makes them.
+        // The files that the kernel would create.
         for (file, text) in [
             ("cgroup.controllers", "cpu memory"), ("cgroup.subtree_control", ""), ("network/cgroup.procs", ""),
             ("network/cpu.weight", "100"),

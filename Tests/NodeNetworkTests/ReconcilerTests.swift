@@ -9,7 +9,7 @@ import Testing
 @Suite struct ReconcilerTests {
     private let desired = DesiredState(view: Example.view, node: Example.node, tasks: Example.tasks)
 
-    /// What a kernel makes of the steps.
+    /// Applies reconcile steps as the kernel would.
     private struct FakeKernel {
         var observed = ObservedState(links: [
             NetworkLink(index: 1, name: "lo"), NetworkLink(index: 2, name: "uplink", kind: "veth"),
@@ -19,7 +19,7 @@ import Testing
         mutating func perform(_ step: ReconcileStep) {
             switch step {
             case .deleteLink(let name):
-                // Its routes go with it.
+                // Deleting a link also deletes its routes.
                 let gone = observed.links.filter { $0.name == name }.map(\.index)
                 observed.routes.removeAll { gone.contains($0.link) }
                 observed.links.removeAll { $0.name == name }
@@ -57,7 +57,7 @@ import Testing
             next += 1
         }
 
-        /// How many rounds it took.
+        /// Reconciles until nothing is left to do, and returns the number of rounds.
         mutating func settle(_ desired: DesiredState) -> Int {
             for round in 0..<20 {
                 let steps = Reconciler.plan(desired, observed)
@@ -78,7 +78,7 @@ import Testing
             ])
     }
 
-    /// An internal network is no way outside, and Docker's `bridge` is one.
+    /// An internal network provides no default route; Docker's `bridge` does.
     @Test func `A task in the bridge has it beside its other networks, and goes outside by it`() {
         var task = Example.task(21)
         let others = DesiredState(view: Example.view, node: Example.node, tasks: [task.task.id: task]).endpoints
@@ -90,7 +90,7 @@ import Testing
         #expect(state.networks.contains { $0.segment == .lone })
     }
 
-    /// It is the container's namespace that has the link: the node's has neither that nor a bridge.
+    /// The link is in the container's namespace. The node's namespace has neither a link nor a bridge for it.
     @Test func `A macvlan network leads to the LAN that this node's configuration names`() throws {
         var view = Example.view
         view.networks[0].spec.configuration = "office"
@@ -126,11 +126,12 @@ import Testing
         #expect(kernel.observed.links.map(\.name).sorted() == ["lanac120000", "lo", "plainac120002", "uplink"])
         #expect(kernel.observed.addresses.isEmpty)
         #expect(kernel.observed.routes.map(\.destination.description) == ["172.18.0.0/16", "172.18.0.1/32"])
-        // Between two containers its bridge may stay, and the former one's link goes by itself.
+        // The bridge may be kept until the next container starts, and the previous container's link disappears by
+        // itself.
         var between = DesiredState(view: nil, node: nil, tasks: [:], locals: [network.id: network], kept: [network.id])
         between.departing = ["plainac120002"]
         #expect(Reconciler.plan(between, kernel.observed).isEmpty)
-        // A node that joins does not know the cluster's networks at first, but its own.
+        // A joining node does not know the cluster's networks at first, but knows its local ones.
         _ = kernel.settle(DesiredState(view: nil, node: Example.node, tasks: [:], locals: [network.id: network]))
         #expect(kernel.observed.links.map(\.name) == ["lo", "uplink"])
         #expect(kernel.observed.routes.isEmpty)
@@ -201,7 +202,7 @@ import Testing
         #expect(other.endpoints.map(\.gateway) == [IPv4Address(10, 0, 9, 1), nil])
     }
 
-    /// Else programs would wait for answers that cannot come, where others are told at once that there is no way.
+    /// Otherwise programs would wait for replies that cannot arrive, instead of failing at once for lack of a route.
     @Test func `Only who has clients outside has a default route in an internal network`() {
         let inner = NetworkView(
             networks: [Example.network(Example.shop, "shop", vni: 4097, third: 1, isInternal: true)], endpoints: [],

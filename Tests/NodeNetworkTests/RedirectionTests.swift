@@ -29,13 +29,13 @@ import Testing
         #expect(!now.isStale(flow(to: inner, at: left), local: [inner]))
         #expect(now.isStale(flow(to: inner, at: gone), local: [inner]))
         #expect(!now.isStale(flow(to: inner, at: gone, isAnswered: true), local: [inner]))
-        // The address and its port serve another published port by now.
+        // The target's address and port now serve a different published port.
         #expect(now.isStale(flow(to: inner, port: 8081, at: left), local: [inner]))
-        // What a container sends to the outside is nobody's redirection.
+        // A container's outgoing flow is not a redirection.
         #expect(!now.isStale(flow(to: Self.host, at: Self.host, 8080), local: [inner]))
     }
 
-    /// A node that lost its power says no word to those who were connected.
+    /// A node that loses power does not close its connections.
     @Test func `Connections with a node's tasks go on until nobody hears it any more`() {
         var view = Example.view
         let gone = IPv4Address(10, 0, 9, 22)
@@ -50,13 +50,13 @@ import Testing
         #expect(!lost.isStale(flow(to: inner, at: gone, isAnswered: true), local: [inner]))
         #expect(silent.isStale(flow(to: inner, at: gone, isAnswered: true), local: [inner]))
         #expect(!silent.isStale(flow(to: inner, at: IPv4Address(10, 0, 1, 21), isAnswered: true), local: [inner]))
-        // The node's own, to another one's task.
+        // A flow from this node itself to another node's task.
         #expect(!silent.isStale(flow(to: gone, at: gone, isAnswered: true), local: [inner]))
         #expect(silent.strand(flowsOf: lost) && silent.strandConnections(of: nil) && !lost.strandConnections(of: nil))
         #expect(!silent.strand(flowsOf: silent) && !lost.strand(flowsOf: silent))
     }
 
-    /// `node rm --force` does not wait until the managers miss the node.
+    /// `node rm --force` does not wait until the managers mark the node down.
     @Test func `Connections with tasks of a removed node end at once`() {
         let gone = IPv4Address(10, 0, 9, 22)
         let inner = NetworkLimits.nodeAddress
@@ -71,7 +71,7 @@ import Testing
         var (leaving, removed) = (Example.view, ended)
         (leaving.peers, removed.peers) = ([], [])
         #expect(abandoned(removed, after: Example.view) == [gone])
-        // Managers of before tell it one after the other.
+        // Older managers remove the peer and its endpoints in two separate views.
         #expect(abandoned(leaving, after: Example.view).isEmpty && abandoned(removed, after: leaving) == [gone])
         #expect(abandoned(removed, after: removed, [gone]) == [gone])
         #expect(abandoned(leaving, after: removed, [gone]).isEmpty, "another task has the address")
@@ -106,7 +106,7 @@ import Testing
         #expect(now.isStale(flow(to: host, at: host, 8080), local: [host]))
         let loopback = IPv4Address(127, 0, 0, 5)
         #expect(now.isStale(flow(to: loopback, at: loopback, 8080), local: [host]))
-        // It only passes through the host.
+        // The flow is only forwarded through the host.
         #expect(!now.isStale(flow(to: host, at: host, 8080), local: []))
         #expect(!now.isStale(flow(to: host, port: 9, at: host, 9), local: [host]))
     }

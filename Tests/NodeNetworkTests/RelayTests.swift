@@ -50,7 +50,7 @@ import Testing
     private struct Node {
         let thread: LoopThread<RelayLoop>
 
-        /// A published port that leads to one of 127.0.0.1.
+        /// Publishes a port that relays to `port` on 127.0.0.1.
         func publish(_ transport: PortRelay.Transport, to port: UInt16) throws -> (relay: PortRelay, port: UInt16) {
             let relay = PortRelay(transport, 0, at: RelayTests.loopback)
             let socket = SharedDescriptor(try relay.open())
@@ -91,7 +91,7 @@ import Testing
         return try socket.descriptor.read(upTo: 1 << 16)
     }
 
-    /// Sends so many bytes and the end from one socket, and returns how many have arrived at the other.
+    /// Sends `count` bytes and then EOF, and returns how many bytes the receiver got.
     private func send(_ count: Int, from sender: SharedDescriptor, to receiver: SharedDescriptor) throws -> Int {
         let piece = [UInt8](repeating: 7, count: 1 << 16)
         var (sent, received) = (0, 0)
@@ -157,7 +157,7 @@ import Testing
         }
     }
 
-    /// Ends a loop as an upgrade does, and gives what came over the socket between the two processes.
+    /// Stops a loop as an upgrade does, and returns the handover as the next process receives it over the socket.
     private func handOver(_ node: Node) throws -> RelayHandover {
         let place = RelayHandoverBox()
         node.thread.post(.handOver(place))
@@ -176,7 +176,7 @@ import Testing
         try withNode { node in
             let client = try call(try node.publish(.tcp, to: container.port).port)
             ends = [client, try accept(container.socket)]
-            // More than the sockets hold: some of it waits in the loop.
+            // Send more than the socket buffers hold, so that some data is buffered in the loop.
             let piece = [UInt8](repeating: 7, count: 1 << 16)
             var rests = 0
             while rests < 3 {
@@ -234,7 +234,7 @@ import Testing
         try withNode { node in
             node.thread.post(.serve(relay, socket, port: target))
             node.thread.post(.resume(handover))
-            // To what came through the former one.
+            // Reply to the datagram that came through the previous loop.
             batch.room.copyBytes(from: [UInt8(9)])
             batch.answer(0, byteCount: 1)
             batch.send(on: container.descriptor)

@@ -6,7 +6,7 @@ import Testing
 @testable import NodeNetwork
 
 extension NodeNetwork {
-    /// As after a start, but nobody talks with a process.
+    /// Sets up the state after a start, but without a connection to a network process.
     fileprivate func prepare(_ process: NetworkProcess, former task: ClusterTask) throws {
         let thread = try NamespaceThread()
         try thread.start(name: "network")
@@ -21,7 +21,7 @@ extension NodeNetwork {
 
 @Suite struct RestoreTests {
     @Test func `What nobody claims is forgotten also where the first takeover fails`() async throws {
-        // In no folder there can be no namespace.
+        // The namespace cannot be created, because the directory does not exist.
         let network = NodeNetwork(runFolder: "/nowhere/network")
         let process = try NetworkProcess(folder: "/nowhere/network", cgroup: nil) { _ in }
         let gone = TaskID(value: 7)
@@ -32,7 +32,7 @@ extension NodeNetwork {
         try await network.prepare(process, former: lone)
         await #expect(throws: (any Error).self) { try await network.takeFormer() }
         #expect(process.containers == [gone])
-        // Its container ends, and the next repair comes.
+        // The task's container exits, and the next repair runs.
         await network.forget(lone.id)
         try await network.takeFormer()
         #expect(process.containers.isEmpty)

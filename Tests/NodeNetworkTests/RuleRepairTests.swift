@@ -6,17 +6,18 @@ import Testing
 
 @testable import NodeNetwork
 
-/// What programs of a container do to the rules of its namespace, in the kernel.
+/// Repair of nftables rules that a container's programs change in its namespace, tested against the real kernel.
 @Suite(.enabled(if: getuid() == 0, "nftables needs root")) struct RuleRepairTests {
     private struct Findings: Sendable {
-        /// Of a new namespace.
+        /// The ruleset generation of a new namespace.
         var firstGeneration: UInt32
-        /// Whether a repair leaves rules alone that nobody has changed.
+        /// Whether a repair leaves unchanged rules alone.
         var isPatient: Bool
         /// Whether all tables are there after each `nft flush ruleset`, and after the repair that follows.
         var afterFlush: [Bool] = []
         var afterRepair: [Bool] = []
-        /// What is told once another program has rules, too, once it has emptied one of our chains, and after the repair.
+        /// The reported differences after another program adds its own table, after it flushes one of our chains, and
+        /// after the repair.
         var differences: [[String]] = []
         var repaired: [String] = []
     }
@@ -33,7 +34,7 @@ import Testing
         #expect(found.differences == [[], missing, []] && found.repaired == missing)
     }
 
-    /// Of a service with two tasks, and of one without any.
+    /// Virtual IPs of a service with two tasks and of a service without tasks.
     private static func virtualIPs() -> VirtualIPTable {
         let services = [UInt8(5), 6].map { number in
             ServiceEndpoint(
@@ -89,7 +90,7 @@ import Testing
             found.afterRepair.append(try hasAll())
         }
         func differences() -> [String] {
-            // Flows are another matter, which not every kernel tells of.
+            // Ignore differences about flows, which not every kernel reports.
             services.differences(thread, named: [task]).filter { $0.hasPrefix("the rules of task ") }
         }
         _ = services.takeRepaired()

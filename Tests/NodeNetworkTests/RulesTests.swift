@@ -83,12 +83,12 @@ import Testing
         for index in view.endpoints.indices { view.endpoints[index].keepsClientAddress = true }
         let own = ports(view: view)
         #expect(own.ports.map(\.targets) == [[PortTranslation.Target(address: IPv4Address(10, 0, 1, 21), port: 80)]])
-        // What is for a task of this node is not translated.
+        // Connections to a task on this node keep their source address.
         #expect(own.localAddresses == [IPv4Address(10, 0, 1, 21)])
         #expect(ports([:], view: view).ports.isEmpty)
     }
 
-    /// The router would hand a client answers of somebody whom it has not asked.
+    /// Otherwise the LAN's router would deliver replies from an address that the client never contacted.
     @Test func `A task whose default route leads by a LAN sees the node in place of the client`() {
         let lan = NetworkID(value: 12)
         var view = Example.view
@@ -160,7 +160,7 @@ import Testing
         #expect(table([port("0.0.0.0"), port("127.0.0.1"), port(nil, .sctp), port("nowhere")]).relays.isEmpty)
         let apart = table([port("0.0.0.0"), port("::"), port("::1")])
         #expect(apart.relays == [.init(.tcp, 9000, at: all): 20_000, .init(.tcp, 9000, at: loopback): 20_001])
-        // Rules of IPv4 say nothing of the others.
+        // The host's IPv4 rules do not mention the IPv6 bindings.
         #expect(
             !Rulesets.host(apart).contains("20000") && Rulesets.host(apart).contains("{ 9000 : 169.254.57.2 . 9000 }"))
         #expect(Rulesets.node(apart, networks: []).contains(", 20001 : 10.0.9.1 . 80"))
@@ -213,7 +213,7 @@ import Testing
             ])
     }
 
-    /// As firewalld 2.2 and later have it; `nft` prints it so.
+    /// The table of firewalld 2.2 and later, as `nft` prints it.
     private func firewalld(_ rule: String) -> String {
         """
         table inet firewalld { # handle 1 progname firewalld

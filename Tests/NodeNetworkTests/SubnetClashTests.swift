@@ -14,7 +14,7 @@ extension NodeNetwork {
     }
 }
 
-/// Overlays and networks of this machine with the same addresses. `shop` has 10.0.1.0/24, and the ingress network 10.0.9.0/24.
+/// Overlays and local networks with overlapping subnets. `shop` has 10.0.1.0/24, and the ingress network 10.0.9.0/24.
 @Suite struct SubnetClashTests {
     private static func network(
         _ number: UInt8, _ name: String, _ third: UInt8, isDefault: Bool = false
@@ -58,7 +58,7 @@ extension NodeNetwork {
         let (unused, ingress) = (await refusal(of: task), await refusal(of: task, beside: Self.container(31, in: edge)))
         #expect(unused == nil, "nobody is in back")
         #expect(ingress == nil, "the node is in the ingress network in any case")
-        // Both are in use since before there was this check.
+        // Both networks are already in use, as a version without this check allowed.
         let changed = await refusal(of: Self.container(30, in: back, edge), beside: task, plain)
         #expect(changed == nil)
         let told = await node.subnetClashes([task, plain])
@@ -81,7 +81,7 @@ extension NodeNetwork {
         #expect(segments(Example.task(21), inBridge) == [shop, ingress, ofBridge], "nobody loses what he has")
     }
 
-    /// Managers refuse overlays there.
+    /// Managers reject overlays in these subnets.
     @Test func `The node's own subnets are those that no overlay gets`() {
         let lone = IPv4Network(address: NetworkLimits.localGateway, prefixLength: NetworkLimits.localPrefix)
         #expect(NetworkSpec.nodeSubnets.map(\.description) == [NetworkLimits.uplinkNetwork, lone?.description])

@@ -3,7 +3,7 @@ import Primitives
 
 @testable import NodeNetwork
 
-/// A node 1 of two, with a network, the ingress network and a service of two tasks.
+/// Node 1 of a two-node cluster, with one network, the ingress network and a service with two tasks.
 enum Example {
     static let node = NodeID(value: 1)
     static let other = NodeID(value: 2)

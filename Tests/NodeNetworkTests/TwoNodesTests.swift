@@ -2,9 +2,9 @@ import Glibc
 import LinuxSystem
 import Testing
 
-/// Nodes in namespaces of their own; as root only, and nothing of the host is touched.
+/// Runs nodes in their own namespaces, so the host is not changed. Needs root.
 @Suite struct TwoNodesTests {
-    /// Built programs lie beside the test bundle.
+    /// Built executables are in the test bundle's directory.
     private static func program() -> String? {
         guard let bundle = CurrentProcess.program, let end = bundle.lastIndex(of: "/") else { return nil }
         let path = String(bundle[..<end]) + "/network-node"

@@ -23,7 +23,7 @@ extension NodeNetwork {
 @Suite struct VLANTests {
     @Test func `An interface's name says its parent and its tag`() {
         #expect(VLANInterface("eth0.50")?.parent == "eth0" && VLANInterface("eth0.50")?.id == 50)
-        // One within another.
+        // A nested VLAN.
         #expect(VLANInterface("eth0.50.7")?.parent == "eth0.50")
         for name in ["eth0", "eth0.", ".50", "eth0.0", "eth0.4095", "eth0.050", "eth0.+5", "eth0.lan", "eth0.65586"] {
             #expect(VLANInterface(name) == nil, "\(name)")
@@ -72,7 +72,7 @@ extension NodeNetwork {
         var made: NetworkLink?
         var kept: NetworkLink?
         var removed: NetworkLink?
-        /// What a kernel without VLANs says.
+        /// The error on a kernel without VLAN support.
         var refusal: String?
     }
 
@@ -82,7 +82,7 @@ extension NodeNetwork {
         try thread.start(name: "vlan")
         defer { thread.stop() }
         let steps = try await thread.run { () throws -> Steps in
-            // It ends with the thread.
+            // The namespace is destroyed when the thread exits.
             try Namespaces.network.unshare()
             var steps = Steps()
             var netlink = try NetlinkSocket()

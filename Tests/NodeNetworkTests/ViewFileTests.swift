@@ -16,7 +16,7 @@ import Testing
         file.keep(StoredView.encode(Example.view))
         #expect(file.read() == Example.view && file.difference == nil)
 
-        // What it is written to first cannot be made, as on a full disk.
+        // Make creating the temporary file fail, as on a full disk.
         try File.createFolders(path + ".new")
         var later = Example.view
         later.endpoints.removeAll()

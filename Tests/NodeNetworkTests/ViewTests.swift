@@ -25,17 +25,17 @@ import Testing
         #expect(try StoredView.decode(StoredView.encode(view)) == view)
         #expect(OverlayTables(view: view, node: Example.node).networks[0].dualSubnet != nil)
         let state = DesiredState(view: view, node: Example.node, tasks: Example.tasks)
-        // The ingress network has none.
+        // The ingress network has no IPv6 subnet.
         #expect(state.endpoints.map { $0.dualSubnet?.place(of: $0.address) } == [nil, "fd00:1::15/64"])
     }
 
     @Test func `A view that an earlier version has stored is read`() throws {
         var view = Example.view
         (view.endpoints, view.peers) = ([Example.endpoint(Example.shop, task: 21, node: Example.node, third: 1)], [])
-        // No host address of its one port, that all nodes lead there, and a count of services end a view since.
+        // Version 2 lacks the port's host address, the endpoint flags, and the count of services at the end.
         let second = [2] + StoredView.encode(view).dropFirst().dropLast(5 + 4 + 4) + [0, 0, 0, 0]
         #expect(try StoredView.decode(second) == view)
-        // Before that came two counts of nothing and no virtual IP.
+        // Version 1 also lacks the endpoint's own names, its stack and its virtual IP.
         let first = [1] + second.dropFirst().dropLast(12 + 4) + [0, 0, 0, 0]
         #expect(try StoredView.decode(first) == view)
         view.endpoints[0].ports[0].hostAddress = "127.0.0.1"
@@ -45,7 +45,7 @@ import Testing
         view.endpoints[0].virtualIPs = [IPv4Address(10, 0, 1, 5)]
         let bytes = StoredView.encode(view)
         #expect(try StoredView.decode(bytes) == view)
-        // Without their count, before what the port, the flags and two more counts take.
+        // Version 3 has no count of virtual IPs. They precede the port's host address, the flags and two more counts.
         let tail = 4 + "127.0.0.1".utf8.count + 1 + 4 + 4 + 4
         #expect(try StoredView.decode([3] + bytes.dropFirst().dropLast(tail + 4) + bytes.suffix(tail)) == view)
         view.endpoints[0].virtualIPs.append(IPv4Address(10, 0, 1, 6))

@@ -134,7 +134,7 @@ import Testing
     @Test func `A change costs what differs`() {
         var rules = VirtualIPRules.written(for: table(web: [(21, true), (22, true), (23, true)])).rules
         #expect(rules.follow(table(web: [(21, true), (22, true), (23, true), (24, false)])) == "")
-        // The last one takes the place.
+        // The last task moves into the removed task's slot.
         #expect(
             rules.follow(table(web: [(21, false), (22, true), (23, true), (24, true)])) == """
                 delete element ip swarm_services tasks { 10.0.1.5 . 0, 10.0.1.5 . 2 }
@@ -197,7 +197,7 @@ import Testing
 
                 """))
         let both = [NetworkLimits.servicesTable, NetworkLimits.ipv6ServicesTable].map(Rulesets.removal).joined()
-        // The container leaves the network for one of IPv4 alone.
+        // The container moves to an IPv4-only network.
         let other = table(web: [(22, true)])
         #expect(rules.follow(other) == both + VirtualIPRules().following(other))
         #expect(rules.follow(VirtualIPTable()) == Rulesets.removal(of: NetworkLimits.servicesTable))
@@ -220,7 +220,7 @@ import Testing
             var endpoints: [NetworkEndpoint] = []
             for number in 0..<UInt8.random(in: 0...4, using: &random) {
                 services.append(service(IPv4Address(10, 0, 1, 240 + number)))
-                // Some have a second one.
+                // Some services have a second virtual IP.
                 if Bool.random(using: &random) {
                     services[services.count - 1].virtualIPs.append(IPv4Address(10, 0, 1, 230 + number))
                 }
@@ -232,10 +232,10 @@ import Testing
                     endpoints.append(endpoint)
                 }
             }
-            // Now and then the container is in other networks.
+            // The container's networks change from time to time.
             let hasIPv6 = step / 10 % 2 == 1
             let table = VirtualIPTable(endpoints, services: services, dualSubnet: hasIPv6 ? dual : nil)
-            // Now and then all is written anew, as after a failure.
+            // Sometimes the whole table is rewritten, as after a failure.
             if step % 10 > 0, Int.random(in: 0..<10, using: &random) == 0 {
                 let written = VirtualIPRules.written(for: table)
                 rules = written.rules
@@ -278,7 +278,7 @@ import Testing
             Example.endpoint(Example.shop, task: $0, node: Example.node, third: 1, isServing: $1)
         }
         #expect(VirtualIPTable(now, after: former).tasks == [web: [IPv4Address(10, 0, 1, 21)]])
-        // Somebody else has the address.
+        // A task now has the former virtual IP as its address.
         now.append(Example.endpoint(Example.shop, task: 5, node: Example.node, third: 1))
         #expect(VirtualIPTable(now, after: former).isEmpty)
     }
@@ -297,16 +297,16 @@ import Testing
         #expect(now.strands(flowsOf: VirtualIPTable()), "a flow may have begun without rules")
         #expect(now.isStale(flow(to: goes, asked: web), former: former))
         #expect(!now.isStale(flow(to: stays, asked: web), former: former))
-        // It began before there were rules.
+        // The flow started before the rules existed.
         #expect(now.isStale(flow(to: web, asked: web, isRedirected: false), former: former))
-        // Not the service's at all.
+        // The flow does not go through the virtual IP.
         #expect(!now.isStale(flow(to: goes, asked: goes, isRedirected: false), former: former))
-        // The service has gone, and a task may have its address.
+        // The service was removed, and a task may now have its address.
         #expect(VirtualIPTable().isStale(flow(to: goes, asked: web), former: former))
         #expect(!VirtualIPTable().isStale(flow(to: web, asked: web, isRedirected: false), former: former))
     }
 
-    /// A node that lost its power says no word to those who were connected.
+    /// A node that loses power does not close its connections.
     @Test func `Connections last as long as their task, and no longer`() {
         func connection(to host: UInt8, isAnswered: Bool = true) -> TrackedFlow {
             TrackedFlow(
@@ -324,7 +324,7 @@ import Testing
         #expect(ended.strands(flowsOf: leaving) && ended.hasEnded(containersOf: leaving))
         #expect(
             ended.isStale(connection(to: 22), former: leaving) && !ended.isStale(connection(to: 21), former: leaving))
-        // Its node says nothing any more, neither to the managers nor here.
+        // The task's node responds neither to the managers nor to this node.
         var endpoints = [21, 22].map { Example.endpoint(Example.shop, task: $0, node: Example.node, third: 1) }
         endpoints[1].node = Example.other
         endpoints[1].isLost = true
@@ -336,7 +336,7 @@ import Testing
         #expect(silent.isStale(connection(to: 22), former: lost) && !silent.isStale(connection(to: 21), former: lost))
         endpoints[1].isLost = false
         #expect(VirtualIPTable(endpoints, silent: [Example.other]) == VirtualIPTable(endpoints), "it is back")
-        // The service has no virtual IP any more, and its tasks go on.
+        // The service loses its virtual IP, and its tasks keep running.
         let direct = VirtualIPTable([Example.endpoint(Example.shop, task: 22, node: Example.node, third: 1)])
         #expect(!direct.isStale(connection(to: 22), former: former))
     }
@@ -355,14 +355,14 @@ extension AddressFamily {
     }
 }
 
-/// What nft(8) makes of the commands for one table of services' rules, with the kernel's refusals.
+/// A model of how nft(8) applies commands to one table of service rules, including the kernel's errors.
 private struct FirewallModel {
     struct Refusal: Error { var line: String }
 
     private var collections: [String: [String: String]] = [:]
     private var chains: [String: [String]] = [:]
 
-    /// Where the rules lead each virtual IP.
+    /// The task addresses that each virtual IP is translated to.
     var targets: [String: Set<String>] {
         var found: [String: Set<String>] = [:]
         for key in (collections["idle"] ?? [:]).keys { found[key] = [] }

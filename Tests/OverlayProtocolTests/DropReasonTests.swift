@@ -4,7 +4,7 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// What comes over the underlay and is no member's fresh frame: nothing of it is taken, and its counter says what it was.
+/// Every underlay datagram that is not a fresh frame from a member is dropped, and counted by reason.
 @Suite struct DropReasonTests {
     private func connected() throws -> Pair {
         var pair = try Pair()
@@ -12,7 +12,7 @@ import Testing
         return pair
     }
 
-    /// Node B drops it, and counts it once.
+    /// Expects node B to drop the datagram and count it once.
     private func expectDrop(
         _ datagram: [UInt8], as reason: DropReason, _ pair: inout Pair,
         sourceLocation: SourceLocation = #_sourceLocation
@@ -25,7 +25,7 @@ import Testing
         #expect(pair.b.counters.framesOpened == before.framesOpened, sourceLocation: sourceLocation)
     }
 
-    /// With the right network and addresses: also where no other node takes part yet.
+    /// Dropped despite a valid network and addresses, even if the node has no peers yet.
     @Test func r18AClearFrame() throws {
         var pair = try connected()
         let clear = try #require(VXLANHeader(vni: vni)).encoded + frame([1])
@@ -44,7 +44,7 @@ import Testing
         expectDrop(sent, as: .replayed, &pair)
     }
 
-    /// What is left of a longer one looks like any other that was changed on its way.
+    /// A truncated datagram with room for header and tag looks like any other tampered one.
     @Test func aCutFrame() throws {
         var pair = try connected()
         let sent = try pair.sealed([1, 2, 3])
@@ -54,7 +54,7 @@ import Testing
         #expect(frames(pair.deliverToB(sent)) == [frame([1, 2, 3])])
     }
 
-    /// Of nodes that never agreed on keys with this one, and of one that was removed.
+    /// Frames from a node that never negotiated keys with this one, and from a removed node.
     @Test func r20cAForeignFrame() throws {
         var (pair, others) = (try connected(), try Pair())
         others.random = SeededRandom(seed: 8)
@@ -65,7 +65,7 @@ import Testing
         expectDrop(sent, as: .unknownKey, &pair)
     }
 
-    /// A member sends for a container that is another node's.
+    /// A member sends frames for a container that is not its own.
     @Test func aSpoofedFrame() throws {
         var pair = try connected()
         var lies = pair.tables(for: nodeA)

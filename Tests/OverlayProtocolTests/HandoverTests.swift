@@ -4,7 +4,7 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// A node's process is replaced while its peer goes on.
+/// A node's process is replaced while its peer keeps running.
 @Suite struct HandoverTests {
     private func counter(_ datagram: [UInt8]) -> UInt64 {
         datagram[8..<16].reduce(0) { $0 << 8 | UInt64($1) }
@@ -61,7 +61,7 @@ import Testing
         #expect(former.counters.framesSealed == 0)
     }
 
-    /// The initiator may use them at any moment.
+    /// The initiator may start using these keys at any moment.
     @Test func keysThatWereOnlyAnsweredGoAlong() throws {
         var pair = try Pair()
         pair.advance(.milliseconds(250))
@@ -110,7 +110,7 @@ import Testing
 }
 
 extension Pair {
-    /// - Returns: the former one.
+    /// - Returns: the replaced instance.
     fileprivate mutating func replaceA(aes: Bool = true) throws -> OverlayInstance {
         let sessions = try pass(a.handOver())
         let former = a

@@ -4,9 +4,9 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// What somebody else's initiations can take from a node's and its peers' handshakes.
+/// How much of the handshake rate limit forged and replayed initiations can consume.
 @Suite struct HandshakeLimitTests {
-    /// An initiation that names a node, with any content and a code of one's choice.
+    /// Forges an initiation from `node`, with random content and a chosen or random code.
     private func forged(
         _ node: NodeID, _ random: inout SeededRandom, code: (([UInt8]) -> [UInt8])? = nil
     ) -> [UInt8] {
@@ -63,7 +63,7 @@ import Testing
             pair.advance(.seconds(10))
             seen.append(try initiation(&pair))
         }
-        // The node has lost its memory of them: the newest, once opened, rules out all others.
+        // Node B has no record of these initiations. Once it accepts the newest, all others are replays.
         #expect(datagrams(pair.deliverToB(seen[2])).count == 1)
         for _ in 0..<500 { for old in seen { #expect(pair.deliverToB(old).isEmpty) } }
         #expect(pair.b.counters[.handshakeReplayed] == 1_500)
@@ -74,7 +74,7 @@ import Testing
 
     @Test func theCodeIsKeyedBLAKE2bAtTheEndOfAnInitiation() throws {
         let key = try #require(PublicKey(bytes: [UInt8](repeating: 5, count: 32)))
-        // Made with Python's hashlib.
+        // Computed with Python's hashlib.
         let expected = bytes(hex: "e4ff24eaaeec6b1053555941f308a5d7")
         #expect(HandshakeCode(cluster: cluster, responder: key).code(of: Array(0..<130)) == expected)
 

@@ -4,7 +4,7 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// Networks whose containers have IPv6, too: `fd00::2` is host A's.
+/// Forwarding in dual-stack networks. Host A has `fd00::2`.
 @Suite struct IPv6ForwardingTests {
     private static let tcp: UInt8 = 6
     private static let icmp: UInt8 = 58
@@ -67,12 +67,12 @@ import Testing
         #expect(Array(reply[..<54]) == macA.bytes + macB.bytes + head + b.bytes + a.bytes)
         #expect(reply[54] == 136 && reply[58] == 0x60 && Array(reply[62..<78]) == b.bytes)
         #expect(Array(reply[78...]) == [2, 1] + macB.bytes)
-        // With the pseudo-header all of it sums up to nothing (RFC 1071).
+        // The checksum verifies: with the pseudo-header, the sum is all ones (RFC 1071).
         let summed = Array(reply[22..<54]) + [0, 0, 0, 32, 0, 0, 0, 58] + reply[54...]
         var sum = stride(from: 0, to: summed.count, by: 2).reduce(0) { $0 + Int(summed[$1]) << 8 + Int(summed[$1 + 1]) }
         while sum > 0xffff { sum = (sum >> 16) + (sum & 0xffff) }
         #expect(sum == 0xffff)
-        // The kernel may ask from its link's own address.
+        // The kernel may send the solicitation from its link-local address.
         guard case .reply = decide(solicitation(of: b, from: IPv6Address(high: 0xfe80 << 48, low: 2))) else {
             Issue.record("no reply to a link-local address")
             return
@@ -88,7 +88,7 @@ import Testing
             let message = packet(Self.icmp, from: a, holding: [kind] + [UInt8](repeating: 0, count: 31))
             #expect(decide(message) == .drop(.unansweredARP) && admit(message) == .unsupportedEthertype)
         }
-        // Behind options nobody would see it.
+        // Extension headers could hide neighbour discovery.
         for next: UInt8 in [0, 43, 60] {
             #expect(decide(packet(next, from: a)) == .drop(.unsupportedEthertype))
             #expect(admit(packet(next, from: a)) == .unsupportedEthertype)

@@ -4,7 +4,8 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// Two nodes over an underlay that loses, doubles, delays, reorders, damages and replays, for minutes of seeded time.
+/// Two nodes on an underlay that drops, duplicates, delays, reorders, corrupts and replays datagrams, for minutes of
+/// seeded simulation.
 private struct LossyNetwork {
     struct Flight {
         var arrival: Instant

@@ -4,8 +4,8 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// The published vector for Noise_IK_25519_ChaChaPoly_SHA256 of the cacophony project's set, which other
-/// implementations of Noise check themselves against too.
+/// The cacophony project's published test vector for Noise_IK_25519_ChaChaPoly_SHA256, which other Noise
+/// implementations also use.
 private enum Vector {
     static let prologue = bytes(hex: "4a6f686e2047616c74")
     static let initiatorStatic = bytes(hex: "e61ef9919cde45dd5f82166404bd08e38bceb5dfdfded0a34c8df7ed542214d1")
@@ -13,9 +13,9 @@ private enum Vector {
     static let responderStatic = bytes(hex: "4a3acbfdb163dec651dfa3194dece676d437029c62a408b4c5ea9114246e4893")
     static let responderEphemeral = bytes(hex: "bbdb4cdbd309f1a1f2e1456967fe288cadd6f712d65dc7b7793d5e63da6b375b")
     static let responderPublic = bytes(hex: "31e0303fd6418d2f8c0e78b91f22e8caed0fbe48656dcf4767e4834f701b8f62")
-    /// The set's "handshake_hash" is the transcript's after the first message.
+    /// The vector's "handshake_hash" is the transcript hash after the first message.
     static let hashAfterFirst = bytes(hex: "49fb1c059808ceb4f40d9f0ffc65d71b6cc3b6e2d02d5db7f698137e0b068799")
-    /// Not in the set: SHA-256 over the transcript above, made with another program.
+    /// Not in the published vector: SHA-256 over the transcript above, computed with another program.
     static let finalHash = bytes(hex: "0b0f68fb0c27e03ce9b97565995ed4838cc0581b762ef72b062f6a546419fad7")
     static let payloads = [
         "4c756477696720766f6e204d69736573", "4d757272617920526f746862617264", "462e20412e20486179656b",

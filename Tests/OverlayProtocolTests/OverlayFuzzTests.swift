@@ -5,7 +5,7 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// What anybody may send to the overlay's port, what a member may seal, and what a container may write to its interface.
+/// Fuzzes datagrams from outsiders, sealed content from members, and frames from containers.
 @Suite struct OverlayFuzzTests {
     /// Two nodes with a session, and the messages of their next handshake.
     private struct Talk {
@@ -46,7 +46,7 @@ import Testing
         }
     }
 
-    /// Of a member that goes astray: its code is right, what is inside is not.
+    /// A misbehaving member sends a valid code over corrupt content.
     @Test func aMembersDamagedInitiationIsRefused() throws {
         let talk = try Talk()
         let code = HandshakeCode(cluster: cluster, responder: talk.pair.keysB.publicKey)
@@ -60,7 +60,7 @@ import Testing
         }
     }
 
-    /// A member may seal whatever it likes: VXLAN headers, Ethernet, ARP and IPv4 are read behind the tag.
+    /// A member can seal any content, so VXLAN, Ethernet, ARP and IPv4 headers are untrusted even after authentication.
     @Test func whatAMemberSealsIsAFrameBetweenGivenAddressesOrDropped() throws {
         let talk = try Talk()
         let vxlan = try #require(VXLANHeader(vni: vni)).encoded
@@ -72,7 +72,7 @@ import Testing
             #expect(datagram.withUnsafeMutableBytes { pair.a.peers[0].sessions.seal($0, kind: .frame, now: pair.now) })
             let before = drops(pair.b)
             let written = frames(pair.deliverToB(datagram))
-            // Without content it says that its sender is there.
+            // An empty datagram is a keepalive.
             #expect(written.count + Int(drops(pair.b) - before) == (content.isEmpty ? 0 : 1), "seed \(seed)")
             for frame in written {
                 #expect(frame[..<12] == answer[..<12] && isOf(hostA, frame), "seed \(seed): \(frame)")
@@ -95,7 +95,7 @@ import Testing
         }
     }
 
-    /// Whether an IPv4 or ARP frame says that it is from an address.
+    /// Whether an IPv4 or ARP frame has this source address.
     private func isOf(_ address: IPv4Address, _ frame: [UInt8]) -> Bool {
         let offset = frame[13] == 6 ? 28 : 26
         return frame[offset..<offset + 4].elementsEqual(address.bytes)

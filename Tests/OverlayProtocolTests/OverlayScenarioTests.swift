@@ -4,9 +4,9 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// Failures that overlays of this kind have met again and again, as far as one node's tables and keys decide them.
+/// Failures that are common in overlays of this kind, as far as they depend on one node's tables and keys.
 @Suite struct OverlayScenarioTests {
-    /// Both nodes' time passes, and what they send arrives: nobody else takes part.
+    /// Advances both nodes' time and delivers their datagrams. There is no other traffic.
     private func pass(_ time: Duration, step: Duration, _ pair: inout Pair, isBAsleep: Bool = false) {
         let end = pair.now + time
         while pair.now < end {
@@ -22,7 +22,7 @@ import Testing
         }
     }
 
-    /// Sends a frame each way; what waits for keys gets a second.
+    /// Sends a frame in each direction, allowing one second for a handshake.
     private func expectBothWays(_ what: Comment, _ pair: inout Pair, sourceLocation: SourceLocation = #_sourceLocation)
     {
         for isToB in [true, false] {
@@ -40,7 +40,7 @@ import Testing
         }
     }
 
-    /// Services are scaled up and down, and their addresses given to tasks of other nodes each time.
+    /// Services scale up and down, and their addresses move to tasks on other nodes each time.
     @Test func r4AnAddressLeadsToItsPresentNodeOnly() throws {
         var pair = try Pair()
         let nodeC = NodeID(value: 3)
@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    /// Nothing that leads to a container gets old, and other services' changes leave it alone.
+    /// Forwarding entries never expire, and changes of other services do not affect them.
     @Test func r5AContainerThatWasSilentForElevenDaysIsReachedAtOnce() throws {
         var pair = try Pair()
         try pair.connect()
@@ -95,7 +95,7 @@ import Testing
         expectBothWays("after eleven days", &pair)
     }
 
-    /// Ciphers that fail, from the start or later: what waits for them is never sent without.
+    /// If the cipher fails, at setup or later, waiting frames are never sent unencrypted.
     @Test func r19NothingLeavesWithoutAWorkingCipher() throws {
         guard let sodium = AESEngine.sodium else { return }
         let engines = [
@@ -125,20 +125,20 @@ import Testing
         }
     }
 
-    /// Its network process was killed, and an hour that its clock was ahead is put right: all that it says is too old.
+    /// The node's network process was killed and its clock was set back by an hour, so all its initiations are too old.
     @Test func r27ANodeWhoseClockWentBackIsCalledByTheOthers() throws {
         var pair = try Pair()
         pass(.seconds(1), step: .milliseconds(250), &pair)
         pair.a = OverlayInstance(identity: pair.a.identity)
         pair.wall = pair.wall - .seconds(3_600)
         pair.a.onTables(pair.tables(for: nodeA), now: pair.now, using: &pair.random)
-        // Without a frame that its peer would miss an answer to.
+        // No frames are sent, so the peer does not miss any reply.
         pass(.seconds(25), step: .milliseconds(250), &pair)
         #expect(pair.b.counters[.handshakeReplayed] > 0)
         expectBothWays("after the clock went back", &pair)
     }
 
-    /// Nodes agree on keys among themselves: no leader is asked, and no node has to hear of each change.
+    /// Nodes negotiate keys directly: the leader is not involved, and a node may miss key changes.
     @Test func r20KeysChangeWithoutLossAndANodeThatSleptComesBackByItself() throws {
         var pair = try Pair()
         try pair.connect()
@@ -148,7 +148,7 @@ import Testing
         }
         let rekeys = pair.a.counters.sessionsInitiated + pair.a.counters.sessionsAnswered
         #expect(rekeys > 3, "\(rekeys)")
-        // Longer than two keys live.
+        // Longer than two key lifetimes.
         for _ in 0..<400 {
             _ = pair.a.onFrame(frame([2]), vni: vni, now: pair.now)
             pass(.seconds(1), step: .milliseconds(250), &pair, isBAsleep: true)

@@ -4,14 +4,14 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// Peers to which data goes all the time and from which none comes, as syslog's; they answer calls alone.
+/// Peers that constantly receive data but send none, like syslog servers. They answer only probes.
 private struct Listeners {
     var watch = PeerWatch()
     var now = Instant(nanoseconds: 1_000_000_000_000)
     var peers: [OverlayPeerStatus]
-    /// nil: they are gone.
+    /// nil if all peers are down.
     var answerTime: Duration? = .milliseconds(1)
-    /// Nor do these answer.
+    /// Peers with this id or a higher one do not answer.
     var goneFrom: UInt128 = .max
     var answers: [NodeID: Instant] = [:]
     var calls: [NodeID: Int] = [:]
@@ -110,7 +110,7 @@ private struct Listeners {
     @Test func `Who was kept from looking calls nobody silent for it`() {
         var world = Listeners()
         world.pass(.seconds(1))
-        // The answer to each call has come, and is seen one look later.
+        // Each probe is answered in time, but the answer is seen only at the next check.
         for _ in 0..<20 {
             world.pass(.seconds(1), lookingEvery: .seconds(1))
             #expect(world.watch.silentPeers.isEmpty)
@@ -134,7 +134,7 @@ private struct Listeners {
         #expect((1..<10).allSatisfy { (world.calls[NodeID(value: $0)] ?? 0) >= 25 })
     }
 
-    // MARK: Calls
+    // MARK: Probes
 
     @Test func `A call is a ping between the nodes' own addresses, or asks for keys where that is impossible`() throws {
         var pair = try Pair()

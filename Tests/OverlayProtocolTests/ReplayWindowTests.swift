@@ -26,7 +26,7 @@ import Testing
         #expect(window.check(0) == .fresh)
     }
 
-    /// Against a set that forgets nothing, over seeded jumps of every size.
+    /// Compares the window with an unbounded set, over seeded jumps of every size.
     @Test(arguments: 0..<20) func itAgreesWithAPerfectMemory(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var window = ReplayWindow()

@@ -21,7 +21,7 @@ let cluster = ClusterID(value: 99)
 let endpointA = UnderlayEndpoint(IPv4Address(192, 0, 2, 1), port: 4789)
 let endpointB = UnderlayEndpoint(IPv4Address(192, 0, 2, 2), port: 4789)
 
-/// An Ethernet frame with an IPv4 header and any content; the addresses are, if not said, those of the MACs.
+/// An Ethernet frame with an IPv4 header and any payload. By default, the IP addresses are derived from the MACs.
 func frame(
     from source: MACAddress = macA, to destination: MACAddress = macB, address: IPv4Address? = nil, _ payload: [UInt8]
 ) -> [UInt8] {
@@ -39,7 +39,7 @@ func arp(
         + senderMAC.bytes + sender.bytes + [0, 0, 0, 0, 0, 0] + target.bytes
 }
 
-/// Two nodes with one container each in one network, and a clock that the test moves.
+/// Two nodes with one container each in one network, and a manual clock.
 struct Pair {
     var a: OverlayInstance
     var b: OverlayInstance
@@ -122,7 +122,7 @@ func record(_ sessions: [PeerHandover]) -> [UInt8]? {
     return bytes
 }
 
-/// As over a socket.
+/// Encodes and decodes the sessions, as a transfer over a socket does.
 func pass(_ sessions: [PeerHandover]) throws -> [PeerHandover] {
     try sessions.map { session in
         var bytes = try #require(record([session]))

@@ -4,11 +4,12 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// Two nodes whose packets several threads carry, each by an instance of its own. What these tell each other arrives at once.
+/// Two nodes with several data path threads, each with its own instance. Messages between the instances arrive
+/// immediately.
 private struct TrackedPair {
-    /// Its keys, tables and time.
+    /// Provides the keys, tables and clock.
     var pair: Pair
-    /// By node and track.
+    /// Indexed by node and track.
     var nodes: [[OverlayInstance]] = []
 
     init(_ first: Int, _ second: Int) throws {
@@ -26,7 +27,7 @@ private struct TrackedPair {
         }
     }
 
-    /// As a thread's mailbox does it.
+    /// Delivers messages between a node's instances, as the threads' mailboxes do.
     private mutating func tell(_ node: Int) -> [OverlayDirective] {
         var isSettled = false
         while !isSettled {
@@ -53,7 +54,7 @@ private struct TrackedPair {
         nodes[node][track].onTick(now: pair.now, wall: pair.wall, using: &pair.random) + tell(node)
     }
 
-    /// All that is sent arrives, and what is answered.
+    /// Delivers all datagrams and their replies.
     private mutating func exchange(_ directives: [OverlayDirective], from node: Int) {
         var (sent, sender) = (datagrams(directives), node)
         while !sent.isEmpty {
@@ -74,7 +75,7 @@ private struct TrackedPair {
         return try datagram(nodes[node][track].onFrame(bytes, vni: vni, now: pair.now))
     }
 
-    /// Whether a frame crosses on a track, each way.
+    /// Whether a frame gets through on a track in both directions.
     mutating func carries(track: Int) throws -> Bool {
         try [0, 1].allSatisfy { node in
             frames(deliver(try sealed([9], by: node, track: track), to: 1 - node)).count == 1
@@ -118,7 +119,8 @@ private struct TrackedPair {
         #expect(handshakes == 2, "each node calls once, however many tracks there are")
     }
 
-    /// Before there were tracks, nodes looked at the lower bits of an initiation's byte, and took only a whole one that they knew in a response.
+    /// Nodes without track support read only the lower bits of an initiation's cipher byte, but compare the whole byte
+    /// in a response.
     @Test func `A node with one track says and hears what it did before there were more`() throws {
         #expect(HandshakeMessage.Initiation(offer: 3, tracks: 1).encoded == [2, 3])
         #expect(HandshakeMessage.Initiation(offer: 3, tracks: 16).encoded == [2, 0xf3])
@@ -136,7 +138,7 @@ private struct TrackedPair {
         both.pass(.seconds(10))
         both.pass(.seconds(110))
         let late = try both.sealed([1], track: 1)
-        // It has asked track 0, whose turn is next.
+        // Track 1 has requested a rekey, which track 0 starts at its next tick.
         both.pass(.milliseconds(250))
         #expect(zip(both.keyIDs(0), former).allSatisfy { $0 != nil && $0 != $1 })
         #expect(Set(both.keyIDs(0)).count == 1 && Set(both.keyIDs(1)).count == 1)
@@ -149,7 +151,7 @@ private struct TrackedPair {
         var both = try TrackedPair(3, 3)
         both.pair.advance(.milliseconds(250))
         let response = try datagram(both.deliver(try datagram(both.tick(0, track: 0)), to: 1))
-        // What proves them on track 0 is lost.
+        // The key confirmation on track 0 is lost.
         _ = both.deliver(response, to: 0)
         #expect(both.keyIDs(1) == [nil, nil, nil])
         #expect(frames(both.deliver(try both.sealed([1], track: 1), to: 1)) == [frame([1])])
@@ -202,7 +204,7 @@ private struct TrackedPair {
         #expect(both.nodes[0].allSatisfy { $0.counters.initiationsSent == 0 })
     }
 
-    /// Else the peer would go on sending where nobody listens.
+    /// Otherwise the peer would keep sending on tracks that have no receiver.
     @Test func `A next process that lacks threads or records of a peer makes new keys`() throws {
         var both = try TrackedPair(3, 3)
         both.pass(.milliseconds(250))

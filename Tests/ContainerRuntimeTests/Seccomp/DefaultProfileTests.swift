@@ -10,7 +10,7 @@ import Testing
         case fail(UInt32)
     }
 
-    /// Does what the kernel does with a classic BPF program, on struct seccomp_data.
+    /// Interprets a classic BPF program on a struct seccomp_data, as the kernel does.
     private func answer(
         _ filter: [UInt8], call: Int, arguments: [UInt64] = [], architecture: UInt32 = 0xc000_003e
     ) throws -> Answer {
@@ -76,7 +76,7 @@ import Testing
             let expected: [(Answer, [UInt64])] = [
                 // Unix, Internet, netlink, packets, Bluetooth, NFC, XDP.
                 (.allow, [1, 2, 10, 16, 17, 31, 39, 44]),
-                // Cryptography, virtual machines, what Linux has given up or does not know.
+                // Cryptography, virtual machines, and families that Linux has removed or does not know.
                 (refused, [38, 40, 12, 23, 37, 46]),
             ]
             for (answer, families) in expected {
@@ -86,7 +86,7 @@ import Testing
                     #expect(try self.answer(filter, call: 359, arguments: [family], architecture: Self.x86) == answer)
                 }
             }
-            // The kernel takes the lower half only.
+            // The kernel uses only the lower 32 bits.
             #expect(try answer(filter, call: 41, arguments: [1 << 32 | 38]) == refused)
             let socketcall = 102
             for call: UInt64 in 1...20 {
@@ -112,12 +112,13 @@ import Testing
                     #expect(try result(call) == .fail(UInt32(ENOSYS)), "\(call)")
                 }
             }
-            // x32 has numbers of its own above all others, such as readv's.
+            // x32 has its own numbers above all others, such as the one for readv.
             #expect(try answer(filter, call: 515 | Self.x32Mark) == .allow)
             #expect(try answer(filter, call: 0xffff_ffff) == .fail(UInt32(ENOSYS)))
         }
 
-        /// Own profiles list forbidden calls beside allowed ones, and compare an argument more than once, as runc takes it.
+        /// Custom profiles list denied calls next to allowed ones, and compare an argument more than once, which runc
+        /// accepts.
         @Test func rulesThatSayWhatTheDefaultDoesAreLeftOut() throws {
             let (read, mount, socket) = (0, 165, 41)
             let refused = Answer.fail(UInt32(EPERM))

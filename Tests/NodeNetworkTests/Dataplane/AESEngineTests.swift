@@ -9,13 +9,13 @@ private func bytes(_ hex: String) -> [UInt8] {
     return stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
 }
 
-/// What a tag does for its text in these tests.
+/// A ciphertext with its authentication tag.
 private struct Sealed: Equatable {
     var text: [UInt8]
     var tag: [UInt8]
 }
 
-/// Whatever this processor can run.
+/// The engines that this CPU supports.
 private let engines = [AESEngine.boringSSL, .sodium].compactMap { $0 }
 
 extension AESEngine {
@@ -27,7 +27,7 @@ extension AESEngine {
 
     fileprivate func sealed(_ plain: [UInt8], key: [UInt8], nonce: [UInt8], header: [UInt8]) throws -> Sealed {
         try withKey(key) { state in
-            // One more byte: an empty array has no address, and nothing may be written there.
+            // A guard byte: it gives an empty array an address, and must not be overwritten.
             var result = Sealed(text: plain + [0xa5], tag: [UInt8](repeating: 0, count: 16))
             #expect(seal(state, nonce, &result.text, plain.count, &result.tag, header, header.count))
             #expect(result.text.removeLast() == 0xa5)
@@ -35,7 +35,7 @@ extension AESEngine {
         }
     }
 
-    /// The text as it is afterwards, and whether it was accepted.
+    /// Returns the buffer after decryption, and whether the tag was accepted.
     fileprivate func opened(
         _ sealed: Sealed, key: [UInt8], nonce: [UInt8], header: [UInt8]
     ) throws -> (text: [UInt8], isAccepted: Bool) {
@@ -49,8 +49,8 @@ extension AESEngine {
 }
 
 @Suite struct AESEngineTests {
-    /// Of NIST's gcmEncryptExtIV256.rsp (CAVS 14.0), the first of some sections with 96-bit nonces and 128-bit tags:
-    /// key, nonce, plaintext, additional data, ciphertext, tag.
+    /// From NIST's gcmEncryptExtIV256.rsp (CAVS 14.0): the first vector of several sections with 96-bit nonces and
+    /// 128-bit tags. Fields: key, nonce, plaintext, additional data, ciphertext, tag.
     private static let vectors: [[String]] = [
         [
             "b52c505a37d78eda5dd34f20c22540ea1b58963cf8e5bf8ffa85f9f2492505b4", "516c33929df5a3284ff463d7", "", "", "",
@@ -87,7 +87,7 @@ extension AESEngine {
         }
     }
 
-    /// Also at the lengths at which the libraries change from one piece of code to another.
+    /// Includes the lengths at which the libraries switch code paths.
     @Test func enginesMakeTheSameBytesAndOpenEachOthers() throws {
         var random = SeededRandom(seed: 21)
         func some(_ count: Int) -> [UInt8] { (0..<count).map { _ in UInt8(truncatingIfNeeded: random.next()) } }

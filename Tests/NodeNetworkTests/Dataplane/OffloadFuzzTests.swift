@@ -6,13 +6,13 @@ import Testing
 @testable import NodeNetwork
 @testable import OverlayProtocol
 
-/// Frames of any content on their way through the node: what containers send, and what comes from other nodes.
+/// Segmentation and coalescing of arbitrary frames, from containers and from other nodes.
 @Suite struct OffloadFuzzTests {
-    /// The packet in a frame without what is made anew when it is joined and cut: IP's identification and both checksums. The
-    /// urgent pointer, too, which says nothing here: what has URG set is not joined.
+    /// A frame's packet, with the fields zeroed that coalescing and segmentation regenerate: the IP identification and
+    /// both checksums. The urgent pointer is zeroed too; it is irrelevant, because segments with URG are not coalesced.
     private func essence(_ frame: [UInt8]) throws -> [UInt8] {
         let layout = try #require(frame.withUnsafeBytes { IPv4Layout($0) })
-        // Behind the packet there may be padding.
+        // Padding may follow the packet.
         var packet = Array(frame[..<(layout.headerBytes + layout.payloadBytes)])
         let checksum = layout.transportOffset + layout.checksumOffset
         for index in [18, 19, 24, 25, checksum, checksum + 1] { packet[index] = 0 }
@@ -20,7 +20,7 @@ import Testing
         return packet
     }
 
-    /// Packets that follow each other in a few flows, some of them damaged.
+    /// Generates consecutive packets in a few flows, some of them corrupt.
     private func frames(_ random: inout SeededRandom) -> [[UInt8]] {
         var sequence = UInt32.random(in: 0 ... .max, using: &random)
         var identification = UInt16.random(in: 0 ... .max, using: &random)
@@ -79,7 +79,7 @@ import Testing
         }
     }
 
-    /// The header in front of what a TAP gives, and the checksum that it leaves to be made.
+    /// The virtio header that precedes each frame from a TAP, and the checksum that it marks as pending.
     @Test func aHeaderIsReadAsItWasWrittenAndItsChecksumStaysInside() throws {
         try Fuzzing.play(rounds: 1_000) { random, seed in
             let bytes = random.bytes(Int.random(in: 0...12, using: &random))

@@ -57,13 +57,13 @@ func segments(of frame: [UInt8], _ header: VirtioHeader) throws -> [[UInt8]] {
     }
 }
 
-/// The same for UDP, without the right to be fragmented unless `flags` says so.
+/// A UDP frame like ``TCPFrame``. Don't Fragment is set unless `flags` clears it.
 struct UDPFrame {
     var identification: UInt16 = 9
     var flags: UInt8 = 0x40
     var destination: UInt8 = 3
     var sourcePort: UInt16 = 40_000
-    /// Of the UDP header; nil: as it should be.
+    /// The UDP header's length field; nil for the correct value.
     var length: UInt16?
     var payload: [UInt8]
 
@@ -131,7 +131,7 @@ private func coalesced(
     for frame in memory {
         let isTaken = coalescer.add(frame, checksum: checksum, tap: tap.writer, joinsUDP: joinsUDP)
         #expect(isTaken)
-        // At once: a write into a full socket waits.
+        // Read immediately, because a write to a full socket blocks.
         written += tap.readAll().map { ($0.header, $0.frame) }
     }
     coalescer.flush()
@@ -237,7 +237,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
 }
 
 @Suite struct CoalescingTests {
-    /// What segmentation cut, coalescing makes whole again: same bytes but for the checksum fields.
+    /// Coalescing reverses segmentation: the bytes are the same except for the checksum fields.
     @Test(arguments: [1_400, 536, 8_900], [1, 1_400, 1_401, 30_000, 60_000])
     func segmentsBecomeTheSuperFrameAgain(size: Int, total: Int) throws {
         let original = TCPFrame(flags: 0x18, options: [1, 1, 8, 10] + payload(8), payload: payload(total)).bytes
@@ -288,7 +288,8 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(header.pendingChecksum == .init(start: 34, offset: 6))
         let total = 39 * 1_370 + 200
         #expect(frame.count == 42 + total && frame.withUnsafeBytes { Int($0.bigEndianUInt16(at: 38)) } == 8 + total)
-        // The checksum fields are still the joined packet's: the kernel, or whoever opens the tunnel, makes them.
+        // The checksum fields are still those of the coalesced packet; the kernel or the tunnel's receiver computes
+        // them.
         let again = try segments(of: frame, header)
         #expect(again.count == packets.count)
         #expect(zip(again, packets).allSatisfy { $0[..<40] == $1[..<40] && $0[42...] == $1[42...] })
@@ -308,7 +309,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
             #expect(written.map(\.1.count) == [first.count, other.bytes.count], "\(what)")
             #expect(written.allSatisfy { $0.0.segmentation == .none }, "\(what)")
         }
-        // May they be fragmented, their identifications count.
+        // Packets that may be fragmented need consecutive identifications.
         func fragile(_ identification: UInt16) -> [UInt8] {
             UDPFrame(identification: identification, flags: 0, payload: payload(1_000)).bytes
         }
@@ -318,7 +319,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(try coalesced([first, tcp, first]).count == 3)
     }
 
-    /// Whatever comes: cut as the kernel does it, what was written is what came, in that order.
+    /// For any input, segmenting the written frames as the kernel does gives the original frames in order.
     @Test(arguments: 1...6) func nothingIsLostOrReordered(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var sequences: [UInt32] = [0, .max - 5_000, 77]
@@ -341,7 +342,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         let again = try written.flatMap { header, frame in
             header.segmentation == .none ? [frame] : try segments(of: frame, header)
         }
-        /// Without identification and checksums.
+        /// The frame without IP identification and checksums.
         func essence(_ frame: [UInt8]) -> [UInt8] {
             let checksum = frame[23] == 17 ? 40 : 50
             return Array(frame[..<18] + frame[20..<24] + frame[26..<checksum] + frame[(checksum + 2)...])
@@ -351,7 +352,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(zip(again, runs).allSatisfy { essence($0) == essence($1) })
     }
 
-    /// Before Linux 6.2.
+    /// Kernels before Linux 6.2 do not accept coalesced UDP packets, and 6.2 to 6.4 split them incorrectly.
     @Test func udpPacketsGoAloneWhereTheKernelCannotCutThem() throws {
         let packets = (0..<3).map { UDPFrame(payload: payload(100, $0)).bytes }
         let written = try coalesced(packets, joinsUDP: false)

@@ -9,7 +9,7 @@ private let isPossible =
     geteuid() == 0 && exists("/usr/bin/unshare") && exists("/dev/net/tun")
     && (exists("/usr/sbin/ip") || exists("/sbin/ip") || exists("/usr/bin/ip"))
 
-/// Two nodes and their containers in network namespaces, inside one `unshare` whose end removes everything.
+/// Two nodes and their containers in network namespaces, inside one `unshare` whose exit removes everything.
 @Suite(.serialized, .enabled(if: isPossible, "needs root, unshare, ip and /dev/net/tun"))
 struct PairTests {
     private func run(_ mode: String, environment: [String: String]) throws -> [String] {
@@ -50,7 +50,7 @@ struct PairTests {
         #expect(!inside.hasSuffix("matches 0"), "the control must hold the marker: \(text)")
     }
 
-    /// Each flow has a queue of the TAP. A node with one thread gets all on one track.
+    /// Each flow uses one queue of the TAP. A node with one thread receives all flows on one track.
     @Test(arguments: [2, 1]) func flowsAreSpreadOverTheThreadsThatBothNodesHave(threads: Int) throws {
         let lines = try run("flows", environment: ["SECONDS_EACH": "1", "THREADS_A": "2", "THREADS_B": "\(threads)"])
         let text = lines.joined(separator: "\n")
@@ -63,7 +63,8 @@ struct PairTests {
         if threads == 1 { #expect(!lines.contains { $0.hasPrefix("na: passed 0 ") }, "\(text)") }
     }
 
-    /// R20b: an underlay as a tunnel has it, one of large packets, and one that became narrower than a network was made for.
+    /// R20b: underlays with a tunnel's MTU, with jumbo frames, and with an MTU that has shrunk below what the network
+    /// needs.
     @Test(arguments: [(1_420, 1_338), (9_000, 8_918), (1_420, 1_418)])
     func r20bAnUnderlayOfAnyWidthCarriesAll(underlay: Int, network: Int) throws {
         let environment = ["UNDERLAY_MTU": "\(underlay)", "INNER_MTU": "\(network)", "SECONDS_EACH": "1"]

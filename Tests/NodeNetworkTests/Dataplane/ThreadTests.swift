@@ -17,7 +17,7 @@ import Testing
         }
     }
 
-    /// A port with sockets as the data path has them, and somebody who sends there.
+    /// A UDP port with several sockets, as in the data path, and a socket that sends to it.
     private struct Port {
         let sockets: [Int32]
         let sender: Int32
@@ -45,7 +45,7 @@ import Testing
             address.deallocate()
         }
 
-        /// How many of these datagrams, sent one by one, each socket has got.
+        /// Sends the datagrams one by one, and returns how many each socket received.
         func received(_ datagrams: [[UInt8]]) -> [Int] {
             for datagram in datagrams {
                 datagram.withUnsafeBytes { bytes in

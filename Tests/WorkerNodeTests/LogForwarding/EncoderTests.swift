@@ -47,7 +47,7 @@ import Testing
         #expect(bytes.suffix(7).elementsEqual([0xa3] + Array("log".utf8) + [0xa2] + Array("hi".utf8)))
     }
 
-    /// 16 KiB of a line are a piece; the log has a newline behind the last one only.
+    /// A long line is split into pieces of 16 KiB; in the log, only the last piece ends with a newline.
     @Test func piecesOfALongLineCanBeJoined() throws {
         var pieces = LinePieces(containerID: source.containerID)
         func line(_ count: Int, _ end: String, _ stream: ContainerLogEntry.Stream, _ offset: Int64) -> ForwardedLine {

@@ -8,7 +8,7 @@ import Testing
 @testable import ContainerRuntime
 @testable import WorkerNode
 
-/// A collector of the test's own, on loopback, and a log that is written as a supervisor writes it.
+/// Uses a fake collector on loopback, and a log file in the supervisor's format.
 @Suite(.timeLimit(.minutes(5))) struct ForwardingTests {
     private static func entry(_ number: Int) -> String {
         let time = Timestamp(nanoseconds: Int64(number) * 1_000_000_000).rfc3339
@@ -19,7 +19,7 @@ import Testing
         try File.open(path, O_WRONLY | O_CREAT | O_APPEND, mode: 0o600).write(all: Array(text.utf8))
     }
 
-    /// Reads a stream until it has so many lines; their ends.
+    /// Reads `count` lines from the stream, and returns the last six characters of each.
     private func lines(_ count: Int, from socket: SharedDescriptor) async throws -> [String] {
         var bytes: [UInt8] = []
         var found = 0
@@ -50,7 +50,7 @@ import Testing
         try LogSettings(LogDriver(name: "syslog", options: ["syslog-address": "tcp://127.0.0.1:\(port)"]))
     }
 
-    /// More than the kernel keeps for a collector that does not read.
+    /// More data than the kernel buffers for a collector that does not read.
     @Test func anEndedContainersLinesAreSentAsLongAsTheCollectorTakesThem() async throws {
         let folder = "/tmp/log-forwarding-slow-\(getpid())"
         try File.createFolders(folder, mode: 0o700)
@@ -72,18 +72,18 @@ import Testing
             from: LogSource(containerID: "c1", containerName: "web", imageID: "", imageName: ""), log)
         let socket = try await accept(listener)
         async let end: Void = forwarding.finish("c1")
-        // Busy for longer than it may be away.
+        // The collector stays busy for longer than the timeout for an unreachable one.
         try await Task.sleep(for: .seconds(3))
         #expect(try await self.lines(count, from: socket).count == count)
         await end
     }
 
-    /// Each start of a container continues with what its runs before have left.
+    /// Each start of a container also forwards the lines that earlier runs left unsent.
     @Test func aContainerThatWasStartedTwiceCanBeRemovedWithoutItsCollector() async throws {
         let folder = "/tmp/log-forwarding-away-\(getpid())"
         try File.createFolders(folder, mode: 0o700)
         defer { try? File.removeTree(folder) }
-        // Nobody listens there.
+        // Nothing listens on this port.
         let port = try InternetSocket.port(of: try InternetSocket.listenTCP("127.0.0.1", port: 0))
         let log = ContainerLog(path: folder + "/log", exitPath: folder + "/exit", pool: try BlockingPool(threads: 1))
         try append(ForwardingTests.entry(1), to: folder + "/log")
@@ -113,13 +113,13 @@ import Testing
         forwarding.begin(settings, from: source, log)
         let first = try await accept(listener)
         #expect(try await lines(3, from: first) == ["line 1", "line 2", "line 3"])
-        // The daemon ends, the container writes on.
+        // The daemon stops, and the container keeps writing.
         await forwarding.stop()
         try append(ForwardingTests.entry(4), to: path)
         forwarding.begin(settings, from: source, log)
         let second = try await accept(listener)
         #expect(try await lines(1, from: second) == ["line 4"])
-        // It has ended: what it wrote last is sent before its log may go.
+        // The container has exited. Its last lines are sent before its log may be removed.
         try append(ForwardingTests.entry(5), to: path)
         try append("", to: folder + "/exit")
         await forwarding.finish("c1")

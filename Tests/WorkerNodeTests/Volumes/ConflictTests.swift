@@ -4,7 +4,7 @@ import Testing
 
 @testable import WorkerNode
 
-/// A volume that exists stays what it is.
+/// Requests that conflict with the definition of an existing volume.
 @Suite struct ConflictTests {
     private static let nfs = ["type": "nfs", "device": ":/a", "o": "addr=nas"]
     private static let other = ["type": "nfs", "device": ":/b", "o": "addr=nas"]
@@ -45,7 +45,7 @@ import Testing
         #expect(empty.contains("an empty folder") && empty.hasSuffix("remove it: swarmctl volume rm data"))
     }
 
-    /// The data is on the server, so nothing is lost; what is mounted stays.
+    /// The data is on the server, so nothing is lost. A mounted volume keeps its options.
     @Test func aSharesOptionsChangeWhileNobodyUsesIt() throws {
         let share = VolumeDefinition(options: Self.nfs)
         #expect(try judge(share, VolumeDefinition(options: Self.other), isFree: true) == .redefine)

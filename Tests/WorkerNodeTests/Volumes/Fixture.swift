@@ -8,14 +8,14 @@ import Testing
 
 @testable import WorkerNode
 
-/// A node's volumes in a folder of their own, which outlives the daemons that are started on it.
+/// A directory for a node's volumes that outlives the daemons started on it.
 final class Fixture: Sendable {
     let folder: String
     let events = Mutex<[String]>([])
     private let plugin = Mutex<Process?>(nil)
 
     init(in parent: String? = nil) throws {
-        // A socket's path has 107 bytes at most.
+        // A socket path is limited to 107 bytes.
         folder = (parent ?? NSTemporaryDirectory()) + "/" + UUID().uuidString.prefix(8)
         for name in ["volumes", "plugins", "files", "device"] { try File.createFolders("\(folder)/\(name)") }
     }
@@ -25,7 +25,7 @@ final class Fixture: Sendable {
         try? File.removeTree(folder)
     }
 
-    /// As a daemon has them after its start.
+    /// Opens the volumes as a starting daemon does.
     func start(longestCall: Duration = .seconds(20)) throws -> NodeVolumes {
         var log = Logger(label: "volumes")
         log.logLevel = .critical
@@ -57,7 +57,7 @@ final class Fixture: Sendable {
         plugin.withLock { $0 = process }
     }
 
-    /// By SIGKILL: started by the test program, it does not end by SIGTERM.
+    /// Uses SIGKILL, because the plugin does not exit on SIGTERM when the test program starts it.
     func stopPlugin() {
         plugin.withLock { process in
             guard let running = process else { return }
@@ -67,12 +67,12 @@ final class Fixture: Sendable {
         }
     }
 
-    /// What the plugin does wrong from now on: `Mount hang`; empty is nothing.
+    /// Sets the plugin's fault, such as `Mount hang`. An empty string clears it.
     func setFault(_ text: String) throws {
         if text.isEmpty { try File.remove("\(folder)/fault") } else { try write(text, to: "\(folder)/fault") }
     }
 
-    /// The plugin's mounts and unmounts: `Mount data 1234abcd`.
+    /// The plugin's mount and unmount calls, such as `Mount data 1234abcd`.
     func pairs() throws -> [String] {
         try File.readText("\(folder)/calls").split(separator: "\n").filter { $0.contains("ount ") }
             .map { $0.split(separator: " ").prefix(3).joined(separator: " ") }

@@ -6,13 +6,13 @@ import Testing
 
 @testable import WorkerNode
 
-/// Volumes that are folders, which need no root.
+/// Volumes that are plain directories. These tests do not need root.
 @Suite struct FolderTests {
     @Test func whatIsKeptOfAVolumeIsThereAfterARestart() async throws {
         let fixture = try Fixture()
         let made = try await fixture.start().create("data", VolumeDefinition(labels: ["a": "b"]))
         #expect(made.mountpoint == fixture.data("data") && File.isDirectory(made.mountpoint) && made.created != nil)
-        // As versions before made them, and what was being made when a daemon ended.
+        // A volume from an earlier version, and one that a daemon was creating when it stopped.
         try File.createFolders(fixture.data("older"))
         try File.createFolders("\(fixture.folder)/volumes/.new-half/_data")
         let volumes = try fixture.start()
@@ -38,7 +38,7 @@ import Testing
         #expect([record.user.id: record].contradiction == "container web has two volumes in one place")
     }
 
-    /// Managers send tasks where their volumes are.
+    /// Managers schedule tasks on the nodes that have their volumes.
     @Test func whoUsedAVolumeLastIsKnownAfterARestart() async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
@@ -54,7 +54,7 @@ import Testing
         }
         #expect(isKnown())
         await volumes.unmount(for: task.id)
-        // Whoever looks at the data is not the one whose it is.
+        // A container that only looks at the data does not become its owner.
         let reader = VolumeUser.container("reader")
         try await volumes.claim([VolumeRequest(name: "data", target: "/a")], for: reader)
         _ = try await volumes.mount(for: reader.id)
@@ -66,7 +66,7 @@ import Testing
         #expect(volumes.reported.map(\.name) == ["other"])
     }
 
-    /// After a power cut records may be empty, and other files may be damaged.
+    /// After a power failure, records may be empty and other files may be corrupt.
     @Test func aDamagedRecordKeepsNoOtherVolumeFromBeingUsed() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
@@ -84,7 +84,7 @@ import Testing
         #expect(try await volumes.list().volumes.map(\.name) == ["whole"])
     }
 
-    /// A private copy of a volume's mount would keep it after its last user.
+    /// A private copy of a volume's mount would keep the volume mounted after its last user.
     @Test func aBindThatMayShowVolumesFollowsTheirMounts() throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
@@ -94,7 +94,7 @@ import Testing
         ] { #expect(volumes.mayHaveMounts(below: path) == follows, "\(path)") }
     }
 
-    /// A daemon that was killed while it wrote leaves it beside the file that counts.
+    /// A daemon that is killed during a write leaves the temporary file next to the real one.
     @Test func aClaimThatWasBeingWrittenKeepsNoVolume() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
@@ -113,7 +113,7 @@ import Testing
         var volumes = try fixture.start()
         let wishes = [VolumeRequest(name: "data", target: "/data"), VolumeRequest(name: "", target: "/own")]
         let own = try await volumes.claim(wishes, for: .container("db"))[1].name
-        // A try that was cut off is repeated.
+        // An interrupted attempt is retried.
         #expect(try await volumes.claim(wishes, for: .container("db"))[1].name == own)
         _ = try await volumes.claim([VolumeRequest(name: "data", target: "/d")], for: .task("web.1"))
         #expect(try await volumes.mount(for: "id-of-db") == ["/data": fixture.data("data"), "/own": fixture.data(own)])
@@ -128,7 +128,7 @@ import Testing
         try await volumes.remove("data")
     }
 
-    /// Also by a daemon that was started while the container ran.
+    /// Also holds for a daemon that started while the container was running.
     @Test(arguments: [false, true]) func theEndOfAMountIsToldOnce(hasNewDaemon: Bool) async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()

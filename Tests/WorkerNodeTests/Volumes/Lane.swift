@@ -1,11 +1,12 @@
 import Foundation
 import Testing
 
-/// Where mounts are made: the test program starts itself again in mount and process namespaces of its own, which end with it.
+/// The environment for tests that mount. The test program runs itself again in new mount and pid namespaces, which end
+/// with it.
 enum Lane {
     private static let variable = "SWARM_VOLUMES_LANE"
 
-    /// Empty memory for the tests; nil outside of the lane.
+    /// An empty tmpfs for the tests; nil outside the lane.
     static var folder: String? { ProcessInfo.processInfo.environment[variable] }
 
     /// - Returns: the exit code.
@@ -26,7 +27,7 @@ enum Lane {
         return process.terminationStatus
     }
 
-    /// Without the filters of the outer run, and without its report, which would be overwritten.
+    /// This program's command line, without the outer run's filters and its report, which would be overwritten.
     private static var ownCommand: [String] {
         var words = CommandLine.arguments
         for option in ["--filter", "--xunit-output"] {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import WorkerNode
 
-/// What mount(2) is to be called with: NFS and CIFS shares among it, which not every kernel can mount.
+/// The arguments for mount(2), including those for NFS and CIFS shares, which not every kernel can mount.
 @Suite struct MountArgumentsTests {
     private func arguments(
         _ type: String, _ device: String, _ options: String = "", size: String? = nil, isFile: Bool = false
@@ -19,7 +19,7 @@ import Testing
         let nfs = try arguments("nfs", ":/export", "addr=10.0.0.9,vers=4.2,ro,noatime,_netdev,x-systemd.automount,soft")
         #expect(nfs.flags == [.readOnly, .noAccessTimes])
         #expect(nfs.data == ["addr=10.0.0.9", "vers=4.2", "soft"])
-        // The last word counts.
+        // The last option wins.
         #expect(try arguments("ext4", "/dev/sdb", "ro,rw,nosuid,defaults").flags == [.noSetUserID])
         let bind = try arguments("none", "/srv/a", "rbind,rslave")
         #expect(bind.flags == [.bind, .recursive] && bind.propagation == [.slave, .recursive] && bind.data == [])
@@ -29,7 +29,7 @@ import Testing
         #expect(try !arguments("none", "/etc/motd", "bind", isFile: true).usesLoopDevice)
     }
 
-    /// The kernel looks up no names.
+    /// The kernel does not resolve host names.
     @Test(arguments: [
         ("nfs", ":/a", "addr=nas.lan,rw", "nas.lan", ["addr=10.0.0.9"]),
         ("nfs4", "nas:/a", "", "nas", ["addr=10.0.0.9"]),

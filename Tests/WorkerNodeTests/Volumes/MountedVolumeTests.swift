@@ -18,14 +18,14 @@ import Testing
         #expect(try fixture.mounts("memory") == 0)
         _ = try await volumes.mount(for: "id-of-a")
         try fixture.write("here", to: fixture.data("memory") + "/file")
-        // Found again by the next run of the daemon, not made twice.
+        // A restarted daemon finds the mount and does not mount it again.
         volumes = try fixture.start()
         await volumes.settle(.task, ["id-of-a": true])
         _ = try await volumes.mount(for: "id-of-b")
         #expect(try fixture.mounts("memory") == 1)
         await volumes.unmount(for: "id-of-a")
         #expect(try File.readText(fixture.data("memory") + "/file") == "here")
-        // The last user ended while no daemon ran.
+        // The last user exited while no daemon was running.
         volumes = try fixture.start()
         await volumes.settle(.container, ["id-of-b": false])
         #expect(try fixture.mounts("memory") == 0)
@@ -41,7 +41,7 @@ import Testing
         let folder = try #require(try await volumes.mount(for: "id-of-c")["/b"])
         #expect(try File.readText(folder + "/file") == "precious")
         #expect(throws: (any Error).self) { try fixture.write("no", to: folder + "/other") }
-        // Somebody has mounted it once more, by hand.
+        // An operator has mounted it a second time by hand.
         try MountTree.add("\(fixture.folder)/device", at: folder, fileSystem: nil, .bind, data: "")
         try await volumes.release("id-of-c")
         try await volumes.remove("bound")
@@ -60,7 +60,7 @@ import Testing
             failure?.message
                 == "cannot mount the volume lost: mount -o bind /no/such: no such file or directory: make it on this node first"
         )
-        // The next task may ask for something else: nothing was lost.
+        // The next task may use a different definition, because no data would be lost.
         _ = try await volumes.claim([VolumeRequest(name: "lost", target: "/l", definition: Self.memory)], for: .task("t2"))
         #expect(try await volumes.mount(for: "id-of-t2") == ["/l": fixture.data("lost")])
         await volumes.unmount(for: "id-of-t2")

@@ -6,14 +6,14 @@ import Testing
 
 @testable import WorkerNode
 
-/// A plugin is another program: it may be away, hang or answer nonsense.
+/// A plugin is an external program: it may be unreachable, hang, or send invalid responses.
 @Suite(.enabled(if: Lane.folder != nil), .serialized) struct PluginTests {
     private static let definition = VolumeDefinition(driver: "nas", options: ["size": "1"])
     private static let wish = VolumeRequest(name: "data", target: "/data", definition: definition)
 
     @Test func itMakesMountsAndRemovesVolumes() async throws {
         let fixture = try Fixture(in: Lane.folder)
-        // It listens a moment after it is needed.
+        // The plugin takes a moment to start listening.
         try fixture.startPlugin()
         try await eventually("the plugin listens") { File.exists("\(fixture.folder)/plugins/nas.sock") }
         let volumes = try fixture.start()
@@ -31,7 +31,7 @@ import Testing
         #expect(try await volumes.list().volumes == [])
     }
 
-    /// Each mount is undone once, also where the daemon or the plugin was away in between.
+    /// Each mount gets exactly one unmount, even if the daemon or the plugin was down in between.
     @Test func eachMountIsUndoneOnce() async throws {
         let fixture = try Fixture(in: Lane.folder)
         try fixture.startPlugin()
@@ -63,7 +63,7 @@ import Testing
         try fixture.setFault("VolumeDriver.Mount \(fault)")
         let failure = await refusal { _ = try await volumes.mount(for: "id-of-a") }
         #expect(failure?.message.contains(reason) == true, "\(failure?.message ?? "")")
-        // Where it may have mounted the volume all the same, it is told that this is over.
+        // If the plugin may have mounted the volume despite the error, it gets an unmount call.
         #expect(try fixture.pairs().count == (fault == "refuse" ? 1 : 2))
     }
 

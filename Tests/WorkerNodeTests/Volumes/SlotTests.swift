@@ -6,7 +6,7 @@ import Testing
 
 @testable import WorkerNode
 
-/// Volumes without a name, which tasks of services hand on.
+/// Anonymous volumes that a service's task passes on to its successor.
 @Suite struct SlotTests {
     private static let slot = VolumeSlot(
         service: ServiceID(value: 7), serviceName: "shop_db", number: 1, target: "/data/")
@@ -17,7 +17,7 @@ import Testing
             inheritance: VolumeInheritance(slot: Self.slot, startsAfterFormer: startsAfterFormer))
     }
 
-    /// What a container does with its volumes until it runs; returns the volume's name.
+    /// Performs the volume steps of a container's start, and returns the volume's name.
     @discardableResult
     private func start(_ task: String, _ volumes: NodeVolumes, beside: Bool = false) async throws -> String {
         let user = VolumeUser.task("shop_db.1.\(task)")
@@ -45,7 +45,7 @@ import Testing
         try await volumes.release(id("b"))
         #expect(try File.readText(fixture.data("of-a") + "/file") == "row")
         #expect(try await start("c", volumes) == "of-a")
-        // Another service's, and another slot's.
+        // A different slot gets its own volume.
         var other = wish("other")
         other.inheritance?.slot.number = 2
         #expect(try await volumes.claim([other], for: .task("shop_db.2.x"))[0].name == "other")
@@ -60,7 +60,7 @@ import Testing
         _ = try await volumes.mount(for: user.id)
         func owners() -> [ServiceID?] { volumes.reported.map(\.service) }
         #expect(volumes.reported.map(\.name) == ["logs", "rows"] && owners() == [nil, Self.slot.service])
-        // Another image may keep it elsewhere; what another service says does not count.
+        // A new image may keep its data elsewhere. Reports from another service are ignored.
         volumes.note(ownData: [], among: ["rows"], of: ServiceID(value: 8))
         #expect(owners() == [nil, Self.slot.service])
         volumes.note(ownData: [], among: ["rows"], of: Self.slot.service)
@@ -72,7 +72,7 @@ import Testing
         let volumes = try fixture.start()
         try await start("a", volumes)
         #expect(try await start("b", volumes, beside: true) == "of-b")
-        // One that was made while the other ran begins when that has ended.
+        // A task that was created while its predecessor ran starts only after the predecessor has exited.
         let next = Task { try await start("c", volumes) }
         try await eventually("it has its volume") { volumes.name(at: "/data", in: id("c")) == "of-b" }
         #expect(volumes.users(of: "of-b").count == 2)
@@ -80,7 +80,8 @@ import Testing
         #expect(try await next.value == "of-b")
     }
 
-    /// One that was refused, or given up before it began, has filled a volume of its own, and nothing has been written to the old one yet.
+    /// A task that was rejected or cancelled before its start has filled its own volume, while the old volume has no
+    /// written data yet.
     @Test func aTaskThatNeverRanTakesNothingAway() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
@@ -93,7 +94,7 @@ import Testing
             return volumes.isWritten("of-a")
         }
         #expect(try await volumes.claim([wish("of-y")], for: .task("shop_db.1.y"))[0].name == "of-a")
-        // Else it would count as one that writes.
+        // Without the withdrawal, the task would count as a writer.
         await volumes.withdraw(id("y"))
         await volumes.withdraw(id("x"))
         #expect(!File.exists(fixture.data("of-x")))
@@ -102,7 +103,7 @@ import Testing
         #expect(try await start("b", volumes, beside: true) == "of-a")
     }
 
-    /// The next task may wait for this node, and `volume prune --all` takes what no container has.
+    /// The next task may be waiting for this node, and `volume prune --all` removes volumes that no container holds.
     @Test func anEndedTaskHasItsVolumesUntilTheManagersForgetIt() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
@@ -115,7 +116,7 @@ import Testing
         #expect(volumes.holders(of: "rows") == 0)
     }
 
-    /// A service without tasks gets its volumes again.
+    /// A service without tasks gets its volumes back later.
     @Test func onlyARemovedServiceAbandonsItsVolumes() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
@@ -141,7 +142,7 @@ import Testing
         }
         try await start("a", volumes)
         try fixture.write("row", to: fixture.data("of-a") + "/file")
-        // An update that was given up before its task began.
+        // An update that was cancelled before its task started.
         _ = try await volumes.claim([wish("of-x")], for: .task("shop_db.1.x"))
         try await volumes.release(id("x"), isSlotGone: true)
         #expect(!File.exists(mark))
@@ -156,7 +157,7 @@ import Testing
         _ = try await volumes.claim([VolumeRequest(name: "x", target: "/x")], for: .task("other.1.x"))
         try await volumes.release(VolumeUser.task("other.1.x").id)
         #expect(!File.exists(fixture.data("of-a")))
-        // One that holds nothing goes at once.
+        // An empty volume is removed immediately.
         try await start("c", volumes)
         await volumes.unmount(for: id("c"))
         try await volumes.release(id("c"), isSlotGone: true)
