@@ -17,7 +17,7 @@ import Testing
         let rule = try #require(spec.autoscaling)
         #expect(rule.nanoCPUs == 350_000_000 && rule.memoryBytes == 256 << 20 && rule.downAfter == .seconds(600))
         #expect(try web("scale: 3\nx-autoscale: {max: 9, cpu: 1.5}").spec.mode == .replicated(3))
-        // As for Docker's client, which drops what begins with x-.
+        // Labels work too, for Docker's client, which drops keys that begin with x-.
         let labels = "deploy: {labels: {swarm.autoscale.min: 2, swarm.autoscale.max: 3, swarm.autoscale.cpu: 1}}"
         #expect(try web(labels).spec.mode == .replicated(2))
         #expect(try web("x-autoscale:").spec.autoscaling == nil)

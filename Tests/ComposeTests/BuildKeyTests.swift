@@ -1,7 +1,7 @@
 import Compose
 import Testing
 
-/// `build` of several files, and its folders.
+/// Merging `build` across files, and resolving its directories.
 @Suite struct BuildKeyTests {
     private func build(_ texts: [String], files: [String: String] = [:]) throws -> BuildDefinition {
         let loader = loader(environment: ["HOME": "/root"], files: files)

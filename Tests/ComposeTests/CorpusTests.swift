@@ -3,9 +3,9 @@ import Compose
 import Foundation
 import Testing
 
-/// Stack files that people wrote for Docker Swarm.
+/// Real-world stack files written for Docker Swarm.
 @Suite struct CorpusTests {
-    /// What is wrong with those that cannot be deployed, by the file's number.
+    /// The expected errors of files that cannot be deployed, by file number.
     private static let faults = [
         "056": ":3:3: services.couchbase.image is missing; every service needs one",
         "058": ":2:2: services.server.image is missing; every service needs one",
@@ -33,7 +33,7 @@ import Testing
             .filter { $0.hasSuffix(".yml") || $0.hasSuffix(".yaml") }
         #expect(!names.isEmpty)
         for name in names {
-            // There are as many threads as processors, and others wait.
+            // The pool has only one thread per processor, and other tests are waiting.
             await Task.yield()
             let bytes = [UInt8](try Data(contentsOf: folder.appendingPathComponent(name)))
             let number = String(name.prefix(3))
@@ -48,7 +48,7 @@ import Testing
                 #expect(plan == again, "\(name)")
                 let text = try loader.mergedText([ComposeFile(name: name, bytes: bytes)])
                 var merged = try loader.load([ComposeFile(name: name, bytes: Array(text.utf8))]).services
-                // The same lines are elsewhere in the merged file.
+                // Line numbers differ in the merged file.
                 for (index, service) in plan.services.enumerated() where index < merged.count {
                     if let place = service.build?.place { merged[index].build?.place = place }
                 }
@@ -60,7 +60,7 @@ import Testing
         }
     }
 
-    /// What the files require with `${NAME?…}`.
+    /// The variables that the files require with `${NAME?…}`.
     private static let environment = [
         "HOME": "/root", "USERNAME": "u", "HASHED_PASSWORD": "p", "DOMAIN": "d.example", "EMAIL": "e",
         "ADMIN_USER": "a",

@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import Testing
 
-/// Drivers of logs and volumes that are not there: what stands in the way depends on the cluster, so the plan loads.
+/// Unsupported log and volume drivers. Whether they block a deployment depends on the cluster, so the plan still loads.
 @Suite struct DriverTests {
     private func logFault(_ lines: String) throws -> String? {
         let plan = try load(webFile(lines))

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Compose
 
-/// Files as Windows' editors and shells write them, and as they come out of pages.
+/// Files written by Windows editors and shells, or copied from web pages.
 @Suite struct EncodingTests {
     private let text = "services:\r\n  web: {image: \"wéb\"}\r\n"
 
@@ -42,7 +42,7 @@ import Testing
 
     private func place(_ line: Int, _ column: Int) -> Place { Place(file: ".env", line: line, column: column) }
 
-    /// A password's hash has dollar signs.
+    /// Password hashes contain dollar signs.
     @Test func valuesStandAsTheyAreWhereNoVariableBegins() throws {
         let found = try variables("A=$2y$05$oZcj\nB=\"$2y\\$05\"\nC=\"\\$2y\"\nD=${A}")
         #expect(found == ["A": "$2y$05$oZcj", "B": "$2y$05", "C": "$2y", "D": "$2y$05$oZcj"])

@@ -4,14 +4,14 @@ import Testing
 
 /// Where variables come from: the caller, `.env`, `env_file`, `label_file`.
 @Suite struct EnvironmentTests {
-    /// `-e KEY` of Docker's: a name alone takes the image's value away.
+    /// Like Docker's `-e KEY`: a name without a value unsets the image's value.
     @Test func aVariableWithoutAValueIsUnsetInTheContainer() throws {
         let text = webFile("env_file: a.env\nenvironment: [KEY, SET, EMPTY=, FILE]")
         let plan = try load(text, environment: ["SET": "1"], files: ["/srv/stack/a.env": "FILE=f\nOTHER=o"])
         #expect(plan.services.first?.spec.task.container.environment == ["EMPTY=", "FILE", "KEY", "OTHER=o", "SET=1"])
     }
 
-    /// As files of Immich, Bitwarden and others are written, and keys in PEM.
+    /// The syntax used by the env files of Immich, Bitwarden and others, and by PEM keys.
     @Test(arguments: ["a.env", "[a.env]", "[{path: a.env}]"])
     func filesAreReadAsComposeDoes(names: String) throws {
         let file = """
@@ -76,7 +76,7 @@ import Testing
         #expect(try withDotEnvironment(nil, ["A": "1"]).environment == ["A": "1"])
     }
 
-    /// It may have been there, for another program, before it was read.
+    /// The `.env` file may have been written for another program.
     @Test func aFaultInItIsAWarning() throws {
         let loader = try withDotEnvironment("A=1\nnot a name=2\nB=$NONE\nC='open\n")
         #expect(loader.environment == ["A": "1", "B": ""])

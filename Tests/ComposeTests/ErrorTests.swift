@@ -1,7 +1,7 @@
 import Compose
 import Testing
 
-/// What is refused, with file, line and column.
+/// Errors, with file, line and column.
 @Suite struct ErrorTests {
     @Test(arguments: [
         (
@@ -153,7 +153,7 @@ import Testing
         #expect(throws: ComposeError.self) { try loader().load([file]) }
     }
 
-    /// What people copy from web pages, and mistype. The parser's own words name its grammar.
+    /// Typos and text copied from web pages. The YAML parser's own messages would only describe its grammar.
     @Test(arguments: [
         ("```yaml\nservices: {}\n```", "1:1: not YAML: ``` is not part of the file, but of the page"),
         ("services: {}\n```", "2:1: not YAML: ``` is not part of the file, but of the page"),

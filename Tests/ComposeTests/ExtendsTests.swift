@@ -42,7 +42,7 @@ import Testing
         #expect(try service("base", of: plan).spec.ports.count == 2)
     }
 
-    /// Each file's paths start from its own folder.
+    /// Each file's paths are relative to its own directory.
     @Test func anotherFilesServiceIsExtended() throws {
         let files = [
             "/srv/stack/common/base.yml": """

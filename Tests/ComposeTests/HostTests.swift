@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import Testing
 
-/// What a service's containers have of their nodes.
+/// Host settings of a service's containers: privileges, namespaces, devices and limits.
 @Suite struct HostTests {
     private func host(_ lines: String, files: [String: String] = [:]) throws -> HostSettings {
         let plan = try load(webFile(lines), files: files)
@@ -82,7 +82,7 @@ import Testing
         let profile = #"{"defaultAction": "SCMP_ACT_ERRNO"}"#
         let read = try host("security_opt: ['seccomp:./p.json']", files: ["/srv/stack/p.json": profile])
         #expect(read.systemCalls == .profile(profile))
-        // Such files were deployed while the option was ignored.
+        // Only a warning: such files were deployable when the option was ignored, and must stay so.
         #expect(
             try warnings(webFile("security_opt: [seccomp=none.json]")) == [
                 "compose.yml:4: services.web.security_opt[0] names none.json, which cannot be read: no such file; it is ignored"
@@ -145,7 +145,7 @@ import Testing
             ])
     }
 
-    /// Files with them were deployed before, and still are.
+    /// Files with these keys must stay deployable, so they only get a warning.
     @Test(arguments: [
         ("network_mode: mine", "network_mode", "use networks"), ("pid: container:a", "pid", "may be on another node"),
         ("ipc: service:db", "ipc", "may be on another node"), ("cgroup: host", "cgroup", "one of its own"),
@@ -161,7 +161,7 @@ import Testing
         #expect(found.first?.hasPrefix("compose.yml:4: services.web.\(key) is not supported and ignored: ") == true)
     }
 
-    /// Its program is to reach the internet through a VPN.
+    /// The program must reach the internet through a VPN, so the key cannot be ignored.
     @Test(arguments: [
         ("network_mode: service:vpn", "4:19: services.web.network_mode service:vpn is not possible in a stack"),
         ("network_mode: \"container:vpn\"", "4:19: services.web.network_mode container:vpn is not possible in a stack"),

@@ -24,7 +24,8 @@ import Testing
         try #require(plan.services.first { $0.key == key }).spec.task.container
     }
 
-    /// With the paths and the variables of its folder; the caller's variables win, and so do own definitions.
+    /// An included file uses the paths and variables of its directory. The caller's variables and the including file's
+    /// definitions win.
     @Test func aFileIsIncludedAsAProjectOfItsOwn() throws {
         let text = "include: [db/compose.yml]\nservices: {web: {image: \"web:${TAG:-none}\", networks: [shared]}}"
         let plan = try load(text, environment: ["HOST": "outer"], files: files)
@@ -67,7 +68,7 @@ import Testing
         #expect(included.host.systemCalls == .profile("{}"))
     }
 
-    /// What two files both include is there once.
+    /// A file that two others include is loaded once.
     @Test func aFileMayBeIncludedTwice() throws {
         let all = [
             "/srv/stack/a.yml": "include: [c.yml]\nservices: {a: {image: a}}",

@@ -20,7 +20,7 @@ import Testing
         ("${SET:-{{.Node.Hostname}}}", "yes"), ("${NONE:-{{.Node.Hostname}}}x", "{{.Node.Hostname}}x"),
         ("${SET:-{\"a\": {}}}", "yes"), ("${NONE:-{}${SET:-{}", "{yes"),
         ("$EMPTY", ""), ("é$SET", "éyes"),
-        // Those that begin no variable belong to a shell, or to a price.
+        // A `$` that starts no variable is kept: it belongs to a shell command or a price.
         ("$", "$"), ("a$ b", "a$ b"), ("$1 costs 5$", "$1 costs 5$"), ("$(cat $SET) ${OTHER}", "$(cat yes) o"),
         // A password's hash.
         ("a:$2y$05$oZcj.x $NONE$SET", "a:$2y$05$oZcj.x yes"), ("$oZcj$5", "$oZcj$5"),

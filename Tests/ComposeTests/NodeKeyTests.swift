@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import Testing
 
-/// Keys that Compose has for one machine, and a cluster can honour.
+/// Single-host Compose keys that a cluster can honour.
 @Suite struct NodeKeyTests {
     private func gpus(_ lines: String) throws -> (reserved: [GenericResource], warnings: [String]) {
         let plan = try load(webFile(lines))

@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import Testing
 
-/// What Compose has beside `deploy`, and `docker stack deploy` refuses or ignores.
+/// Compose keys outside `deploy`, which `docker stack deploy` rejects or ignores.
 @Suite struct OlderKeyTests {
     @Test func limitsOfAServiceAreThoseOfItsTasks() throws {
         let spec = try web(
@@ -16,7 +16,7 @@ import Testing
         #expect(try web("cpu_count: 2\ncpu_percent: 25").spec.task.limits.nanoCPUs == 500_000_000)
         let job = try web("scale: 3\ndeploy: {mode: replicated-job}").spec
         #expect(job.mode == .replicatedJob(completions: 3, concurrent: 3))
-        // Of variables that are not set.
+        // Empty values, as unset variables produce them.
         let bare = try web("scale: ''\ncpus: ''\nmem_limit: ''\npids_limit: ''").spec
         #expect(bare.mode == .replicated(1) && bare.task.limits == ResourceLimits())
     }
@@ -64,7 +64,7 @@ import Testing
         #expect(try !web("pull_policy: missing").looksUpImage && !web("").looksUpImage)
     }
 
-    /// Docker's rule: each port of the range leads to the one of the container.
+    /// Docker's rule: each port of the range maps to the single container port.
     @Test func rangesArePublishedInBothForms() throws {
         let expected = (7000...7002).map { PortConfig(targetPort: 70, publishedPort: $0) }
         #expect(try web("ports: [{target: 70, published: \"7000-7002\"}]").spec.ports == expected)

@@ -3,7 +3,7 @@ import Compose
 import Primitives
 import Testing
 
-/// Files laid over others: `!reset`, `!override`, and each kind of key by the specification's rule.
+/// Override files: `!reset`, `!override`, and the specification's merge rule for each kind of key.
 @Suite struct OverrideTests {
     private let base = webFile(
         """
@@ -40,7 +40,7 @@ import Testing
         )
     }
 
-    /// In an extending service they act on the extended one, and on earlier files.
+    /// In an extending service, `!reset` and `!override` apply to the extended service and to earlier files.
     @Test func theyActThroughExtends() throws {
         let over = """
             services:
@@ -52,7 +52,7 @@ import Testing
         #expect(web.spec.task.container.environment.isEmpty)
     }
 
-    /// Of a range, the ports that the later file does not publish stay.
+    /// The other ports of a range stay published.
     @Test func aPortIsReplacedByOneOnTheSamePublishedPort() throws {
         let service = try web("ports: [\"8001:91\", \"81:81\", {target: 1, published: 80, protocol: udp}]")
         #expect(

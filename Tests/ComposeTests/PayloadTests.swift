@@ -60,7 +60,7 @@ import Testing
         #expect(service.configs.map(\.mode) == [0o444, 0o440])
     }
 
-    /// moby issue 35803: a changed file makes another object, so that the service is updated.
+    /// moby issue 35803: a changed file creates a new object, so that the service is updated.
     @Test func aChangedContentIsAnotherName() throws {
         let (first, second) = (try plan(), try plan(key: "other"))
         #expect(first.services != second.services)

@@ -17,7 +17,7 @@ import Testing
         #expect(try web("x-pre-deploy:").preDeploy == nil)
     }
 
-    /// They may be secrets, and the title stands in the logs of whatever deploys.
+    /// The values may be secrets, and the title appears in deployment logs.
     @Test(arguments: [
         ("x-pre-deploy: ./migrate --url 'db://app:${PASSWORD}@db'", "./migrate --url 'db://app:${PASSWORD}@db'"),
         ("x-pre-deploy: [./migrate, \"${PASSWORD}\"]", "./migrate ${PASSWORD}"),

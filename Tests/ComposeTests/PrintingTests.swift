@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import Testing
 
-/// What `stack config` prints.
+/// The output of `stack config`.
 @Suite struct PrintingTests {
     private func printed(
         _ text: String, environment: [String: String] = [:], files: [String: String] = [:]
@@ -11,7 +11,7 @@ import Testing
         return (merged.text.split(separator: "\n").map(String.init), merged.warnings.map(\.description))
     }
 
-    /// Docker refuses a number where it wants text, and text where it wants a number.
+    /// Docker rejects a number where it expects a string, and the reverse.
     @Test func valuesAreQuotedAsDockerTakesThem() throws {
         let text = """
             version: 3.8
@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    /// The text means the same elsewhere, and Docker's own client reads it.
+    /// The output means the same on another machine, and Docker's client can read it.
     @Test func whatThisMachineAndComposeAloneKnowIsWrittenOut() throws {
         let text = """
             services:
@@ -65,7 +65,7 @@ import Testing
         #expect(container.hosts == ["10.7.0.1 api", "::1 api", "10.7.0.3 db"])
     }
 
-    /// An override that cannot stand alone is printed, and what it lacks is said.
+    /// An override file that is incomplete on its own is printed, with warnings about the missing parts.
     @Test func filesNeedNotBeWhole() throws {
         let text = """
             services:

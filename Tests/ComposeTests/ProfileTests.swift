@@ -23,7 +23,7 @@ import Testing
         #expect(try plan(["*"]).services.count == 3)
     }
 
-    /// What is left out is not warned of.
+    /// Services that a profile excludes cause no warnings of their own.
     @Test func profilesThatNoServiceHasAreNamed() throws {
         #expect(
             try plan(["degub"]).warnings.map(\.description) == [

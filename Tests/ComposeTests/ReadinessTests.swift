@@ -24,7 +24,7 @@ import Testing
         #expect(try readiness("x-readiness: {}") == nil && readiness("x-readiness:") == nil)
     }
 
-    /// A health check's test may be taken over as it is.
+    /// A health check's `test` can be copied unchanged.
     @Test(arguments: [
         ("test -e /ready", ["CMD-SHELL", "test -e /ready"]), ("[/probe, a b]", ["CMD", "/probe", "a b"]),
         ("[CMD, /probe]", ["CMD", "/probe"]), ("[CMD-SHELL, test -e /ready]", ["CMD-SHELL", "test -e /ready"]),

@@ -66,7 +66,7 @@ import Testing
         #expect(ShellWords.split("a \\") == nil)
     }
 
-    /// FIPS 180-4's examples, and a message that ends at the length's place.
+    /// FIPS 180-4's examples, including a message that ends where the length field would start.
     @Test(arguments: [
         ("", "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"),
         ("abc", "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"),

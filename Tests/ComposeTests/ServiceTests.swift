@@ -141,7 +141,7 @@ import Testing
         #expect(try web("deploy: {mode: global}").spec.mode == .global)
     }
 
-    /// Labels are what Docker's own clients pass on.
+    /// Docker's own clients preserve labels.
     @Test func whatDockerHasNoKeyForBecomesALabel() throws {
         let labels = try web(
             "x-affinity: {with: db, prefer-without: [batch, search]}\nx-rebalance: 10m\n"
@@ -222,7 +222,7 @@ import Testing
             ])
     }
 
-    /// As images with s6 in /run need them.
+    /// Images that run s6 from /run need these options.
     @Test func aTmpfsMayHaveAnOwnerAndPrograms() throws {
         let plan = try load(
             webFile("tmpfs: [\"/own:mode=700,uid=1000,gid=1000\", \"/run:exec,size=1M\", \"/t:noexec,nodev\"]"))
@@ -256,7 +256,7 @@ import Testing
             rest: "volumes:\n  data:\n  named: {name: own}\n  outer: {external: {name: theirs}}\n"
         ).spec.task.container.mounts
         func volume(_ name: String, _ target: String, copies: Bool = true, readOnly: Bool = false) -> Mount {
-            // Those that the stack makes are part of it.
+            // Volumes that the stack creates get its label.
             let isMade = ["app_data", "own"].contains(name)
             let definition = VolumeDefinition(labels: isMade ? ["com.docker.stack.namespace": "app"] : [:])
             return Mount(
@@ -335,7 +335,7 @@ import Testing
         }
     }
 
-    /// They were ignored before there were any.
+    /// Earlier versions ignored addresses, so such files must stay deployable.
     @Test func anAddressThatCannotBeHadIsNamedAndIgnored() throws {
         let rest = "networks:\n  n: {ipam: {config: [{subnet: 10.7.0.0/24}]}}\n  bare:\n"
         for (network, setting, more, part) in [

@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import Testing
 
-/// What the Compose Specification says of files as a whole.
+/// The Compose Specification's rules for files as a whole.
 @Suite struct SpecificationTests {
     @Test func `The stack's name is a variable`() throws {
         let lines = "hostname: h-$COMPOSE_PROJECT_NAME\nenvironment: [COMPOSE_PROJECT_NAME]"
@@ -23,7 +23,7 @@ import Testing
         #expect(spec.task.container.image == "a" && spec.task.container.terminal && spec.ports.isEmpty)
     }
 
-    /// Docker and Compose deploy it.
+    /// Docker and Compose also deploy a service whose name begins with `x-`.
     @Test func `A service can have a name as sections of the user's own`() throws {
         let text = """
             services:

@@ -1,7 +1,7 @@
 import Compose
 import Testing
 
-/// Warnings as people see them.
+/// The summary of warnings that users see.
 @Suite struct SummaryTests {
     private func lines(_ text: String, files: [String: String] = [:]) throws -> [String] {
         WarningSummary.lines(try load(text, files: files).warnings)
@@ -26,7 +26,7 @@ import Testing
             ])
     }
 
-    /// Their values are often passwords.
+    /// The values in env files are often passwords.
     @Test func `Files of variables say how a dollar sign stays`() throws {
         let file = "A=pa$word\nB='pa$word'\nC=\"x$other\"\n"
         #expect(
@@ -53,7 +53,7 @@ import Testing
         ("container_name: web", "services.web.container_name is not supported and ignored"),
         ("replicas: 3", "services.web.replicas is not supported and ignored; it belongs below deploy"),
         ("something: 1", "services.web.something is not supported and ignored"),
-        // Without a value, too: a comma begins another key.
+        // Keys without a value are reported too: a comma starts another key.
         (
             "deploy: {resources: {limits: {memory: 64M, cpus: 0,5}}}",
             "services.web.deploy.resources.limits.5 is not supported and ignored; did you mean cpus: 0.5?"

@@ -26,7 +26,7 @@ extension ComposeLoader {
     func mergedText(_ files: [ComposeFile]) throws(ComposeError) -> String { try merge(files).text }
 }
 
-/// The one service `web` whose settings, indented by four, are these lines.
+/// Loads a single service `web` with these lines as its settings, indented by four.
 func web(
     _ lines: String, environment: [String: String] = [:], files: [String: String] = [:], rest: String = ""
 ) throws -> ServicePlan {
@@ -39,7 +39,7 @@ func webFile(_ lines: String) -> String {
     return "services:\n  web:\n    image: web:1\n" + body
 }
 
-/// What is wrong with the files, as it is printed.
+/// The error from loading the files, as it is printed.
 func fault(
     _ texts: String..., stack: String? = "app", environment: [String: String] = [:], files: [String: String] = [:]
 ) -> String {

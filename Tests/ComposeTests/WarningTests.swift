@@ -39,7 +39,7 @@ import Testing
             ])
     }
 
-    /// Files for one machine name its bridges, which would be refused only once a deployment has begun.
+    /// Single-host files set bridge options, which would otherwise be rejected only after the deployment has begun.
     @Test func optionsOfBridgesAreLeftOut() throws {
         let options = "{com.docker.network.bridge.name: br, com.docker.network.driver.mtu: 1400, encrypted: }"
         let plan = try load(webFile("networks: [n]") + "networks:\n  n: {driver: bridge, driver_opts: \(options)}\n")

@@ -3,7 +3,7 @@ import Testing
 
 @testable import EngineAPI
 
-/// Those who follow events wait for them.
+/// A container's exit event is held until its attached clients have read their output.
 @Suite struct AttachedClientsTests {
     private final class Looks: Sendable {
         let counts = Mutex([0, 0])
@@ -12,7 +12,7 @@ import Testing
     @Test func allAreWaitedForAtOnce() async {
         let (clients, looks) = (AttachedClients(), Looks())
         for number in 0...1 {
-            // Each has all once the other was asked.
+            // Each client finishes only after the other one has been polled.
             _ = clients.add(to: "box") {
                 looks.counts.withLock { counts in
                     counts[number] += 1

@@ -6,7 +6,7 @@ import EngineFakes
 import Primitives
 import Testing
 
-/// The root certificate and members that come back, through the API.
+/// Root certificate rotation and membership renewal through the API.
 @Suite struct AuthorityTests {
     @Test func aNewForceRotateMakesANewRootAndAnOldOneNone() async throws {
         try await FakeEngine.serve { engine in
@@ -36,7 +36,7 @@ import Testing
             #expect(swarm.RootRotationInProgress && swarm.Spec.CAConfig?.ForceRotate == 1)
             #expect(swarm.Spec.CAConfig?.SigningCAKey == nil)
             #expect(swarm.TLSInfo.CertIssuerPublicKey == "T1dO")
-            // Written back as it was read: nothing is asked for.
+            // Writing the spec back unchanged starts no rotation.
             #expect(
                 try await client.send("POST", "/swarm/update?version=\(swarm.Version.Index)", swarm.Spec).status == 200)
             let tables = try await engine.cluster.tables()

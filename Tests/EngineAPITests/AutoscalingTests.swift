@@ -6,7 +6,7 @@ import EngineFakes
 import Primitives
 import Testing
 
-/// What requests say of the number of replicas where autoscaling chooses it.
+/// The effect of a requested replica count on an autoscaled service.
 @Suite struct AutoscalingTests {
     private func spec(replicas: UInt64?) -> Docker.ServiceSpec {
         var spec = serviceSpec("web")
@@ -36,11 +36,11 @@ import Testing
             try await engine.cluster.apply([.update(.service(scaled), bySpec: false)])
             let status = try #require(try await service().AutoscaleStatus)
             #expect(status.MinReplicas == 2 && status.MaxReplicas == 9 && status.Message == scaled.autoscale?.message)
-            // A file that says none, or the same as ever; a client that sends back what it has read.
+            // No effect: a file with no count or an unchanged one, or a client that sends back the count it read.
             for same in [nil, 2, 6] as [UInt64?] { #expect(try await replicas(after: same) == 6) }
             #expect(try await replicas(after: 4) == 4)
             #expect(try await replicas(after: 0) == 0)
-            // A file starts a service again that somebody has stopped.
+            // Deploying a file restarts a service that was scaled to zero.
             #expect(try await replicas(after: nil) == 2)
             scaled = try #require(try await engine.cluster.tables().service(named: "web"))
             scaled.spec.mode = .replicated(6)

@@ -5,7 +5,7 @@ import Glibc
 import NIOHTTP1
 import Testing
 
-/// Requests that are answered where they are read, between others on the same connection.
+/// Fast-path requests, answered on the thread that reads them, mixed with others on one connection.
 @Suite struct BriefRequestTests {
     private static func create(_ name: String, headers: String = "") -> String {
         let body = "{\"Name\":\"\(name)\",\"Data\":\"YWJj\"}"
@@ -16,7 +16,7 @@ import Testing
         "GET \(path) HTTP/1.1\r\nHost: x\r\n\(headers)\r\n"
     }
 
-    /// Sends all and reads that many answers; nil: ends its side, and reads until the server ends its own.
+    /// Sends all pieces and reads `count` responses. With nil, it half-closes and reads until the server closes.
     private func statuses(of pieces: [String], _ count: Int? = nil) async throws -> [String] {
         try await FakeEngine.serve { engine in
             let text = try await talk(pieces, engine.socketPath, count)
@@ -33,7 +33,7 @@ import Testing
         #expect(try await statuses(of: [requests.joined()]) == expected)
     }
 
-    /// Nothing else comes that would have the server look again.
+    /// No further input arrives that would wake the server.
     @Test func whatFollowsABriefRequestIsAnsweredWhileTheClientWaits() async throws {
         let requests = Self.create("a") + Self.get("/configs") + Self.get("/_ping") + Self.get("/configs")
         #expect(try await statuses(of: [requests], 4) == ["201", "200", "200", "200"])
@@ -49,7 +49,7 @@ import Testing
         #expect(try await statuses(of: pieces) == ["201", "200"])
     }
 
-    /// What ends its connection, or whose length is not known, is for the general way.
+    /// Requests that close their connection or have no known length take the general path.
     @Test func otherFormsOfTheSameAreAnsweredToo() async throws {
         let body = "8\r\n{\"Name\":\r\n14\r\n\"c\", \"Data\":\"YWJj\"} \r\n0\r\n\r\n"
         let chunked = "POST /configs/create HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n\(body)"
@@ -99,7 +99,7 @@ private func blockingTalk(_ pieces: [String], _ path: String, _ expected: Int?) 
         }
     }
     for piece in pieces {
-        // A server that has closed its side takes no more.
+        // Sending fails once the server has closed the connection.
         if send(descriptor, piece, piece.utf8.count, Int32(MSG_NOSIGNAL)) < 0 { break }
     }
     if expected == nil { shutdown(descriptor, Int32(SHUT_WR)) }

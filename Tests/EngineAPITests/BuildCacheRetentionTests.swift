@@ -3,7 +3,7 @@ import Primitives
 import Testing
 
 @Suite struct BuildCacheRetentionTests {
-    /// Five records of 10 bytes, the last one used last.
+    /// Five records of 10 bytes, from least to most recently used.
     private static let records = (1...5).map { number in
         BuildCacheRecord(
             id: "\(number)", kind: "regular", text: "", sizeBytes: 10, created: .zero,

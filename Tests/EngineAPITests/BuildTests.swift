@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    /// As programs send it that ask for BuildKit and have no session.
+    /// Clients that request BuildKit without a session send the context this way.
     @Test func theContextMayBeTheBodyWithBuildKitToo() async throws {
         let builds = FakeBuilds()
         try await FakeEngine.serve(builds: builds) { engine in
@@ -62,7 +62,7 @@ import Testing
                     "/build?version=2&remote=client-session&session=s&buildid=b&t=web:1&t=web:2&outputs=\(output)"
                 let client = Task { try await TestClient(engine: engine).send("POST", path, raw: []) }
                 #expect(await eventually { !builds.orders.isEmpty })
-                // What is pushed has the names that the image gets.
+                // The image is pushed under the names that it is tagged with.
                 #expect(builds.orders.first?.outputOptions == ["push": "true", "name": "web:1,web:2"])
                 client.cancel()
                 #expect(await eventually { builds.cancelled == ["b"] })
@@ -82,12 +82,12 @@ import Testing
                 let answer = try await client.send("POST", path, raw: [])
                 #expect(answer.status == 501 && answer.message.contains("DOCKER_BUILDKIT=0"), "\(answer.message)")
             }
-            // What images have is no cache that takes room.
+            // Cache records shared with images take no extra space, so only `all` prunes them.
             let pruned = try await client.send("POST", "/build/prune").decoded(Docker.BuildCachePruned.self)
             #expect(pruned.CachesDeleted == ["a"] && pruned.SpaceReclaimed == 1_000)
             let all = try await client.send("POST", "/build/prune?all=1").decoded(Docker.BuildCachePruned.self)
             #expect(all.CachesDeleted == ["a", "b"])
-            // There is one record of 1,000 bytes that no image has, and 5,000 bytes are free.
+            // One record of 1,000 bytes is not shared with an image, and 5,000 bytes are free.
             for (limit, gone) in [
                 ("max-used-space=20000000000", []), ("max-used-space=10", ["a"]), ("min-free-space=4000", []),
                 ("min-free-space=5001", ["a"]), ("reserved-space=1000", []), ("keep-storage=10", ["a"]),
@@ -142,7 +142,7 @@ import Testing
             let failed = try await swarmctl("build", "--progress", "plain", "--target", "fail", folder.path, on: engine)
             #expect(failed.status == 1 && failed.stderr.contains("#2 made\n"), "\(failed)")
             #expect(failed.stderr.contains("swarmctl: Dockerfile:2: it returned a non-zero code: 3"), "\(failed)")
-            // What cannot be read is not the daemon's fault, and of a build that failed no id is left.
+            // An unreadable context is reported as a client error, and a failed build leaves no id file.
             let idFile = folder.appendingPathComponent("idFile").path
             try Data("old".utf8).write(to: URL(fileURLWithPath: idFile))
             let missing = try await swarmctl(

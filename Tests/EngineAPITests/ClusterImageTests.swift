@@ -26,7 +26,7 @@ import Testing
         }
     }
 
-    /// Docker Hub takes `team/web` of whom it knows.
+    /// Docker Hub accepts a push of `team/web` only from a user with an account.
     @Test func anAccountLeadsToDockerHub() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -41,7 +41,7 @@ import Testing
             #expect(try await !isPushedToHub("team/web", "", [:]))
             #expect(try await !isPushedToHub("team/web", "&registry=cluster", account))
             #expect(try await !isPushedToHub("web", "", account))
-            // Docker's client names Docker Hub in any case.
+            // Docker's client always adds `docker.io` to the name.
             let docker = ["User-Agent": "Docker-Client/28.2.2 (linux)"]
             #expect(try await !isPushedToHub("docker.io/library/web", "", docker))
             #expect(try await !isPushedToHub("docker.io/team/web", "", docker))
@@ -50,7 +50,7 @@ import Testing
         }
     }
 
-    /// Built on the manager where the service is created, and pushed nowhere.
+    /// The image is built on the manager where the service is created, and is not pushed.
     @Test func whatOnlyOneNodeHasIsGivenToTheClusterWithItsService() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -67,7 +67,7 @@ import Testing
             let created = try await client.send("POST", "/services/create", raw: Array(spec.utf8))
             #expect(try created.decoded(Docker.Created.self).Warnings == nil, "\(created.text)")
             #expect(try await pushed() == [first])
-            // Built again, it is what people mean.
+            // After a rebuild, the name resolves to the new local image.
             await engine.images.addBuilt("lost:2", digest: second)
             let again = try await client.get("/distribution/lost:2/json").decoded(Docker.Distribution.self)
             #expect(again.Descriptor.digest == second)

@@ -5,7 +5,7 @@ import NIOCore
 import Testing
 
 @Suite struct ConnectionListenerTests {
-    /// NIO ends the process where a connection that it has accepted is dropped.
+    /// NIO crashes the process if an accepted connection is dropped.
     @Test func aListenerMayEndWhileItsClientsConnect() async throws {
         for _ in 1...20 {
             try await FakeEngine.serve { engine in

@@ -2,7 +2,7 @@ import EngineAPI
 import EngineFakes
 import Testing
 
-/// Containers as people use them, with the real `docker` client.
+/// Everyday container commands with the real `docker` client.
 @Suite(.enabled(if: CommandLineTool.docker.isInstalled, "no docker client"))
 struct ContainerCLITests {
     private let docker = CommandLineTool.docker
@@ -90,7 +90,7 @@ struct ContainerCLITests {
             _ = try await docker.run(["run", "-d", "--name", "web", "web:1", "sleep", "1000"], on: engine)
             let format = "{{.Name}} {{.CPUPerc}} {{.MemUsage}} {{.NetIO}} {{.BlockIO}} {{.PIDs}}"
             let stats = try await docker.run(["stats", "--no-stream", "--format", format], on: engine)
-            // Half a second of processor time in two of the machine's, which has two processors.
+            // 0.5 s of CPU time out of 2 s in total, on a machine with two processors.
             #expect(stats.stdout == "web 50.00% 32MiB / 64MiB 1kB / 0B 4.1kB / 8.19kB 3\n", "\(stats)")
             _ = try await docker.run(["rm", "-f", "web"], on: engine)
         }
@@ -102,7 +102,7 @@ struct ContainerCLITests {
             #expect(await eventually { run.text.contains("fake# ") }, "\(run.text)")
             try run.type("echo $((40+2)) `stty size`\r")
             #expect(await eventually { run.text.contains("42 ") }, "\(run.text)")
-            // Control with p, then with q.
+            // Ctrl-P, Ctrl-Q.
             try run.type("\u{10}\u{11}")
             #expect(await run.end() == 0)
             #expect(try await engine.containers.container("web").state.phase == .running)
@@ -117,7 +117,7 @@ struct ContainerCLITests {
             _ = try await docker.run(["run", "-d", "--name", "web", "web:1", "sleep", "1000"], on: engine)
             let shell = try TerminalSession(docker, ["exec", "-it", "web", "sh"], on: engine)
             #expect(await eventually { shell.text.contains("fake# ") }, "\(shell.text)")
-            // All that was written before the end arrives.
+            // All output written before the exit arrives.
             try shell.type("seq 1 20000; exit 6\r")
             #expect(await shell.end() == 6)
             #expect(await eventually { shell.text.contains("\n20000\n") })

@@ -42,7 +42,7 @@ struct ContainerFileTests {
         }
     }
 
-    /// As a manager asks for its client, who reads nothing before all is sent.
+    /// A manager forwards uploads this way for its client, which reads nothing until it has sent everything.
     @Test(arguments: [("/a", 200), ("/missing", 404)])
     func anUploadIsReadToItsEnd(path: String, status: Int) async throws {
         let files = FakeFiles()

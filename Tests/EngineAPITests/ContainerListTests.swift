@@ -5,7 +5,7 @@ import Testing
 
 @testable import EngineAPI
 
-/// `GET /containers/json` and what else looks at all containers.
+/// `GET /containers/json` and other routes that cover all containers.
 @Suite struct ContainerListTests {
     private func names(_ client: TestClient, _ filters: String, _ query: String = "") async throws -> [String] {
         let path = "/containers/json?filters=\(TestClient.escaped(filters))\(query)"
@@ -23,7 +23,7 @@ import Testing
             host.PortBindings = ["80/tcp": [Docker.PortBinding(HostPort: "8080")]]
             let create = Docker.ContainerCreate(config: config, HostConfig: host)
             #expect(try await client.send("POST", "/containers/create?name=web", create).status == 201)
-            // Nothing is reached where nothing runs.
+            // A container that is not running exposes no ports.
             #expect(try await names(client, #"{"expose":["80"]}"#, "&all=1").isEmpty)
             #expect(try await client.send("POST", "/containers/web/start").status == 204)
             for (filter, isFound) in [
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    /// `docker rm -f $(docker ps -aq --filter ancestor=web:1)` must not take containers of other images.
+    /// `docker rm -f $(docker ps -aq --filter ancestor=web:1)` must not remove containers of other images.
     @Test func onlyImagesMadeFromAnotherHaveItAsAncestor() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -111,7 +111,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var ids: [String] = []
-            // More than there are hexadecimal digits.
+            // More containers than hexadecimal digits, so that two ids share a prefix.
             for number in 0...16 {
                 var create = Docker.ContainerCreate(config: Docker.ContainerConfig())
                 create.config.Image = "web:1"
@@ -128,7 +128,7 @@ import Testing
         }
     }
 
-    /// Programs read these members without a look whether they are there.
+    /// Clients read these fields without checking that they exist.
     @Test func aNetworkIsInspectedWithAllMembers() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -142,7 +142,7 @@ import Testing
         }
     }
 
-    /// A container with another folder than the one that was asked for would be worse than none.
+    /// Mounting a different directory than the requested one would be worse than an error.
     @Test func aMountsUnknownOptionIsRefused() async throws {
         try await FakeEngine.serve { engine in
             let json = """
@@ -164,7 +164,7 @@ import Testing
             return image
         }
         var (web, app) = (image("web", ["base": 100, "web": 5]), image("app", ["base": 100, "app": 7]))
-        // Each has a configuration of its own, or clients would show less than nothing as free.
+        // Each image also has its own config, which must count, or clients would show negative reclaimable space.
         (web.sizeBytes, app.sizeBytes) = (web.sizeBytes + 1, app.sizeBytes + 2)
         let unknown = ImageRecord(id: "old", tags: [], sizeBytes: 1000)
         let use = LayerUse([web, app, unknown])

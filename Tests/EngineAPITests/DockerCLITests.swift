@@ -41,7 +41,7 @@ struct DockerCLITests {
                     "service", "inspect", "-f",
                     "{{.Spec.TaskTemplate.ContainerSpec.Env}} {{.Spec.Mode.Replicated.Replicas}}", "web",
                 ], on: engine)
-            // The client itself mixes the variables' order up.
+            // The client itself reorders the variables.
             #expect(
                 ["[A=1 B=2] 4\n", "[B=2 A=1] 4\n"].contains(inspected.stdout),
                 "\(inspected.stdout) \(inspected.stderr)")
@@ -82,7 +82,7 @@ struct DockerCLITests {
         }
     }
 
-    /// Docker's client would wait for a run that comes in the night.
+    /// Otherwise Docker's client would wait for the run scheduled at night.
     @Test func aJobWithAScheduleIsLeftToIt() async throws {
         try await FakeEngine.serve { engine in
             let label = "swarm.job.schedule=0 3 * * *"

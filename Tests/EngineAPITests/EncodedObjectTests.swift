@@ -7,9 +7,9 @@ import Testing
 
 @testable import EngineAPI
 
-/// Objects' JSON is kept from one answer to the next, and must not outlive what it tells.
+/// The JSON of objects is cached between responses, and must never be stale.
 @Suite struct EncodedObjectTests {
-    /// Asks for all lists and single objects, and compares each with the state as it is now.
+    /// Requests all lists and single objects, and compares each with the current state.
     private func compare(_ engine: FakeEngine, after change: String) async throws {
         let client = TestClient(engine: engine)
         let tables = try await engine.cluster.tables()
@@ -86,7 +86,7 @@ import Testing
         }
     }
 
-    /// A backup that is restored counts on from the version that it has: the same numbers mean something else then.
+    /// A restored backup continues from its own version, so the same version numbers then mean different content.
     @Test func `After a recovery no answer is of the state before`() async throws {
         try await FakeEngine.serve { engine in
             let cluster = engine.cluster

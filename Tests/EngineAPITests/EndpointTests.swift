@@ -32,7 +32,7 @@ import Testing
             }
             #expect(try await lines("tail=1") == 3)
             #expect(try await lines("tail=all") == 6)
-            // What Docker's clients do not know.
+            // An extension that Docker's clients do not know.
             #expect(try await lines("newest=2") == 2)
             #expect(try await client.get("/services/web/logs?stdout=1&newest=x").status == 400)
         }
@@ -95,7 +95,7 @@ import Testing
             spec.EndpointSpec = Docker.EndpointSpec(Mode: "dnsrr")
             let created = try await client.send("POST", "/services/create", spec).decoded(Docker.Created.self)
             #expect(created.Warnings == nil)
-            // Who names no mode asks for vip; an update of something else leaves it.
+            // No mode means vip on creation, but an update without a mode keeps the current one.
             spec.EndpointSpec = nil
             let service = try #require(try await engine.cluster.tables().services.sorted.first)
             let path = "/services/web/update?version=\(service.meta.specVersion)"
@@ -153,7 +153,7 @@ import Testing
             let client = TestClient(engine: engine)
             let missing = try await client.send("POST", "/images/create?fromImage=missing&tag=1")
             #expect(missing.status == 404 && missing.message == "manifest for missing:1 not found")
-            // At 401 Docker's client would ask for a password.
+            // On a 401, Docker's client would prompt for a password.
             #expect(try await client.send("POST", "/images/create?fromImage=private&tag=1").status == 404)
         }
     }
@@ -237,7 +237,7 @@ import Testing
             #expect(try await create("c", "10.9.0.0") == 400)
             let removed = try await client.send("DELETE", "/networks/a")
             #expect(removed.status == 204)
-            // Its tasks may still stop: that is the managers' affair.
+            // The network disappears from the API at once, even while its tasks are still stopping.
             #expect(try await client.get("/networks/a").status == 404)
             #expect(try await client.get("/networks").decoded([Docker.Network].self).allSatisfy { $0.Name != "a" })
             #expect(try await client.send("DELETE", "/networks/a").status == 404)

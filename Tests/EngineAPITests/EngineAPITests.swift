@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    /// What may take long is not done on the threads that read for everybody.
+    /// Slow work must not run on the event loop threads that all connections share.
     @Test func aRequestThatBlocksItsThreadHoldsUpNoOtherConnection() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -92,7 +92,7 @@ import Testing
             let service: Docker.Service = try await client.get("/services/web").decoded()
             let path = "/services/web/update?version=\(service.Version.Index)"
             let updated = try await client.send("POST", path, serviceSpec("web", replicas: 2))
-            // Not Docker's: the version that was written.
+            // An extension to Docker's API: the version that was written.
             let version = try await client.get("/services/web").decoded(Docker.Service.self).Version.Index
             #expect(updated.text == "{\"Version\":{\"Index\":\(version)},\"Warnings\":null}\n")
         }
@@ -155,7 +155,7 @@ import Testing
             let rolledBack = try await engine.cluster.tables().service(named: "web")
             #expect(rolledBack?.spec.task.container.environment == [])
             #expect(rolledBack?.update?.state == .rollbackStarted)
-            // As in Docker, the second one leads forward again.
+            // As in Docker, a second rollback undoes the first.
             let again: Docker.Service = try await client.get("/services/web").decoded()
             let forward = "/services/web/update?version=\(again.Version.Index)&rollback=previous"
             #expect(try await client.send("POST", forward, labelled).status == 200)
@@ -164,7 +164,7 @@ import Testing
         }
     }
 
-    /// As clients change it that ask no registry: all else as they were told.
+    /// Clients that query no registry change only the image, and send the rest back as they read it.
     @Test func anotherImageIsNotTiedToThePlatformsOfTheFormerOne() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -193,7 +193,7 @@ import Testing
         }
     }
 
-    /// Working tasks would be stopped for some that can never start.
+    /// Otherwise working tasks would be replaced by tasks that can never start.
     @Test func aServiceDoesNotReturnToASecretThatIsGone() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

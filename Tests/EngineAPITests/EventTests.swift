@@ -50,7 +50,8 @@ import Testing
         }
     }
 
-    /// What the node did three minutes before the cluster's events is told before them, though the cluster is asked first.
+    /// The node's events are three minutes older than the cluster's and come first, although the cluster is queried
+    /// first.
     @Test func pastEventsOfClusterAndNodeAreOrderedByTime() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -69,10 +70,10 @@ import Testing
             let found = try events(try await client.get(past))
             #expect(found.map(\.timeNano) == found.map(\.timeNano).sorted())
             #expect(found.prefix(2).map(\.Actor.Attributes["name"]) == ["box", "can"])
-            // What happened at the same moment stays in its order.
+            // Events with the same time keep their order.
             let services = found.filter { $0.Type == "service" && $0.Action == "create" }
             #expect(services.map(\.Actor.Attributes["name"]) == ["web", "db", "cache"])
-            // Who follows gets the past in the same order.
+            // A following client gets past events in the same order.
             let line = try #require(
                 try await client.firstPiece(of: "/events?since=1").split(separator: UInt8(ascii: "\n")).first)
             #expect(try DockerJSON.decode(Docker.Event.self, from: line) == found.first)

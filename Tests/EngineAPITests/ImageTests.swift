@@ -77,11 +77,11 @@ import Testing
             #expect(try await names(#"{"reference":["web"]}"#) == ["web:1"])
             #expect(try await names(#"{"reference":["w*:1"]}"#) == ["web:1"])
             #expect(try await names(#"{"reference":["web:2"]}"#).isEmpty)
-            // A star is no slash.
+            // `*` does not match a slash.
             #expect(try await names(#"{"reference":["*"]}"#) == ["web:1"])
             #expect(try await names(#"{"reference":["*/db"]}"#) == ["team/db"])
             #expect(try await names(#"{"dangling":["true"]}"#) == ["team/db"])
-            // Images that were pulled by their digest, as services' are, have a name.
+            // Images pulled by digest, as those of services are, count as named.
             #expect(try await names(#"{"dangling":["false"]}"#) == ["web:1", "team/db"])
             #expect(try await names(#"{"before":["web:1"]}"#) == ["team/db"])
             #expect(try await names(#"{"since":["sha256:\#(String(repeating: "f", count: 64))"]}"#) == ["web:1"])
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    /// `system prune` has the images' part and the cache's in one sum.
+    /// `system prune` adds up the space freed by images and by the build cache.
     @Test func whatTheBuildCacheHasIsNotFreedWithItsImage() async throws {
         try await FakeEngine.serve { engine in
             await engine.images.addHalfCached()
@@ -134,7 +134,7 @@ import Testing
         }
     }
 
-    /// The real client, with each of its commands about images.
+    /// Runs each image command of the real client.
     @Test(.enabled(if: CommandLineTool.docker.isInstalled, "no docker client"))
     func dockersClientHasItsWay() async throws {
         try await FakeEngine.serve { engine in

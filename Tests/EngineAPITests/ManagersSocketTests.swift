@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    /// Streams do not pass the place where other requests are looked at.
+    /// Streams bypass the check that other requests go through.
     @Test func streamsOfContainersAreAnswered() async throws {
         try await FakeEngine.serve(scope: .containers) { engine in
             for path in ["/containers/none/attach", "/containers/none/forward?port=80", "/exec/none/start"] {

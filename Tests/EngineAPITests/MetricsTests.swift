@@ -1,4 +1,4 @@
-// Declares `sockaddr_in`, too: which module the compiler takes it from depends on what it reads first.
+// This module also declares `sockaddr_in`. Which declaration the compiler uses depends on which it reads first.
 import CNIOLinux
 import ClusterModel
 import ClusterState
@@ -14,7 +14,7 @@ import Testing
 
 @testable import EngineAPI
 
-/// A manager with a service of which a task has failed, and with a job that has.
+/// A manager with a service that has one failed task, and with a failed job.
 private struct FakeMetrics: MetricsPort {
     static let service = ServiceID(value: 9)
 
@@ -58,7 +58,7 @@ private struct FakeMetrics: MetricsPort {
     func write(to exposition: inout Exposition) async { exposition.add(RaftMetric.term, 12) }
 }
 
-/// What is logged as a warning or an error.
+/// Collects logged warnings and errors.
 private final class Complaints: Sendable {
     private let kept = Mutex<[String]>([])
     var texts: [String] { kept.withLock { $0 } }
@@ -102,7 +102,7 @@ private final class Complaints: Sendable {
         }
     }
 
-    /// - Returns: how many tasks are to run, as the API says it and as the metrics do.
+    /// - Returns: the desired task count according to the API and according to the metrics.
     private func wanted(
         _ mode: ServiceMode, _ condition: RestartCondition, _ states: [TaskState]
     ) -> [UInt64] {
@@ -126,7 +126,7 @@ private final class Complaints: Sendable {
         #expect(wanted(.replicated(3), .none, [.complete, .failed, .running]) == [3, 2])
         #expect(wanted(.replicated(3), .onFailure, [.complete, .complete, .complete]) == [3, 0])
         #expect(wanted(.replicated(3), .any, [.complete, .complete, .running]) == [3, 3])
-        // It has fewer replicas now, and the others are about to go.
+        // The service was scaled down, and its surplus tasks are about to be removed.
         #expect(wanted(.replicated(1), .none, [.complete, .complete]) == [1, 0])
         #expect(wanted(.global, .onFailure, [.complete, .failed, .running]) == [2, 2])
         #expect(wanted(.global, .any, [.complete, .running]) == [2, 2])
@@ -160,7 +160,7 @@ private final class Complaints: Sendable {
                 #"container_fs_limit_bytes{id="/",device="/dev/sda1"} 100"#, "machine_cpu_cores 2",
                 #"engine_daemon_container_states_containers{state="running"} 1"#,
             ] { #expect(lines.contains(line[...]), "\(line)") }
-            // What the kernel does not count is no 0.
+            // A value that the kernel does not report is omitted, not shown as 0.
             #expect(!lines.contains { $0.hasPrefix("container_memory_failcnt{") })
             try await engine.containers.remove("box", force: true, withVolumes: false)
         }
@@ -172,7 +172,7 @@ private final class Complaints: Sendable {
             let types = lines.filter { $0.hasPrefix("# TYPE ") }.map { $0.split(separator: " ")[2] }
             #expect(Set(types).count == types.count)
             #expect(Set(types.map(String.init)).isSubset(of: Metrics.all.map(\.name)))
-            // What stands behind a metric's type belongs to it.
+            // The samples after a TYPE line belong to that metric.
             var current: Substring = ""
             for line in lines where !line.hasPrefix("# HELP ") {
                 if line.hasPrefix("# TYPE ") { current = line.split(separator: " ")[2] }
@@ -227,14 +227,14 @@ private final class Complaints: Sendable {
         #expect(listener.host == "2001:db8::1" && listener.port == 9323)
     }
 
-    /// Nobody has it now.
+    /// Returns a port that is currently free.
     private func freePort() throws -> UInt16 {
         let (descriptor, port) = try listen()
         close(descriptor)
         return port
     }
 
-    /// At a port of `127.0.0.1` that nobody had.
+    /// Listens on a free port of `127.0.0.1`.
     private func listen() throws -> (descriptor: Int32, port: UInt16) {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()
@@ -265,7 +265,7 @@ private final class Complaints: Sendable {
                 Issue.record("it has ended")
             }
             while complaints.texts.isEmpty { await Task.yield() }
-            // So many attempts that a second complaint would have come.
+            // Wait for enough retries that a second warning would have been logged.
             try await Task.sleep(for: pause * 20)
             let text =
                 "metrics are not served at 127.0.0.1:\(port) for now: port \(port) is in use by "
@@ -305,7 +305,7 @@ private final class Complaints: Sendable {
                 guard await first?.head().hasPrefix("HTTP/1.1 404 ") == true else { return false }
                 return await first?.read(24) == Array("metrics are at /metrics\n".utf8)
             }
-            // Connections that wait together are taken together.
+            // Pending connections are accepted in a batch, so have the first one served before opening the second.
             #expect(await isServed())
             let second = try RawConnection(port: port)
             await second.send(request)

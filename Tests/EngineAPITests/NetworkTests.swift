@@ -23,7 +23,7 @@ import Testing
         return try await client.send("POST", "/networks/create", request).status
     }
 
-    /// What `docker-compose` 1.29 does before it makes a container.
+    /// `docker-compose` 1.29 sends these requests before it creates a container.
     @Test(arguments: [nil, SwarmMembership(state: .inactive), SwarmMembership(state: .active)])
     func `A network is a bridge of this node unless an overlay is asked for`(member: SwarmMembership?) async throws {
         try await FakeEngine.serve(member: member) { engine in
@@ -58,7 +58,7 @@ import Testing
             #expect(try await names(client, #"{"type":["builtin"]}"#) == ["bridge", "host", "none"])
             #expect(try await names(client, #"{"scope":["swarm"]}"#) == ["back"])
             #expect(try await names(client, #"{"driver":["bridge"],"dangling":["true"]}"#) == ["web"])
-            // As `docker service create --network` looks for it.
+            // `docker service create --network` looks networks up this way.
             #expect(try await client.get("/networks/web?scope=swarm").status == 404)
             #expect(try await client.get("/networks/back?scope=swarm").status == 200)
         }
@@ -94,7 +94,7 @@ import Testing
         }
     }
 
-    /// Clients name them by what they were told: a name, this node's id, or the swarm's.
+    /// Clients refer to these networks by name, by local id or by swarm id.
     @Test func `Services can be in Docker's own networks`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -136,7 +136,7 @@ import Testing
         }
     }
 
-    /// Docker's clients drop what is not in their schema.
+    /// Docker's clients drop fields that are not in their schema.
     @Test func `A service's own address stays where an update leaves it out`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -164,7 +164,7 @@ import Testing
         }
     }
 
-    /// On a manager, which knows those of all nodes.
+    /// A manager knows the tasks of all nodes.
     @Test func `An overlay's inspection names its nodes, and its services where that is asked for`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -229,7 +229,7 @@ import Testing
         }
     }
 
-    /// Its interfaces would be those of the other one.
+    /// The interfaces would end up in the other container.
     @Test func `A container in another one's network namespace is connected to no network`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -257,7 +257,7 @@ import Testing
             #expect(members[FakeNetworks.container]?.IPv4Address == "172.18.0.9/16")
             let pruned = try await client.send("POST", "/networks/prune").decoded(Docker.NetworksPruned.self)
             #expect(pruned.NetworksDeleted == ["idle", "back"])
-            // A macvlan network of the cluster's may need it here, which only managers know.
+            // A swarm-scoped macvlan network may need this config-only network, which only managers can know.
             var office = Docker.NetworkCreate(Name: "office")
             office.ConfigOnly = true
             #expect(try await client.send("POST", "/networks/create", office).status == 201)
@@ -286,13 +286,13 @@ import Testing
             func prune(_ filters: String) async throws -> TestClient.Answer {
                 try await client.send("POST", "/networks/prune?filters=\(TestClient.escaped(filters))")
             }
-            // Neither is a filter that holds for everything.
+            // Neither may be treated as a filter that matches everything.
             for filters in [#"{"label":{"keep":false}}"#, #"{"label":{"keep":1}}"#] {
                 #expect(try await prune(filters).status == 400, "\(filters)")
             }
             let dangling = TestClient.escaped(#"{"dangling":["yes"]}"#)
             #expect(try await client.get("/networks?filters=\(dangling)").status == 400)
-            // One of the labels is enough, as with containers, images and volumes.
+            // One matching label is enough to spare a network, as with containers, images and volumes.
             let pruned = try await prune(#"{"label!":["keep","hold"]}"#).decoded(Docker.NetworksPruned.self)
             #expect(pruned.NetworksDeleted == ["idle"])
         }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import EngineAPI
 
-/// What clients get that ask for an older version of the API.
+/// Responses to clients that request an older API version.
 @Suite struct OlderClientTests {
     @Test func whatAClientDoesNotKnowIsNotTakenFromIt() async throws {
         try await FakeEngine.serve { engine in

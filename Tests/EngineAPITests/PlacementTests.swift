@@ -30,7 +30,7 @@ import Testing
             _ = try await client.send("POST", "/services/create", serviceSpec("web", replicas: 2))
             let before = try await engine.cluster.tables().index
             var changed = serviceSpec("web", image: "web:2", replicas: 2)
-            // Yet to be made.
+            // The network and the secret do not exist yet.
             changed.TaskTemplate?.Networks = [
                 Docker.NetworkAttachmentConfig(Target: NetworkID(value: 99).description, IPv4Address: "10.9.0.7")
             ]
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    /// In the order in which they would be deployed, behind those that go.
+    /// Services are checked in deployment order, after the removals.
     @Test func whatWouldBeRefusedIsToldWithItsReason() async throws {
         let check: ServiceCheck = { spec, tables in
             let others = tables.services.sorted.filter { $0.spec.name != spec.name }

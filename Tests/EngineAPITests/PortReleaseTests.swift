@@ -6,9 +6,9 @@ import EngineFakes
 import Primitives
 import Testing
 
-/// Published ports that go from one service to another in one transaction.
+/// Published ports that move from one service to another in one transaction.
 @Suite struct PortReleaseTests {
-    /// As the managers refuse it.
+    /// Rejects port conflicts as the managers do.
     private let check: ServiceCheck = { spec, tables in
         for other in tables.services.sorted where other.spec.name != spec.name {
             for port in spec.ports where other.claimedPorts.contains(where: { $0.conflicts(with: port) }) {

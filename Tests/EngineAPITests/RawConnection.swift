@@ -1,9 +1,9 @@
-// Declares `sockaddr_in`, too: which module the compiler takes it from depends on what it reads first.
+// This module also declares `sockaddr_in`. Which declaration the compiler uses depends on which it reads first.
 import CNIOLinux
 import Foundation
 import Glibc
 
-/// A connection to a served API whose bytes a test sends and reads itself. Its calls block, so they get a thread of their own.
+/// A raw socket connection to a served API. Its blocking calls run on their own threads.
 final class RawConnection: Sendable {
     private let descriptor: Int32
 
@@ -20,7 +20,7 @@ final class RawConnection: Sendable {
         guard result == 0 else { throw POSIXError(POSIXErrorCode(rawValue: errno) ?? .EIO) }
     }
 
-    /// To a port of this machine.
+    /// Connects to a loopback port.
     init(port: UInt16) throws {
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()
@@ -37,13 +37,13 @@ final class RawConnection: Sendable {
 
     deinit { close(descriptor) }
 
-    /// Something has come that nobody has read.
+    /// Whether unread data is available.
     var hasInput: Bool {
         var entry = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         return poll(&entry, 1, 0) == 1
     }
 
-    /// Of what has come.
+    /// The number of bytes received but not yet read.
     var unreadBytes: Int {
         var count: Int32 = 0
         return ioctl(descriptor, UInt(FIONREAD), &count) == 0 ? Int(count) : 0
@@ -55,7 +55,7 @@ final class RawConnection: Sendable {
         await send(Array("POST \(path) HTTP/1.1\r\nHost: x\r\n\(headers)\(length)\r\n\(json)".utf8))
     }
 
-    /// - Returns: how many bytes were taken until nothing was for so long.
+    /// - Returns: the number of bytes sent before the socket accepted nothing for `patience` seconds.
     @discardableResult
     func send(_ bytes: [UInt8], patience: Int = 60) async -> Int {
         await blocking { [descriptor] in
@@ -75,7 +75,7 @@ final class RawConnection: Sendable {
 
     func endSending() { shutdown(descriptor, Int32(SHUT_WR)) }
 
-    /// Up to and with the blank line.
+    /// Reads the response head, including the blank line.
     func head() async -> String {
         await blocking { [descriptor] in
             var head: [UInt8] = []
@@ -95,7 +95,7 @@ final class RawConnection: Sendable {
         }
     }
 
-    /// What has come, at least a byte.
+    /// Reads the available bytes, waiting for at least one.
     func next() async -> [UInt8] {
         await blocking { [descriptor] in
             var buffer = [UInt8](repeating: 0, count: 65_536)
@@ -104,7 +104,7 @@ final class RawConnection: Sendable {
         }
     }
 
-    /// All that comes until the server ends.
+    /// Reads until the server closes the connection.
     func rest() async -> [UInt8] {
         await blocking { [descriptor] in
             var all: [UInt8] = []

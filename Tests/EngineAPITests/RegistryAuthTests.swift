@@ -13,7 +13,7 @@ import Testing
         "X-Registry-Auth": Data(#"{"username":"ann","password":"open-sesame"}"#.utf8).base64EncodedString()
     ]
 
-    /// It is kept for the nodes, is no reason to replace tasks, and is in no answer.
+    /// Credentials are stored for the nodes, do not cause task replacement, and appear in no response.
     @Test func theAccountIsKeptAndNeverShown() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

@@ -7,7 +7,7 @@ import Foundation
 import Primitives
 import Testing
 
-/// Accounts at registries that the whole cluster has.
+/// Cluster-wide registry credentials.
 @Suite struct RegistryLoginTests {
     private func login(
         _ client: TestClient, _ password: String, at registry: String = "registry:5000"
@@ -31,7 +31,7 @@ import Testing
             for path in ["/registries", "/swarm", "/info"] {
                 #expect(try await !client.get(path).text.contains("right"), "\(path)")
             }
-            // Somebody who changes the swarm's settings meanwhile is not too late.
+            // A login does not change the swarm's version, so a concurrent settings update does not conflict.
             #expect(try await client.get("/swarm").decoded(Docker.Swarm.self).Version == before)
             #expect(try await client.send("DELETE", "/registries/registry:5000").status == 204)
             let missing = try await client.send("DELETE", "/registries/registry:5000")
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    /// As after `docker login`, unless the client brings an account of its own.
+    /// The cluster's credentials apply as after `docker login`, unless the client sends its own.
     @Test func managersPullWithIt() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

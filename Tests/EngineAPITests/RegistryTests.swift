@@ -8,7 +8,7 @@ import NIOHTTP1
 import Primitives
 import Testing
 
-/// The cluster as a registry: what clients of the OCI distribution API ask for.
+/// The cluster as a registry, serving the OCI distribution API.
 @Suite struct RegistryTests {
     private struct Errors: Decodable {
         struct Item: Decodable {
@@ -143,7 +143,7 @@ import Testing
             #expect(end.status == 201 && end.headers.first(name: "Location") == "/v2/web/blobs/\(digest)")
             #expect(try await client.get("/v2/web/blobs/\(digest)").text == "Hello, world")
             #expect(code(try await client.get(location)) == "BLOB_UPLOAD_UNKNOWN")
-            // Where it is already, nothing is sent.
+            // An existing blob is mounted without an upload.
             for source in ["&from=web", ""] {
                 let mount = try await client.send("POST", "/v2/db/blobs/uploads/?mount=\(digest)\(source)")
                 #expect(mount.status == 201 && mount.headers.first(name: "Location") == "/v2/db/blobs/\(digest)")
@@ -232,7 +232,7 @@ import Testing
         }
     }
 
-    /// Services are told of all that the list has images for.
+    /// Services learn all platforms of the manifest list.
     @Test func aListOfImagesIsOneImageForServices() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

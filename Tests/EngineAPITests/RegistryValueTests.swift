@@ -4,9 +4,9 @@ import Testing
 
 @testable import EngineAPI
 
-/// What the cluster's registry makes of paths, ranges and uploads, without a server.
+/// The cluster registry's handling of paths, ranges and uploads, without a server.
 @Suite struct RegistryValueTests {
-    /// Names of repositories may consist of the very words that paths end with.
+    /// Repository names may contain the same words that end the API's paths.
     @Test(arguments: 0..<8) func eachPathIsReadAsWhatItWasWrittenFor(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let words = ["blobs", "uploads", "manifests", "tags", "list", "referrers", "v2", "web", "a.b", "a__b-c", "0"]

@@ -6,7 +6,7 @@ import EngineFakes
 import Primitives
 import Testing
 
-/// Former specs of services and stacks, and the way back to them.
+/// Revisions of services and stacks, and rollbacks to them.
 @Suite struct RevisionTests {
     private func spec(_ name: String, image: String) -> Docker.ServiceSpec {
         var spec = serviceSpec(name, image: image)
@@ -48,7 +48,7 @@ import Testing
             try await deploy("a", image: "v2", client)
             #expect(try await client.send("DELETE", "/services/b").status == 200)
             try await deploy("c", image: "v1", client)
-            // What nobody had taken down counts all the same.
+            // The current state counts as a revision even though it was not recorded.
             #expect(try await numbers("/stacks/shop/revisions", client) == [2, 1])
 
             #expect(try await send("POST", "rollback").text == "{\"Number\":1}\n")
@@ -124,7 +124,7 @@ import Testing
         }
     }
 
-    /// A manager of before would not read them.
+    /// An old manager could not read revisions.
     @Test func aClusterWithAnOldNodeKeepsNoneAndSaysSo() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

@@ -2,7 +2,7 @@ import DockerSchema
 import EngineFakes
 import Testing
 
-/// What the containers of services have of their nodes, which Docker's clients do not know.
+/// Host settings of services, which Docker's clients do not know.
 @Suite struct ServiceHostTests {
     @Test func itStaysWhereAnUpdateLeavesItOut() async throws {
         try await FakeEngine.serve { engine in

@@ -31,7 +31,7 @@ import Testing
             }
             #expect(try await update(#","Mode":{"replicated":{"Replicas":6}}"#).status == 200)
             #expect(try await service().spec.mode == .replicated(6))
-            // What names no mode changes none.
+            // An update without a mode keeps the current one.
             for mode in ["", #","Mode":{}"#, #","Mode":null"#] {
                 #expect(try await update(mode).status == 200)
                 #expect(try await service().spec.mode == .replicated(6))
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    /// These are read by hand where they are written as Docker's client does.
+    /// These bodies have a hand-written parser for the spelling of Docker's client; other spellings must work too.
     @Test func secretsAndConfigsAreMade() async throws {
         try await FakeEngine.serve { engine in
             for kind in ["secrets", "configs"] {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import EngineAPI
 
-/// docker-py loses what comes together with the head of a stream.
+/// docker-py loses data that arrives together with a stream's response head.
 @Suite struct SplitResponseHeadTests {
     @Test(arguments: [
         ["HTTP/1.1 101 X\r\nA: b\r\n\r\n", "one"], ["HTTP/1.1 101 X\r\nA: b\r\n\r\none"],

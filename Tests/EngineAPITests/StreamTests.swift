@@ -4,11 +4,11 @@ import EngineFakes
 import Foundation
 import Testing
 
-/// Connections that become a program's streams.
+/// Hijacked connections that carry a program's standard streams.
 @Suite struct StreamTests {
     private static let upgrade = "Connection: Upgrade\r\nUpgrade: tcp\r\n"
 
-    /// Makes a program ready in a container of its own.
+    /// Creates an exec in the container `box`, which is started if it does not exist.
     private func exec(
         _ words: [String], _ engine: FakeEngine, takesInput: Bool = false, hasTerminal: Bool = false
     ) async throws -> String {
@@ -50,7 +50,7 @@ import Testing
         }
     }
 
-    /// What the client says when it starts the program counts, not what the program has.
+    /// The framing depends on `Tty` in the start request, not on whether the program has a terminal.
     @Test func aClientGetsFramesWhereItAsksForNoTerminal() async throws {
         try await serve { engine in
             for (json, type, bytes) in [
@@ -72,14 +72,14 @@ import Testing
             let connection = try RawConnection(engine.socketPath)
             await connection.post("/exec/\(id)/start", #"{"Tty":true}"#, headers: Self.upgrade)
             #expect(await connection.head().hasPrefix("HTTP/1.1 101"))
-            // Control and P, then Q.
+            // Ctrl-P, Ctrl-Q.
             await connection.send([16, 17])
             _ = await connection.rest()
             #expect(await eventually { await engine.containers.detached == [id] })
         }
     }
 
-    /// `docker exec` ends its side as soon as it has read the head, behind which the output of a short program waits.
+    /// `docker exec` half-closes as soon as it has read the head, while a short program's output is still queued.
     @Test func whoHasNoInputGetsAllOutput() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
@@ -96,7 +96,7 @@ import Testing
         }
     }
 
-    /// As `nginx` does that goes to the background: it has the output that the shell had.
+    /// Like `nginx` when it daemonizes, the background process inherits the shell's output.
     @Test func nobodyWaitsForWhatAProgramLeavesBehind() async throws {
         try await serve { engine in
             let id = try await exec(["sh", "-c", "sleep 30 & echo $!; head -c 300000 /dev/zero"], engine)
@@ -111,7 +111,7 @@ import Testing
         }
     }
 
-    /// What was sent before the end of sending arrives, also where that is not the end of the program's input.
+    /// Data sent before a half-close arrives, even if the half-close does not close the program's input.
     @Test func whoSendsAndLeavesLosesNothing() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
@@ -130,7 +130,7 @@ import Testing
         }
     }
 
-    /// docker-py drops what it reads together with the head.
+    /// docker-py drops data that it reads together with the head.
     @Test func theHeadIsReadAlone() async throws {
         try await serve { engine in
             let id = try await exec(["echo", "hi"], engine)
@@ -157,7 +157,7 @@ import Testing
         }
     }
 
-    /// As Compose's `watch` does, which fails where the status is not a good one.
+    /// Compose's `watch` starts an exec twice, and fails on an error status.
     @Test func aProgramThatIsStartedAgainRunsOnce() async throws {
         try await serve { engine in
             let id = try await exec(["cat"], engine, takesInput: true)
@@ -177,7 +177,7 @@ import Testing
         }
     }
 
-    /// The program's end of input is not the end of its output.
+    /// The program's output continues after the end of its input.
     @Test func muchGoesBothWays() async throws {
         try await serve { engine in
             let id = try await exec(["cat"], engine, takesInput: true)
@@ -202,7 +202,7 @@ import Testing
         return content
     }
 
-    /// What nobody reads is not kept: the program waits.
+    /// Unread output is not buffered: the program blocks.
     @Test func aSlowReaderHoldsTheProgramUp() async throws {
         try await serve { engine in
             let count = 100 << 20
@@ -241,7 +241,7 @@ import Testing
         }
     }
 
-    /// It would end with SIGPIPE if nobody read it.
+    /// The program would die of SIGPIPE if its output were not drained.
     @Test func aProgramGoesOnWithoutItsClient() async throws {
         try await serve { engine in
             let id = try await exec(["sh", "-c", "head -c 20000000 /dev/zero && exit 9"], engine)
@@ -255,7 +255,7 @@ import Testing
         }
     }
 
-    /// Compose reads no further once it hears of the end.
+    /// Compose stops reading once it sees the `die` event.
     @Test func whoIsAttachedHasAllWhenOthersHearOfTheEnd() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
@@ -272,7 +272,7 @@ import Testing
                 _ = try await client.firstPiece(of: "/events?since=1&filters=\(filter)")
                 return connection.unreadBytes
             }
-            // Who asks what was is told at once.
+            // A query for past events is answered at once.
             let past = "/events?since=1&until=1790000000&filters=\(filter)"
             #expect(await eventually { (try? await client.get(past))?.text.contains(#""Action":"die""#) == true })
             // Leave the output unread for a while: the event stream must hold back the "die" event meanwhile.
@@ -282,7 +282,7 @@ import Testing
         }
     }
 
-    /// It is no reason to tell nobody.
+    /// A client that does not read must not withhold the `die` event from others.
     @Test func whoReadsNothingIsNotWaitedFor() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)

@@ -5,7 +5,7 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 
-/// Asks a served API over its socket.
+/// An HTTP client for a served API's socket.
 struct TestClient: Sendable {
     struct Answer: Sendable {
         var status: Int
@@ -43,12 +43,12 @@ struct TestClient: Sendable {
             status: Int(response.status.code), headers: response.headers, bytes: Array(buffer.readableBytesView))
     }
 
-    /// Reads the head of an answer, and goes away.
+    /// Reads the response head, then disconnects.
     func headers(of path: String) async throws -> HTTPHeaders {
         try await HTTPClient.shared.execute(HTTPClientRequest(url: url(path)), timeout: .seconds(120)).headers
     }
 
-    /// Reads the beginning of a stream, and goes away.
+    /// Reads the first piece of a stream, then disconnects.
     func firstPiece(of path: String) async throws -> [UInt8] {
         let response = try await HTTPClient.shared.execute(HTTPClientRequest(url: url(path)), timeout: .seconds(120))
         for try await piece in response.body { return Array(piece.readableBytesView) }
@@ -68,7 +68,7 @@ struct TestClient: Sendable {
     }
 }
 
-/// Whether it comes true within two minutes: tests beside this one keep all threads busy for most of one.
+/// Whether the condition becomes true within two minutes. Parallel tests can keep all threads busy for almost a minute.
 func eventually(_ condition: () async -> Bool) async -> Bool {
     let clock = ContinuousClock()
     let deadline = clock.now + .seconds(120)

@@ -7,7 +7,7 @@ import Testing
 
 @testable import EngineAPI
 
-/// What containers use, as `GET /containers/{id}/stats` tells it.
+/// Container resource usage, as `GET /containers/{id}/stats` reports it.
 @Suite struct UsageTests {
     private static func usage(_ first: UInt64) -> ContainerUsage {
         var usage = ContainerUsage()
@@ -36,7 +36,7 @@ import Testing
     private func stats(_ reading: UsageReading, after former: UsageReading? = nil) throws -> Docker.ContainerStats {
         let json = try #require(text.json(reading, after: former))
         let stats = try DockerJSON.decode(Docker.ContainerStats.self, from: json)
-        // All members, in their order, and no other.
+        // The JSON has exactly the schema's fields, in the same order.
         #expect(try DockerJSON.encode(stats) == json)
         return stats
     }
@@ -85,7 +85,7 @@ import Testing
             await feed.lines(of: "ab", named: "web").makeAsyncIterator(),
             await feed.lines(of: "ab", named: "web").makeAsyncIterator()
         )
-        // The first look alone has nothing to compare with.
+        // The first sample has no predecessor to compare with.
         meter.next.yield(.running(Self.usage(100)))
         for (reading, former) in [(UInt64?(100), UInt64(50)), (nil, 0)] {
             let (line, same) = (await one.next(), await other.next())
@@ -103,7 +103,7 @@ import Testing
     }
 }
 
-/// Reads what a test says, when it says so.
+/// A meter that returns the readings a test supplies, when it supplies them.
 private final class ScriptedMeter: UsageMeter {
     private let script: AsyncStream<UsageReading>
     let next: AsyncStream<UsageReading>.Continuation

@@ -13,7 +13,7 @@ public struct CommandLineTool: Sendable {
     public init(path: String) { self.path = path }
 
     public static let docker = CommandLineTool(path: "/usr/local/bin/docker")
-    /// Built beside the test bundle.
+    /// Built in the test bundle's directory.
     public static let swarmctl = CommandLineTool(
         path: URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent()
             .appendingPathComponent("swarmctl").path)

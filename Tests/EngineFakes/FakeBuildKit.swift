@@ -5,7 +5,7 @@ import Logging
 import Primitives
 import Synchronization
 
-/// Builds of clients with sessions that say nothing, and end when they are cancelled.
+/// BuildKit session builds that produce no output and run until they are cancelled.
 public final class FakeBuildKit: BuildKitPort {
     private let state = Mutex((orders: [SessionBuild](), cancelled: [String]()))
 
@@ -29,7 +29,7 @@ public final class FakeBuildKit: BuildKitPort {
 }
 
 extension FakeEngine {
-    /// The same engine at another socket, with builds for clients that have sessions.
+    /// Serves the same engine on another socket, with support for BuildKit sessions.
     public func serve<Result: Sendable>(
         buildKit: any BuildKitPort, _ body: @Sendable (FakeEngine) async throws -> Result
     ) async throws -> Result {

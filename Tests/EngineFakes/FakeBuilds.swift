@@ -4,7 +4,7 @@ import NIOCore
 import Primitives
 import Synchronization
 
-/// Keeps what it is asked to build. A target `fail` fails as a command does.
+/// Records the requested builds. The target `fail` fails like a command with a nonzero exit.
 public final class FakeBuilds: BuildPort {
     private let asked = Mutex<[(order: BuildOrder, body: [UInt8])]>([])
 

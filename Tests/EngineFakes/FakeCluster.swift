@@ -4,33 +4,33 @@ public import EngineAPI
 import NIOCore
 public import Primitives
 
-/// A cluster of one manager in memory, whose tasks run as soon as they are wanted.
+/// An in-memory cluster of one manager, whose tasks run as soon as they are created.
 public actor FakeCluster: ClusterPort {
     private var state: ClusterTables
     private var index: UInt64
     private var member: SwarmMembership
     private var tokens = TokenPair(worker: "SWMTKN-worker", manager: "SWMTKN-manager")
-    /// The lines that `logs` answers with.
+    /// The lines that `logs` returns.
     private let lines: [LogLine.Stream: String]
-    /// While it holds an error text, tasks fail with it instead of running; those of the image alone where one is named.
+    /// If set, new tasks fail with this error instead of running. If an image is given, only its tasks fail.
     private var taskError: (text: String, image: String?)?
-    /// Whose tasks have done their work at once.
+    /// Images whose tasks complete at once.
     private var briefImages: Set<String> = []
-    /// Whose jobs go on until ``finishTasks(of:)``.
+    /// Images whose jobs run until ``finishTasks(of:)``.
     private var lastingImages: Set<String> = []
-    /// Whether rollbacks come to their end.
+    /// Whether rollbacks complete.
     private var endsRollbacks = false
-    /// Whether the last join was to bring a member back.
+    /// Whether the last join was a membership renewal.
     public private(set) var hasRenewed = false
-    /// With a label `old` there is a warning.
+    /// The labels of the last join. A label `old` causes a warning.
     public private(set) var joinedLabels: [String: String] = [:]
     private var isLeader = true
     private var diesAfterWrite = false
-    /// Writes of the cluster itself that come between a read and the next proposal.
+    /// The number of upcoming proposals that are preceded by a write of the cluster itself.
     private var interferences = 0
-    /// The same by other users.
+    /// The number of upcoming proposals that are preceded by another user's spec change.
     private var rivalries = 0
-    /// What happens before an object of that name is made.
+    /// A hook that runs before an object with that name is created.
     private var interruption: (name: String, body: @Sendable () async throws -> Void)?
     private var succession: (name: String, body: @Sendable () async throws -> Void)?
 
@@ -98,7 +98,7 @@ public actor FakeCluster: ClusterPort {
         return proposed
     }
 
-    /// From now on nobody hears what became of a write.
+    /// From now on, writes are applied but fail as if the daemon had died before responding.
     public func dieAfterWrite() { diesAfterWrite = true }
 
     public func initialize(_ request: InitRequest) -> NodeID {
@@ -216,12 +216,12 @@ public actor FakeCluster: ClusterPort {
     public nonisolated func now() -> Timestamp { clock }
     public nonisolated func freshID() -> UInt128 { ids.next() }
 
-    // What tests do to it.
+    // Controls for tests.
 
-    /// How many logs' readers are done.
+    /// The number of log streams that have ended.
     public nonisolated var endedLogs: Int { endings.count }
 
-    /// How many events' readers are done.
+    /// The number of event streams that have ended.
     public nonisolated var endedFollowers: Int { eventEndings.count }
     public var followerCount: Int { followers.count }
 
@@ -231,7 +231,7 @@ public actor FakeCluster: ClusterPort {
         followers = []
     }
 
-    /// - Parameter image: without its digest; nil: tasks of all.
+    /// - Parameter image: the name without its digest, or nil for the tasks of all images.
     public func failTasks(with error: String?, of image: String? = nil) { taskError = error.map { ($0, image) } }
     public func completeTasks(of image: String) { briefImages.insert(image) }
     public func holdTasks(of image: String) { lastingImages.insert(image) }
@@ -246,16 +246,16 @@ public actor FakeCluster: ClusterPort {
     public func interfere(times: Int) { interferences = times }
     public func contend(times: Int) { rivalries = times }
     public func lead(_ leads: Bool) { isLeader = leads }
-    /// Once, while whoever makes the network or service waits for the answer.
+    /// Runs `body` once before the network or service is created, while the client waits for the response.
     public func before(creating name: String, _ body: @escaping @Sendable () async throws -> Void) {
         interruption = (name, body)
     }
-    /// Once, after a change of the service, and before the answer to it.
+    /// Runs `body` once after the service is updated, before the response is sent.
     public func after(updating name: String, _ body: @escaping @Sendable () async throws -> Void) {
         succession = (name, body)
     }
 
-    /// Goes on from an earlier state, as a restored backup does.
+    /// Continues from an earlier state, as a restored backup does.
     public func rewind(to earlier: ClusterTables) { (state, index) = (earlier, earlier.index) }
 
     public func apply(_ changes: [Change]) throws {

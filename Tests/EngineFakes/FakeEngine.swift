@@ -49,7 +49,7 @@ public struct FakeEngine: Sendable {
 }
 
 extension EngineAPI {
-    /// Over fakes of its own.
+    /// An API over new fakes.
     public static var fake: EngineAPI {
         let images = FakeImages()
         return EngineAPI(

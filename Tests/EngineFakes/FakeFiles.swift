@@ -2,7 +2,7 @@ public import EngineAPI
 import NIOCore
 import Primitives
 
-/// The files of one container, `web`, of which nothing is kept but what was asked.
+/// The files of one container, `web`. It only records the requests.
 public actor FakeFiles: ContainerFilePort {
     public private(set) var written: (path: String, options: UnpackOptions, bytes: [UInt8])?
     public private(set) var commits: [CommitRequest] = []

@@ -2,7 +2,7 @@ public import DockerSchema
 public import EngineAPI
 public import Primitives
 
-/// A node's own networks in memory, with Docker's three, for one container: `web`.
+/// A node's local networks in memory, including Docker's three predefined ones, for one container: `web`.
 public actor FakeNetworks: NetworkPort {
     private var all: [Docker.Network] = [("bridge", "bridge"), ("host", "host"), ("none", "null")].map { name, driver in
         FakeNetworks.network(name, driver, digit: name.prefix(1) == "b" ? "b" : name.prefix(1) == "h" ? "8" : "0")

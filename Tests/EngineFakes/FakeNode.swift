@@ -10,11 +10,11 @@ public actor FakeImages: ImagePort {
     public private(set) var uploaded: [UInt8] = []
     public private(set) var credentials: APICredentials?
     public private(set) var reclaimed: Int64 = 0
-    /// What registries were asked for, in order, and by whom.
+    /// The registry lookups in order, each with its user name.
     public private(set) var lookups: [(image: String, username: String?)] = []
     /// Digests of images that were pushed again, by name.
     private var moved: [String: String] = [:]
-    /// Registries that do not answer any more.
+    /// Registries that no longer respond.
     private var silent: Set<String> = []
     private var isHeld = false
     private var cached: Set<String> = []
@@ -90,7 +90,7 @@ public actor FakeImages: ImagePort {
 
     public func add(_ record: ImageRecord) { records.append(record) }
 
-    /// One that was built here.
+    /// Adds a locally built image.
     public func addBuilt(_ name: String, digest: String) {
         records.removeAll { $0.tags == [name] }
         var record = ImageRecord(id: digest, tags: [name], sizeBytes: 2_000)
@@ -147,7 +147,7 @@ public actor FakeImages: ImagePort {
         Dictionary(records.map { ($0.id, 2 * $0.sizeBytes) }) { first, _ in first }
     }
 
-    /// A layer with two files, and one that changes one of them.
+    /// Lists a layer with two files, and a second layer that changes one of them.
     public func files(of name: String, platform: APIImagePlatform?) throws -> ArchiveBody {
         let record = try inspect(name, platform: platform)
         return Self.stream(
@@ -169,7 +169,7 @@ public actor FakeImages: ImagePort {
         return Array(#"{"schemaVersion":2,"manifests":[]}"#.utf8)
     }
 
-    /// One that was pulled by its digest, as services' images are.
+    /// Adds an image pulled by digest, as those of services are.
     public func addNameless(_ repository: String) {
         records.append(
             ImageRecord(
@@ -178,7 +178,7 @@ public actor FakeImages: ImagePort {
                 created: Timestamp(nanoseconds: 1_770_000_000_000_000_000), sizeBytes: 1_000))
     }
 
-    /// One without a name, of two layers. The build cache has the larger one, too.
+    /// Adds an unnamed image with two layers, the larger of which is also in the build cache.
     public func addHalfCached() {
         var record = ImageRecord(id: "sha256:" + String(repeating: "9", count: 64), tags: [], sizeBytes: 1_000)
         (record.layers, record.layerSizes) = (["sha256:1", "sha256:2"], [700, 300])
@@ -218,12 +218,12 @@ public actor FakeImages: ImagePort {
             platforms: [APIImagePlatform(architecture: "amd64")])
     }
 
-    /// As if somebody had pushed another image under the name.
+    /// Simulates a push of another image under the name.
     public func move(_ reference: String, toDigestOf digit: Character) {
         moved[reference] = "sha256:" + String(repeating: digit, count: 64)
     }
 
-    /// Whether registries take their time.
+    /// While `isHeld` is true, registry lookups block.
     public func hold(_ isHeld: Bool) { self.isHeld = isHeld }
     public func silence(_ registry: String) { silent.insert(registry) }
 }
@@ -237,7 +237,7 @@ public actor FakeVolumes: VolumePort {
     /// `body` may block its thread.
     public func whenListed(_ body: @escaping @Sendable () -> Void) { whenListed = body }
 
-    /// A container uses it from now on.
+    /// Marks the volume as used by a container.
     public func use(_ name: String) { volumes[name]?.users += 1 }
 
     public func list() -> (volumes: [VolumeRecord], warnings: [String]) {

@@ -8,9 +8,9 @@ import Primitives
 public actor FakeRegistry: RegistryPort {
     private var blobs: [String: [UInt8]] = [:]
     private var manifests: [String: (manifest: StoredManifest, parts: [String], repositories: Set<String>)] = [:]
-    /// What was told of, in order.
+    /// The images passed to `share`, in order.
     public private(set) var shared: [String] = []
-    /// Whether another manager gets a copy in time.
+    /// If true, no other manager gets a copy in time.
     private var isAlone = false
 
     public init() {}
@@ -23,7 +23,7 @@ public actor FakeRegistry: RegistryPort {
 
     public func read(_ digest: String, at offset: Int64) throws -> ArchiveBody {
         guard let blob = blobs[digest] else { throw Failure(.notFound, "no blob \(digest)") }
-        // Not all at once, as from a disk.
+        // Return the blob in pieces, as a disk read would.
         let (first, rest) = (blob[Int(offset)...].prefix(7), blob[Int(offset)...].dropFirst(7))
         return AsyncThrowingStream<ByteBuffer, any Error> { continuation in
             for piece in [first, rest] where !piece.isEmpty { continuation.yield(ByteBuffer(bytes: piece)) }

@@ -1,7 +1,7 @@
 import Primitives
 import Synchronization
 
-/// Ids in an order that is the same in every run.
+/// Generates the same sequence of ids in every run.
 final class IDSource: Sendable {
     private let random = Mutex(SeededRandom(seed: 11))
 
@@ -10,7 +10,7 @@ final class IDSource: Sendable {
     }
 }
 
-/// Counts what happens outside an actor.
+/// A counter that can be used outside an actor.
 final class EventCounter: Sendable {
     private let events = Mutex(0)
 

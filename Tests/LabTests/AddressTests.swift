@@ -1,20 +1,20 @@
 import Foundation
 import Testing
 
-/// R25b: nodes whose machines come back with another address, or get one while they run.
+/// R25b: nodes whose address changes while they are down or while they run.
 @Suite(.serialized, .lab("moved", number: 16, managers: 3, workers: 1)) struct AddressTests {
     private static let managers = ["n1", "n2", "n3"]
 
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    /// The host's address from now on.
+    /// Replaces the host's IP address.
     private func move(_ node: String, to address: String) throws {
         let lab = try lab()
         let script = "ip address flush dev eth0; ip address add $1/24 dev eth0; ip route replace default via $2"
         try lab.exec(node, ["sh", "-ec", script, "sh", address, lab.address(of: "outside")]).succeed()
     }
 
-    /// Hostnames with state and the addresses that the cluster has for them.
+    /// Each node's readiness and addresses as the cluster records them, by hostname.
     private func nodes(seenFrom node: String) throws -> [String: (isReady: Bool, manager: String?, agent: String)] {
         let client = SocketClient(path: "\(try lab().folder)/\(node)/swarm.sock")
         guard let rows = client.object("/nodes") as? [[String: Any]] else { throw LabError("\(node) has no list") }
@@ -49,7 +49,7 @@ import Testing
         return try lab().running(name)
     }
 
-    /// A manager and a worker are found by their certificates; the worker's task does not notice.
+    /// A manager and a worker are identified by their certificates; the worker's task is unaffected.
     @Test func r25bNodesThatMovedWhileTheyWereOffAreFound() throws {
         let lab = try lab()
         let before = try createService("settled")
@@ -62,7 +62,7 @@ import Testing
         }
         try waitForNodes(at: addresses, seenFrom: "n1")
         #expect(try lab.running("settled") == before)
-        // It decides with one of the others.
+        // The moved manager forms a quorum with one of the others.
         try lab.lab("kill", "n1")
         try lab.waitUntil("the moved manager takes a write") { try write(on: "n3") }
         try lab.lab("start", "n1")
@@ -70,7 +70,7 @@ import Testing
         try lab.on("n1", "service", "rm", "settled")
     }
 
-    /// As with a new lease.
+    /// As with a new DHCP lease.
     @Test func r25bNodesWhoseAddressChangesWhileTheyRunAreFound() throws {
         let lab = try lab()
         let before = try createService("leased")
@@ -79,7 +79,7 @@ import Testing
         for (node, address) in addresses.sorted(by: { $0.key < $1.key }) { try move(node, to: address) }
         try waitForNodes(at: addresses, seenFrom: "n1")
         #expect(try lab.running("leased") == before)
-        // It decides with one of the others.
+        // The moved manager forms a quorum with one of the others.
         try lab.lab("kill", "n1")
         try lab.waitUntil("the moved manager takes a write") { try write(on: "n2") }
         try lab.lab("start", "n1")
@@ -87,7 +87,8 @@ import Testing
         try lab.on("n1", "service", "rm", "leased")
     }
 
-    /// Nobody knows anybody's address: one manager is told of the others, the worker of one. Later starts need nothing.
+    /// All known addresses are stale. One manager is given the others' addresses, and the worker that of one manager.
+    /// Later starts need no flags.
     @Test func r25bAClusterAllOfWhichMovedFindsItselfAgain() throws {
         let lab = try lab()
         let before = try createService("lasting")

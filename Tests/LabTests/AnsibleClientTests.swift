@@ -35,7 +35,7 @@ extension ClientTests {
                   comparisons: {"*": strict}
             """
 
-        /// Runs the playbook: how many of its tasks changed something.
+        /// Runs the playbook and returns the number of tasks that changed something.
         private func changes(_ playbook: String = Self.playbook) throws -> Int {
             let folder = try ClientTests.lab().folder
             let result = try ClientTests.run(
@@ -53,7 +53,8 @@ extension ClientTests {
             return try #require(count, "\(text)")
         }
 
-        /// What is as it should be stays: the heart of Ansible, for which it compares each field of what Docker answers.
+        /// Idempotence is central to Ansible: it compares each field of Docker's response, and leaves matching objects
+        /// unchanged.
         @Test func aPlaybookChangesWhatDiffersAlone() throws {
             let lab = try ClientTests.lab()
             let page = ["curl", "-sS", "-m", "2", "http://\(lab.address(of: "n1")):8091/"]

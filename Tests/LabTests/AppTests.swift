@@ -1,18 +1,18 @@
 import Foundation
 import Testing
 
-/// What people run on a cluster: one manager and two workers, shared by the suites inside.
+/// Typical workloads, on one manager and two workers that the nested suites share.
 @Suite(.serialized, .lab("apps", number: 12, managers: 1, workers: 2)) struct AppTests {
     static func lab() throws -> Lab { try #require(Lab.current) }
 
-    /// Creates a service on n1; a failure of it fails the test.
+    /// Creates a service on n1. An error fails the test.
     static func create(_ name: String, _ arguments: String...) throws {
         let result = try lab().exec(
             "n1", ["swarmctl", "service", "create", "--no-resolve-image", "--name", name] + arguments)
         try #require(result.status == 0, "\(result.errors)\(result.output)")
     }
 
-    /// What `service inspect` prints for a template.
+    /// Returns the output of `service inspect` for a template.
     static func inspect(_ service: String, _ template: String) throws -> String {
         try lab().on("n1", "service", "inspect", service, "--format", template)
     }
@@ -21,14 +21,14 @@ import Testing
         try lab().on("n1", "service", "logs", "--raw", service)
     }
 
-    /// A folder of the test's own.
+    /// Creates a directory for one test.
     static func folder(_ name: String) throws -> String {
         let path = try lab().folder + "/test-" + name
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         return path
     }
 
-    /// Runs a shell script with arguments; a failure of it fails the test.
+    /// Runs a shell script with arguments. A nonzero exit fails the test.
     @discardableResult
     static func shell(_ script: String, _ arguments: String...) throws -> String {
         let result = try Command.run(["sh", "-c", "set -e\n" + script, "sh"] + arguments)
@@ -36,7 +36,7 @@ import Testing
         return result.output
     }
 
-    /// Waits until a service's tasks, and so its containers, are gone.
+    /// Removes the services, without waiting for their tasks to stop.
     static func remove(_ services: String...) throws {
         let lab = try lab()
         for service in services { try lab.on("n1", "service", "rm", service) }

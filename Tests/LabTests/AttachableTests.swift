@@ -1,11 +1,11 @@
 import Foundation
 import Testing
 
-/// Plain containers in a network of the cluster's, with services on other nodes.
+/// Plain containers in an attachable overlay network, together with services on other nodes.
 @Suite(.serialized, .lab("attach", number: 17, managers: 1, workers: 1)) struct AttachableTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    /// A plain container's own command, and what it printed.
+    /// Runs a shell command in a plain container.
     private func inside(_ node: String, _ container: String, _ command: String) throws -> Command.Result {
         try lab().exec(node, ["swarmctl", "exec", container, "sh", "-c", command])
     }
@@ -16,7 +16,7 @@ import Testing
         return result.errors
     }
 
-    /// What `docker network connect` and `disconnect` send; returns the error, or nothing.
+    /// Sends the request of `docker network connect` or `disconnect`. Returns the error, or an empty string.
     private func ask(to verb: String, _ container: String, in network: String) throws -> String {
         let body = "{\"Container\":\"\(container)\"}"
         return try lab().exec(
@@ -39,7 +39,7 @@ import Testing
         #expect(found.contains("\"web.") && found.contains("\"10.50.0."), "\(found)")
         #expect(try lab.on("n2", "network", "ls").contains("ingress"))
         #expect(try refusal("n2", "network", "rm", "shop").contains("remove it on a manager"))
-        // On the worker, which asks the manager; and on the manager, while it runs.
+        // One container starts on the worker, which asks the manager. Another connects on the manager while it runs.
         try lab.on(
             "n2", "run", "--detach", "--init", "--name", "db", "--network", "shop", "--network-alias", "store", "--ip",
             "10.50.0.77", "box:1", "sh", "-c", NetworkChecks.server)
@@ -72,7 +72,7 @@ import Testing
             try refusal("n1", "run", "--network", "shop", "--ip", "10.50.0.77", "box:1", "true")
                 .contains("Address already in use"))
 
-        // Somebody is in it until the last container has left.
+        // The network is in use until the last container has left.
         try lab.on("n1", "service", "rm", "web")
         #expect(try ask(to: "disconnect", "tool", in: "shop") == "")
         #expect(try ask(to: "disconnect", "tool", in: "shop").contains("tool is not connected to network shop"))
@@ -85,7 +85,7 @@ import Testing
         try lab.on("n1", "rm", "--force", "tool")
     }
 
-    /// The container keeps its place while the daemon of its node is away.
+    /// The container keeps its attachment while its node's daemon is down.
     @Test func aPlaceOutlivesTheDaemon() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--attachable", "kept")
@@ -105,7 +105,7 @@ import Testing
         try lab.on("n1", "rm", "--force", "client")
     }
 
-    /// A stack's network is a new one each time that the stack is deployed.
+    /// Deploying a stack again recreates its network under a new id.
     @Test func aContainerFindsItsNetworkMadeAnew() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--attachable", "--subnet", "10.51.0.0/24", "anew")

@@ -23,7 +23,7 @@ import Testing
             })
     }
 
-    /// Nobody is off: the command waits for all and ends with the new root.
+    /// All nodes are up: the command waits for them and then prints the new root.
     @Test func r28ANewRootIsInUseEverywhereAndNoTaskNotices() throws {
         let lab = try lab()
         try lab.keepSteady()
@@ -38,7 +38,7 @@ import Testing
         #expect(try !isRotating() && issuers().count == 1)
         #expect(try lab.nodeIDs() == ids)
         #expect(try lab.processes(of: "steady") == processes)
-        // The old root counts no more, for joining neither.
+        // The old root is no longer trusted, not even for joining.
         for node in lab.nodes {
             let trusted = try String(contentsOfFile: "\(lab.folder)/\(node)/lib/identity/roots.pem", encoding: .utf8)
             #expect(trusted.trimmingCharacters(in: .whitespacesAndNewlines) == new)
@@ -63,11 +63,11 @@ import Testing
         #expect(try isRotating() && lab.on("n1", "info").contains("Root Rotation In Progress: true"))
         #expect(
             try lab.on("n1", "node", "ls").split(separator: "\n").filter { $0.contains("old certificate") }.count == 1)
-        // A token of before, and joining, work meanwhile.
+        // Joining works during the rotation, even with a token from before it.
         try lab.on("n6", "leave")
         try lab.on("n6", "join", token)
         try lab.on("n1", "node", "rm", try #require(ids["n6"]))
-        // The leader dies under the second one.
+        // The leader dies during the second rotation.
         try lab.on("n1", "ca", "rotate", "--detach")
         let gone = try leader(seenFrom: "n1")
         let other = gone == "n1" ? "n2" : "n1"
@@ -113,7 +113,7 @@ import Testing
         try lab.waitUntil("all are there") { try lab.readyNodes() == lab.nodes }
     }
 
-    /// The copy's disk is the node's: certificate, key and id.
+    /// The copy has the node's certificate, key and id on its disk.
     @Test func r28bACopyOfANodeIsKeptOutAndSaysWhy() throws {
         let lab = try lab()
         let ids = try lab.nodeIDs()
@@ -129,13 +129,13 @@ import Testing
         #expect(copied.status == 0)
         try lab.keepSteady()
         let processes = try lab.processes(of: "steady")
-        // It tells of each session that ends.
+        // At debug level, the node logs each session that ends.
         try lab.lab("kill", "n4")
         try lab.lab("start", "n4", "--", "--log-level", "debug")
         try lab.waitUntilInSession("n4")
         func lostSessions() throws -> Int { try lab.log("n4").ranges(of: "session with ").count }
         let sessionsLost = try lostSessions()
-        // One that leaves before it is known for a copy leaves the node alone.
+        // A copy that leaves before it is detected does not affect the original node.
         let disk = "\(lab.folder)/n5/lib"
         #expect(try Command.run(["cp", "-a", "\(disk)/identity", "\(disk)/identity.kept"]).status == 0)
         try lab.lab("start", "n5")
@@ -161,18 +161,18 @@ import Testing
         #expect(try lostSessions() == sessionsLost)
         #expect(try lab.processes(of: "steady") == processes)
         #expect(try lab.on("n4", "info").contains("Swarm: active"))
-        // The node restarts, is killed, and is let in: never the copy.
+        // After a kill and restart, the original node is admitted, never the copy.
         try lab.lab("kill", "n4")
         try lab.lab("start", "n4")
         try lab.waitUntil("it is back") { try lab.on("n4", "info").contains("Swarm: active") }
-        // What the error says ends it.
+        // The remedy that the error suggests works.
         try lab.on("n5", "leave", "--force")
         try lab.on("n5", "join", try lab.on("n1", "token", "worker", "--quiet"))
         try lab.waitUntil("they are two nodes") { try lab.readyNodes() == lab.nodes }
         #expect(try lab.nodeIDs()["n4"] == id)
     }
 
-    /// Two members of Raft with one id: the copy's is stopped.
+    /// Two Raft members with one id: the copy's member is stopped.
     @Test func r28bACopyOfAManagerIsKeptOutOfRaft() throws {
         let lab = try lab()
         let ids = try lab.nodeIDs()

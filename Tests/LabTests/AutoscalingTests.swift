@@ -1,7 +1,8 @@
 import Foundation
 import Testing
 
-/// The way from what containers use to their number: kernel, agents, leader. Each look takes its time.
+/// Autoscaling from resource usage to replica count, through kernel, agents and leader. Slow because of the sampling
+/// intervals.
 @Suite(.serialized, .lab("scaling", number: 27, managers: 1, workers: 1)) struct AutoscalingTests {
     @Test func busyTasksGetCompany() throws {
         let lab = try #require(Lab.current)

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Today's `docker` command with its plugins, as `make test-deps` gets it.
+/// The current `docker` CLI with its plugins, as `make test-deps` installs it.
 enum DockerPlugins {
     static let docker = ".build/docker-clients/usr/bin/docker"
     static let isHere = FileManager.default.isExecutableFile(atPath: docker)
@@ -35,7 +35,7 @@ private struct Buildx {
             ]) { $1 })
     }
 
-    /// Its id; empty where there is none.
+    /// Returns the image's id, or an empty string if there is no such image.
     func image(_ name: String) throws -> String {
         let found = try docker(["image", "inspect", "-f", "{{.Id}}", name])
         return found.status == 0 ? found.output : ""
@@ -82,7 +82,7 @@ extension ContainerTests {
         let again = try build("-t", "buildx:1")
         #expect(again.errors.contains("RUN echo ready > /site/state\n") && again.errors.contains("CACHED"), "\(again)")
 
-        // Its files, in a folder of the client and as an archive.
+        // Export the result to a client directory, and as an archive.
         let files = try build("--output", folder + "/files")
         #expect(files.status == 0, "\(files)")
         #expect(try String(contentsOfFile: folder + "/files/site/page.txt", encoding: .utf8) == "hello\n")
@@ -96,12 +96,12 @@ extension ContainerTests {
         #expect(failure.status != 0 && failure.errors.contains("web.Dockerfile:2"), "\(failure)")
         #expect(failure.errors.contains("non-zero code: 5") && failure.errors.contains("before"), "\(failure)")
 
-        // Its standard input is /dev/null.
+        // The client's standard input is /dev/null.
         let empty = try docker(["build", "-"])
         #expect(empty.status != 0 && empty.errors.contains("the Dockerfile cannot be empty"), "\(empty)")
     }
 
-    /// The client sends a ping for nearly each message, and the HTTP/2 library takes 200 in 30 seconds.
+    /// The client sends a ping for nearly every message, and the HTTP/2 library accepts only 200 in 30 seconds.
     @Test(.enabled(if: DockerPlugins.isHere, "no docker in .build/docker-clients: make test-deps"))
     func buildxShowsAllOfAChattyStep() throws {
         let buildx = try Buildx("chatty")
@@ -115,14 +115,14 @@ extension ContainerTests {
         #expect(try lines("yes line | head -n 50000") == 50_000)
     }
 
-    /// What a client takes of a build is its own: the node's images stay as they are.
+    /// A build that is exported to the client leaves the node's images unchanged.
     @Test(.enabled(if: DockerPlugins.isHere, "no docker in .build/docker-clients: make test-deps"))
     func buildxGetsFilesAndReasons() throws {
         let buildx = try Buildx("outputs")
         func build(_ more: String...) throws -> Command.Result {
             try buildx.docker(["build", "--progress", "plain"] + more + [buildx.folder + "/site"])
         }
-        // The Dockerfile is behind two links, and beside a folder of almost its name.
+        // The Dockerfile is reached through two symlinks, and a sibling directory has almost the same name.
         try buildx.write("FROM box:1\nCMD [\"first\"]\n", "site/v2/Dockerfile")
         try buildx.write(String(repeating: "x", count: 2 << 20), "site/dockerfile/large")
         for (link, target) in [("Dockerfile", "current/Dockerfile"), ("current", "v2")] {
@@ -148,7 +148,7 @@ extension ContainerTests {
             try buildx.docker(["images", "-q", "--filter", "label=a=b"]).output == ""
         }
 
-        // More than a header has room for.
+        // More error output than fits in a header.
         let long =
             "i=0; while [ $i -lt 30 ]; do printf '%5000s\\n' é | tr ' ' %; i=$((i+1)); done; echo the end; exit 5"
         try buildx.write("FROM box:1\nRUN \(long)\n", "site/v2/Dockerfile")
@@ -193,14 +193,14 @@ extension ContainerTests {
         let said = try buildx.docker(["run", "--rm", "bake-t\(count):1", "sh", "-c", "echo $NAME; cat /again"])
         #expect(said.output == "t\(count)\nhello\n", "\(said)")
 
-        // Of what others need the reason is shown.
+        // When a target that others depend on fails, the client shows the real cause.
         try buildx.write("FROM box:1\nRUN echo no rule; exit 5\n", "Dockerfile")
         let failure = try bake()
         #expect(failure.status != 0 && failure.errors.contains("non-zero code: 5"), "\(failure.errors.suffix(4_000))")
         #expect(!failure.errors.contains("CancellationError"), "\(failure.errors.suffix(4_000))")
     }
 
-    /// The client reads files of a repository by definitions of its own, and names it as a context by one.
+    /// The client sends its own build definitions, both to read the repository's files and to name it as a context.
     @Test(.enabled(if: DockerPlugins.isHere, "no docker in .build/docker-clients: make test-deps"))
     func bakeBuildsARepository() throws {
         let buildx = try Buildx("repositories")
@@ -213,7 +213,7 @@ extension ContainerTests {
             let result = try Command.run(["git", "-C", repository] + command, environment: [:])
             try #require(result.status == 0, "\(result)")
         }
-        // Ends with the lab's namespaces.
+        // The git daemon exits with the lab's namespaces.
         _ = try #require(Lab.current).exec(
             "n1",
             [

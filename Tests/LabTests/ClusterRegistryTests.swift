@@ -2,9 +2,10 @@ import Foundation
 import Testing
 
 extension AppTests {
-    /// The cluster as a registry for other programs, which show a certificate.
+    /// The cluster as a registry for other programs, which authenticate with a client certificate.
     @Suite(.serialized) struct ClusterRegistryTests {
-        /// A folder with the server's certificate, and one for a client as Docker's look for it: `ca.crt`, `client.cert`, `client.key`.
+        /// Creates a directory with the server's certificate, and a client directory in Docker's layout: `ca.crt`,
+        /// `client.cert`, `client.key`.
         private func certificates(for address: String) throws -> String {
             let folder = try AppTests.folder("certificates")
             try AppTests.shell(
@@ -42,7 +43,7 @@ extension AppTests {
             #expect(refusal.status != 0)
             try skopeo("copy", "--dest-cert-dir", "\(folder)/client", source, image).succeed()
 
-            // By its name, on all nodes.
+            // All nodes can run the image by its name.
             #expect(try lab.on("n2", "run", "--rm", "team/pushed:1", "echo", "here") == "here")
             try lab.on(
                 "n1", "service", "create", "--name", "pushed", "--mode", "global", "team/pushed:1", "sleep", "1000")

@@ -27,7 +27,7 @@ import Testing
 
     @Test func wrongTokensAndUnreachableManagersAreExplained() throws {
         let lab = try lab()
-        // A worker that leaves can join again: it is reusable after each refusal.
+        // A worker that has left can join again, even after rejected attempts.
         try lab.on("n4", "leave")
         let token = try lab.on("n1", "token", "worker", "--quiet")
         let parts = token.split(separator: "-", maxSplits: 4).map(String.init)
@@ -46,7 +46,7 @@ import Testing
         }
     }
 
-    /// Writes go on, and no task restarts. How soon is measured by `make bench-failover`, where nothing else runs.
+    /// Writes continue, and no task restarts. `make bench-failover` measures the failover time on an idle machine.
     @Test func theLeadersDeathCostsNoTask() throws {
         let lab = try lab()
         try lab.on(
@@ -102,7 +102,8 @@ import Testing
         #expect(lists[0] == lists[1])
     }
 
-    /// R29: what a dead node ran is replaced; its logs are named once, the others' are there (R34).
+    /// R29: a dead node's tasks are replaced. Its logs are reported once as unreadable, and the others' are shown
+    /// (R34).
     @Test func r29ADeadNodesTasksAreReplacedElsewhere() throws {
         let lab = try lab()
         try lab.on(
@@ -129,7 +130,7 @@ import Testing
         try lab.on("n1", "service", "rm", "spread")
     }
 
-    /// Whoever follows a service's log sees the tasks that come in the place of others.
+    /// A client that follows a service's log also sees the output of replacement tasks.
     @Test func r34AServicesLogGoesOnWithTheNextTask() throws {
         let lab = try lab()
         try lab.on(

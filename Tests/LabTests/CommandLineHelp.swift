@@ -1,6 +1,6 @@
 import Foundation
 
-/// What a program's command line takes, by its own word: what `--help` prints, as data.
+/// A program's commands and options as it reports them itself: the content of `--help`, as data.
 struct CommandLineHelp: Decodable {
     struct Verb: Decodable {
         var commandName: String
@@ -36,7 +36,7 @@ struct CommandLineHelp: Decodable {
 }
 
 extension CommandLineHelp.Verb {
-    /// With those below it.
+    /// This command and all its subcommands, recursively.
     var all: [CommandLineHelp.Verb] { [self] + (subcommands ?? []).flatMap(\.all) }
 
     private var names: Set<String> { Set([commandName] + (aliases ?? [])) }
@@ -48,7 +48,7 @@ extension CommandLineHelp.Verb {
 
     private var words: [CommandLineHelp.Argument] { (arguments ?? []).filter { $0.kind == "positional" } }
 
-    /// What the same command of another program does not take.
+    /// Lists the usages of this command that the same command of another program does not accept.
     func missing(in other: CommandLineHelp.Verb, _ path: String = "") -> [String] {
         let path = path + commandName
         var missing = names.subtracting(other.names).sorted().map { "\(path): the name \($0)" }
@@ -61,7 +61,7 @@ extension CommandLineHelp.Verb {
             argument.kind != "positional" && !argument.isOptional
                 && known.isDisjoint(with: (argument.names ?? []).map(\.text))
         }.map { "\(path) does not do without \($0.valueName ?? "an option")" }
-        // Whoever gave so many words then may do so now.
+        // The same number of positional arguments must still be accepted.
         for (index, word) in words.enumerated() {
             let their = index < other.words.count ? other.words[index] : other.words.last { $0.isRepeating }
             missing += word.missing(in: their).map { "\(path) \(word.valueName ?? ""): \($0)" }

@@ -44,14 +44,14 @@ extension ClientTests {
             return ["docker-compose", "--ansi", "never", "-p", "shop", "-f", file] + arguments
         }
 
-        /// A failure fails the test.
+        /// Runs `docker-compose`. An exit code other than `status` fails the test.
         @discardableResult
         private func compose(
             _ arguments: String..., status: Int32 = 0, sourceLocation: SourceLocation = #_sourceLocation
         ) throws -> String {
             let result = try ClientTests.run(
                 try Self.command(arguments),
-                // Otherwise it has the `docker` command run programs in containers.
+                // Otherwise Compose calls the `docker` CLI to run programs in containers.
                 environment: ["COMPOSE_INTERACTIVE_NO_CLI": "1"])
             try #require(
                 result.status == status, "\(arguments): exit \(result.status): \(result.errors)\(result.output)",
@@ -59,7 +59,7 @@ extension ClientTests {
             return result.output
         }
 
-        /// Runs a command in the foreground, and types Ctrl-C once its output has a word.
+        /// Runs a command in the foreground, and sends SIGINT once its output contains `word`.
         private func interrupt(_ arguments: String..., after word: String) throws -> Command.Result {
             let output = try ClientTests.lab().folder + "/foreground"
             let script = """
@@ -135,7 +135,7 @@ extension ClientTests {
             try compose("start", "web")
             #expect(try compose("port", "web", "80") == "0.0.0.0:8094\n")
             #expect(try compose("top", "web").contains("echo serves"))
-            // It attaches after the start.
+            // Compose attaches only after the container has started.
             let once = try compose("run", "--rm", "-T", "web", "sh", "-c", "sleep 2; echo once; exit 3", status: 3)
             #expect(once.hasPrefix("once\n"))
             try compose("restart", "-t", "5", "web")

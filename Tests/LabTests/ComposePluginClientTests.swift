@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension ClientTests {
-    /// Compose's version 2, the plugin of today's `docker`.
+    /// Compose version 2, the plugin of the current `docker` CLI.
     @Suite(.serialized, .enabled(if: DockerPlugins.isHere, "no docker in .build/docker-clients: make test-deps"))
     struct ComposePluginTests {
         private static let file = """
@@ -51,7 +51,7 @@ extension ClientTests {
 
         private static let environment = DockerPlugins.environment.merging(["STORE_KEY": "sesame"]) { $1 }
 
-        /// A failure fails the test.
+        /// Runs `docker compose`. An exit code other than `status` fails the test.
         @discardableResult
         private func compose(
             _ arguments: String..., status: Int32 = 0, sourceLocation: SourceLocation = #_sourceLocation
@@ -124,7 +124,7 @@ extension ClientTests {
 
         @Test func aProjectIsWorkedOnInTheForeground() throws {
             _ = try ClientTests.write(Self.small, to: "store.yml")
-            // Somebody at a terminal types Ctrl-C.
+            // A user at a terminal types Ctrl-C.
             let up = try script(
                 """
                 : > "$folder/shown"
@@ -146,18 +146,18 @@ extension ClientTests {
             #expect(try ClientTests.leftovers() == "")
         }
 
-        /// It stops to read when it hears of the container's end.
+        /// Compose stops reading when it learns that the container has exited.
         @Test func allThatAFastProgramWritesIsShown() throws {
             _ = try ClientTests.write(
                 "name: store\nservices: {web: {image: \"box:1\", command: seq 30000}}", to: "store.yml")
-            // Compose clears the terminal's line before each.
+            // Compose clears the terminal's line before each line of output.
             let shown = try compose("up", "--no-log-prefix").replacingOccurrences(of: "\u{1B}[2K", with: "")
             let lines = Set(shown.split(separator: "\n").map(String.init))
             #expect((1...30_000).count { !lines.contains("\($0)") } == 0)
             try compose("down")
         }
 
-        /// What changes beside the file is taken into the container, and what is gone is removed there.
+        /// `compose watch` copies changed local files into the container, and removes deleted ones from it.
         @Test func filesAreSynchronized() throws {
             _ = try ClientTests.write(Self.small, to: "store.yml")
             let watch = try script(

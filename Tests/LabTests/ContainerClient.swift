@@ -1,14 +1,14 @@
 import Foundation
 import Testing
 
-/// A program that people use containers with. Both have the same commands, flags and formats.
+/// A container CLI. Both have the same commands, flags and formats.
 enum ContainerClient: String, CaseIterable {
     case docker, swarmctl
 
-    /// Those of this machine.
+    /// The clients installed on this machine.
     static let here = allCases.filter { $0 == .swarmctl || DockerClient.isHere }
 
-    /// Runs a command against a node's socket, whatever its exit code.
+    /// Runs a command against a node's socket, without checking its exit code.
     func run(_ arguments: [String], on node: String = "n1") throws -> Command.Result {
         let lab = try #require(Lab.current)
         return try Command.run(
@@ -18,7 +18,7 @@ enum ContainerClient: String, CaseIterable {
             ])
     }
 
-    /// Its output without the last line's end; a failure of it fails the test.
+    /// Runs a command and returns its trimmed output. A nonzero exit fails the test.
     @discardableResult
     func callAsFunction(_ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation) throws -> String {
         let result = try run(arguments)

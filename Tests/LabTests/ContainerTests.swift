@@ -1,13 +1,13 @@
 import Foundation
 import Testing
 
-/// Plain containers of one node, as people use them every day.
+/// Everyday use of plain containers on one node.
 @Suite(.serialized, .lab("plain", number: 17, managers: 1)) struct ContainerTests {
     private let swarmctl = ContainerClient.swarmctl
 
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    /// What a page of n1 says to a machine beside it.
+    /// Fetches the page at a port of n1 from a host outside the cluster.
     private func page(_ port: Int) throws -> String {
         let lab = try lab()
         return try lab.exec("outside", ["curl", "-sS", "-m", "2", "http://\(lab.address(of: "n1")):\(port)/"]).output
@@ -60,12 +60,12 @@ import Testing
         #expect(try client("ps", "--filter", "name=web", "--quiet") == "")
         #expect(try client("ps", "--all", "--format", "{{.Names}} {{.Image}} {{.State}}") == "web box:1 exited")
         try client("rm", "web")
-        // The volume is not the container's.
+        // The named volume outlives the container.
         #expect(try client("run", "--rm", "--volume", "pages:/www", "box:1", "cat", "/www/index.html") == "third")
         try client("volume", "rm", "pages")
     }
 
-    /// A backup with the database's own image, which declares the place of the data as a volume.
+    /// A backup with the database's own image, which declares the data directory as a volume.
     @Test(arguments: ContainerClient.here) func aBackupReadsTheVolumesOfTheOther(_ client: ContainerClient) throws {
         try client("create", "--name", "base", "box:1", "true")
         try client("commit", "--change", "VOLUME /data", "base", "database:1")
@@ -83,9 +83,10 @@ import Testing
         try client("image", "rm", "database:1")
     }
 
-    /// As monitoring programs have it. What they keep mounted would keep its memory, or a server's share.
+    /// Monitoring programs bind the node's root. A volume that stayed mounted in them would hold on to its memory or
+    /// network share.
     @Test func aBindOfTheWholeNodeKeepsNoVolumeMounted() throws {
-        // As systemd has it on a machine.
+        // systemd does this on a real machine.
         #expect(try lab().exec("n1", ["mount", "--make-rshared", "/"]).status == 0)
         let memory = ["--opt", "type=tmpfs", "--opt", "device=tmpfs", "--opt", "o=size=1m"]
         #expect(try swarmctl.run(["volume", "create"] + memory + ["memory"]).status == 0)
@@ -136,7 +137,7 @@ import Testing
         try swarmctl("network", "rm", "shop")
     }
 
-    /// It gets its first interface while it runs, also after a restart of the daemon.
+    /// The container gets its first interface while it runs, also after a restart of the daemon.
     @Test func aContainerWithoutANetworkMayGetOne() throws {
         let lab = try lab()
         try swarmctl("network", "create", "--driver", "bridge", "late")
@@ -173,7 +174,7 @@ import Testing
         try swarmctl("network", "rm", "late")
     }
 
-    /// Docker's older way, by files and variables: the network `bridge` has no names.
+    /// Docker's legacy links use `/etc/hosts` and environment variables, since the network `bridge` has no DNS names.
     @Test func aLinkTellsOfAnotherContainerWhereverThatIs() throws {
         let linked = ["run", "--rm", "--link", "db:sql", "box:1"]
         try swarmctl(
@@ -185,7 +186,7 @@ import Testing
             linked + ["sh", "-c", "echo $SQL_PORT_5432_TCP_PORT $SQL_ENV_KIND; ping -c 1 $SQL_PORT_5432_TCP_ADDR"])
         #expect(told.status == 0 && told.output.hasPrefix("5432 a b\n"), "\(told)")
         try swarmctl("run", "--detach", "--name", "app", "--init", "--link", "db:sql", "box:1", "sleep", "1000")
-        // Somebody else has its address when it comes back.
+        // Another container takes db's address while db is stopped.
         try swarmctl("stop", "db")
         try swarmctl("run", "--detach", "--name", "other", "--init", "box:1", "sleep", "1000")
         try swarmctl("start", "db")
@@ -220,7 +221,7 @@ import Testing
         }
         let restart = ["create", "start", "kill", "die", "stop", "start", "restart"]
         #expect(try told("type=container", "container=again") == restart)
-        // First it is mounted for a moment, to be filled from the image.
+        // The volume is first mounted briefly, to be populated from the image.
         let mounts = ["mount", "unmount", "mount", "unmount", "mount"]
         #expect(try told("type=volume", "volume=kept") == ["create"] + mounts)
         try swarmctl("rm", "--force", "again")
@@ -246,14 +247,14 @@ import Testing
                 "events", "--since", "5m", "--until", "0s", "--filter", "container=told", "--filter", "event=exec_die",
                 "--format", "{{.Actor.Attributes.exitCode}}") == "127"
         }
-        // Some clients do that whatever the container has.
+        // Some clients resize a container even if it has no terminal.
         let resize = [
             "curl", "-sS", "--unix-socket", "\(lab.folder)/n1/swarm.sock", "-X", "POST", "-w", "%{http_code}",
         ]
         #expect(
             try Command.run(resize + ["http://x/containers/told/resize?h=20&w=80"], environment: [:]).output == "200")
         try swarmctl("stop", "told")
-        // As Docker: nobody need wait for its health any more.
+        // As in Docker, a stopped container is unhealthy, so that clients stop waiting for its health.
         #expect(try state("told", "{{.State.Health.Status}}") == "unhealthy")
         #expect(try state("told", "{{(index .State.Health.Log 0).ExitCode}}") == "0")
         let end = try swarmctl(
@@ -275,7 +276,7 @@ import Testing
         #expect(hosts.hasSuffix("\tweb.example.org web"), "\(hosts)")
     }
 
-    /// Once it is told to end, once it is killed: no program notices, no line is lost.
+    /// Whether the daemon is terminated or killed, containers are unaffected and no log line is lost.
     @Test(arguments: ["TERM", "KILL"]) func containersOutliveTheDaemon(_ signal: String) throws {
         let lab = try lab()
         let count = "i=0; while :; do echo $i; i=$((i+1)); sleep 0.02; done"
@@ -283,7 +284,7 @@ import Testing
         try swarmctl(
             "run", "--detach", "--name", "web", "--init", "--publish", "8081:80", "box:1", "sh", "-c",
             NetworkChecks.server)
-        // They end while no daemon is there.
+        // These containers exit while the daemon is down.
         let end = "until [ -e /stop/now ]; do sleep 0.05; done; echo last; exit 3"
         let folder = lab.folder + "/stop-\(signal)"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
@@ -337,14 +338,14 @@ import Testing
             try run(name + "-stopped", policy)
         }
         try swarmctl("stop", "always-stopped", "unless-stopped", "never-stopped")
-        // Its program ends by itself: the policy counts.
+        // The program exits without a stop request, so the restart policy applies.
         _ = try lab.exec("n1", ["kill", "-KILL", try state("unless", "{{.State.Pid}}")])
         try lab.waitUntil("it runs again") {
             try state("unless", "{{.State.Status}} {{.RestartCount}}") == "running 1"
         }
         try lab.reboot("n1")
         try lab.waitUntil("swarmd answers") { try swarmctl.run(["ps"]).status == 0 }
-        // As Docker: `always` means a container that was stopped, too, once the machine starts.
+        // As in Docker, `always` also starts a stopped container when the machine boots.
         try lab.waitUntil("those that should run do") {
             try swarmctl("ps", "--format", "{{.Names}}").split(separator: "\n").sorted()
                 == ["always", "always-stopped", "unless"]

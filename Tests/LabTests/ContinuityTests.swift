@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// What goes on while a node's swarmd is killed and started again.
+/// Traffic and containers continue while a node's swarmd is killed and restarted.
 @Suite(.serialized, .lab("steady", number: 8, managers: 1, workers: 1)) struct ContinuityTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
@@ -55,7 +55,7 @@ import Testing
             print("broken", repr(error), flush=True)
         """
 
-    /// 50 lookups a second, each from a socket of its own; prints how many there were, what went wrong and the slowest.
+    /// Sends 50 lookups a second, each from a new socket. Prints their count, the errors and the highest latency.
     private static let lookups = """
         import os, select, socket, struct, sys, time
         name, report = sys.argv[1], sys.argv[2]
@@ -92,7 +92,7 @@ import Testing
         print("lookups", sent, "answered", answered, "slowest %.3f" % slowest, "problems", len(problems), problems[:3], flush=True)
         """
 
-    /// A server that echoes a line, or a client that finds it by name and asks it 100 times a second, each time anew.
+    /// An echo server, or a client that resolves its name and connects to it 100 times a second.
     private static let requests = """
         import os, socket, struct, sys, threading, time
         role, name, report = sys.argv[1], sys.argv[2], sys.argv[3]
@@ -126,7 +126,7 @@ import Testing
     private func text(_ path: String) -> String { (try? String(contentsOfFile: path, encoding: .utf8)) ?? "" }
     private func number(_ path: String) -> Int { Int(text(path)) ?? 0 }
 
-    /// Both ends' nodes, the manager with all its roles and the worker, lose their daemon one after the other.
+    /// The daemons at both ends, the worker's and the manager's, are killed one after the other.
     @Test func aStreamAndLookupsOutliveTheDaemonsOfBothNodes() throws {
         let lab = try lab()
         let checks = NetworkChecks(lab: lab)
@@ -188,15 +188,15 @@ import Testing
         try lab.on("n1", "service", "rm", "near", "far")
     }
 
-    /// Network processes of a program's file.
+    /// Counts the `swarm-network` processes that run this executable.
     private func carriers(of program: String) throws -> Int {
         try Command.run(["pgrep", "-f", "^swarm-network carry"]).output.split(separator: "\n").count { pid in
             (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\(pid)/exe")) == program
         }
     }
 
-    /// No node has a daemon for some seconds: what containers have of the network does not need one. Then each gets a daemon of another
-    /// file, as by an upgrade, which replaces the network process, too.
+    /// All daemons are down for some seconds: container networking does not need them. Then each node starts a daemon
+    /// from another executable, as in an upgrade, which also replaces the network process.
     @Test func r12RequestsByNameAreAnsweredWithoutAnyDaemonAndWhileAllIsReplaced() throws {
         let lab = try lab()
         let checks = NetworkChecks(lab: lab)
@@ -249,7 +249,8 @@ import Testing
         try lab.on("n1", "service", "rm", "answers", "asks")
     }
 
-    /// By IPv6 clients reach a published port through the network process, which hands their connections over to the next one.
+    /// IPv6 clients reach a published port through the network process, which hands their connections over to its
+    /// successor.
     @Test func aStreamByIPv6OutlivesTwoUpgrades() throws {
         let lab = try lab()
         try NetworkChecks(lab: lab).create(
@@ -290,7 +291,7 @@ import Testing
         try lab.on("n1", "service", "rm", "streamed")
     }
 
-    /// As systemd does it at a shutdown; the start of `swarmd` is that of the machine.
+    /// Stops the node as systemd does at shutdown. Restarting `swarmd` stands for the next boot.
     @Test func aMachineThatGoesDownLetsItsContainersEnd() throws {
         let lab = try lab()
         let script = "trap 'echo asked; sleep 1; echo done; exit 0' TERM; echo up; while true; do usleep 100000; done"
@@ -302,7 +303,7 @@ import Testing
         }
         try lab.waitUntil("the program has begun") { try words() == ["up"] }
         try lab.on("n2", "system", "stop")
-        // Nobody waits for heartbeats that stay away.
+        // The node is marked down at once, without waiting for missed heartbeats.
         #expect(try lab.on("n1", "node", "ls", "--format", "{{.Hostname}} {{.Status}}").contains("n2 Down"))
         let refused = try lab.exec("n2", ["swarmctl", "run", "--rm", "box:1", "true"])
         #expect(refused.status == 125 && refused.errors.contains("shutting down"), "\(refused.errors)")

@@ -2,10 +2,10 @@ import Foundation
 import Testing
 
 extension ClientTests {
-    /// `swarmctl dashboard` in Debian's Chromium, without a window.
+    /// `swarmctl dashboard` in Debian's Chromium, headless.
     @Suite(.serialized, .enabled(if: isHere("chromium"), "no Chromium on this machine: make client-deps"))
     struct DashboardTests {
-        /// Presses and types as people do, and waits until the page shows what comes of it.
+        /// JavaScript helpers that click and type like a user, and wait until the page shows the result.
         private static let tools = #"""
             window.confirm = () => true;
             const pause = milliseconds => new Promise(go => setTimeout(go, milliseconds));
@@ -66,15 +66,15 @@ extension ClientTests {
                 """#, width: 1280)
             #expect(seen.output.contains("cannot pull 127.0.0.1:1/missing:1"), "\(seen.output)\(seen.errors)")
             try swarmctl("service", "rm", "shown")
-            // Others count containers.
+            // Other tests count containers.
             try lab.waitUntil("its containers are gone") { try ClientTests.leftovers() == "" }
         }
 
-        /// Also that a page which nobody sees leaves its connections to others, and misses nothing of a log.
+        /// Also checks that a hidden page releases its connections, and misses no log lines.
         @Test func peopleLogInOnAPhone() throws {
             let lab = try ClientTests.lab()
             let swarmctl = ContainerClient.swarmctl
-            // As long as names can be.
+            // The maximum name length.
             let name = "counted" + String(repeating: "x", count: 56)
             try swarmctl(
                 "service", "create", "--no-resolve-image", "--name", name, "--stop-signal", "KILL", "--publish",
@@ -121,7 +121,7 @@ extension ClientTests {
             try lab.waitUntil("its containers are gone") { try ClientTests.leftovers() == "" }
         }
 
-        /// Also where an answer takes longer than the page leaves between two of them.
+        /// This also holds if a response takes longer than the page's interval between requests.
         @Test func thePageAsksOnceForMuchThatHappens() throws {
             let seen = try inBrowser(
                 #"""
@@ -141,7 +141,7 @@ extension ClientTests {
             #expect(seen.output.contains("it waits"), "\(seen.output)\(seen.errors)")
         }
 
-        /// As where the daemon is stopped, or a tunnel hangs.
+        /// For example when the daemon is stopped or a tunnel hangs.
         @Test func thePageSaysThatWhatItShowsIsOld() throws {
             let seen = try inBrowser(
                 #"""
@@ -158,7 +158,7 @@ extension ClientTests {
             #expect(seen.output.contains("it is up to date"), "\(seen.output)\(seen.errors)")
         }
 
-        /// Starts `swarmctl dashboard`, and does something on its page.
+        /// Starts `swarmctl dashboard`, and runs a script on its page.
         private func inBrowser(
             _ script: String, width: Int? = nil, _ options: String...
         ) throws -> Command.Result {

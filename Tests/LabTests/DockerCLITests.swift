@@ -8,7 +8,7 @@ enum DockerClient {
 }
 
 extension AppTests {
-    /// The `docker` CLI, asking n1's socket.
+    /// The `docker` CLI against n1's socket.
     @Suite(.serialized, .enabled(if: DockerClient.isHere, "no docker client on this machine"))
     struct DockerCLITests {
         private func run(_ arguments: [String]) throws -> Command.Result {
@@ -20,7 +20,7 @@ extension AppTests {
                 ])
         }
 
-        /// `docker …`; a failure of it fails the test.
+        /// Runs `docker …`. A nonzero exit fails the test.
         @discardableResult
         private func docker(_ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation) throws -> String
         {
@@ -31,7 +31,7 @@ extension AppTests {
             return result.output
         }
 
-        /// What `docker …` says when it fails, which it must.
+        /// Runs `docker …`, expects it to fail, and returns its standard error.
         private func refusal(_ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation) throws -> String
         {
             let result = try run(arguments)
@@ -150,7 +150,7 @@ extension AppTests {
             try docker("service", "rm", "hopeless")
         }
 
-        /// An update that fails is an exit code, and the tasks' errors.
+        /// A failed update gives a nonzero exit code, and the tasks show their errors.
         @Test func itReportsAFailedUpdate() throws {
             try docker(
                 "service", "create", "--name", "failing", "--no-resolve-image", "--update-monitor", "5s",
@@ -161,7 +161,7 @@ extension AppTests {
             try docker("service", "rm", "failing")
         }
 
-        /// In the 30 characters that the client shows of an error.
+        /// The retry time must fit in the 30 characters of an error that the client shows.
         @Test func itShowsWhenARefusedTaskIsTriedAgain() throws {
             try docker(
                 "service", "create", "--name", "refused", "--detach", "--no-resolve-image", "--restart-delay", "10m",

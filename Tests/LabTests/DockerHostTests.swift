@@ -1,12 +1,13 @@
 import Foundation
 import Testing
 
-/// Nodes as Docker leaves a host: everything that is forwarded is dropped, bridged frames pass the host's rules.
+/// Nodes with the firewall that Docker sets up: forwarded packets are dropped, and bridged frames traverse the host's
+/// rules.
 @Suite(.serialized, .lab("docker", number: 7, managers: 1, workers: 2)) struct DockerHostTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
     private func checks() throws -> NetworkChecks { NetworkChecks(lab: try lab()) }
 
-    /// The chains of a dockerd with its default bridge, by the program that it uses itself.
+    /// Creates the chains of a dockerd with its default bridge, using iptables as dockerd does.
     private static let chains = """
         set -e
         sysctl -qw net.ipv4.ip_forward=1
@@ -44,12 +45,12 @@ import Testing
         try lab().exec(node, ["swarmctl", "network", "check"])
     }
 
-    /// What another program did is named, then repaired by itself.
+    /// Expects that `network check` reports another program's change, and that the node then repairs it automatically.
     private func expectRepair(
         _ node: String, _ text: String, sourceLocation: SourceLocation = #_sourceLocation, _ change: () throws -> Void
     ) throws {
         let lab = try lab()
-        // A repair may come between change and check: then the change is made again.
+        // The repair may happen before the check; in that case the change is repeated.
         try lab.waitUntil(
             "the check names: \(text)",
             {
@@ -64,7 +65,7 @@ import Testing
     @Test func networksWorkWhereDockerDropsWhatIsForwarded() throws {
         let lab = try lab()
         for node in lab.nodes { try expectRepair(node, "foreign chain", becomeDockerHosts) }
-        // The last of these changes was on all nodes.
+        // The last of these changes affected all nodes.
         for node in lab.nodes {
             try lab.waitUntil("\(node) lets its own traffic pass and drops the rest") {
                 let rules = try lab.exec(node, ["iptables", "-S"]).output
@@ -95,7 +96,7 @@ import Testing
             "mended", ["--replicas", "3", "--publish", "8081:80", "--init", "box:1", "sh", "-c", NetworkChecks.server])
         try lab.waitUntil("the node is as it should be", seconds: 20) { try check("n2").status == 0 }
         try expectRepair("n2", "foreign chain") {
-            // A rule of somebody's before ours takes its effect away.
+            // A foreign rule ahead of ours disables ours.
             try lab.exec("n2", ["iptables", "-I", "DOCKER-USER", "-j", "RETURN"]).succeed()
         }
         try expectRepair("n2", "rules of the host") {

@@ -5,10 +5,10 @@ extension ClientTests {
     private static let dockerPy = ".build/docker-py"
     private static let hasDockerPy = FileManager.default.fileExists(atPath: dockerPy + "/docker")
 
-    /// The newest docker-py, from PyPI: programs in Python that use containers stand on it.
+    /// The newest docker-py from PyPI, the library that Python container clients build on.
     @Suite(.serialized, .enabled(if: hasDockerPy, "no docker-py in .build/docker-py: make client-deps"))
     struct DockerPyTests {
-        /// Runs a script that has `client`; a failure of it fails the test.
+        /// Runs a script with `client` predefined. A nonzero exit fails the test.
         private func run(_ script: String, sourceLocation: SourceLocation = #_sourceLocation) throws -> String {
             let result = try ClientTests.run(
                 ["/usr/bin/python3", "-c", "import docker, io, tarfile, time\nclient = docker.from_env()\n" + script],
@@ -30,7 +30,7 @@ extension ClientTests {
             #expect(output == "b'out\\nerr\\n'\n3 b'wrong\\n'\nno registry True\n[]\n")
         }
 
-        /// Many short programs: the output of each arrives, however soon it comes.
+        /// Many short execs: the output of each arrives, however early it is written.
         @Test func programsRunInAContainer() throws {
             let output = try run(
                 """
@@ -61,7 +61,8 @@ extension ClientTests {
         }
 
         @Test func aLogIsFollowedToTheEnd() throws {
-            // Docker, too, has who attaches to an ended container wait for its next start: the log alone comes without `stream`.
+            // As in Docker, attaching to an exited container waits for its next start. Without `stream`, only the log
+            // is returned.
             let output = try run(
                 """
                 box = client.containers.run("box:1", ["sh", "-c", "for i in 1 2 3; do echo $i; sleep 0.2; done"], detach=True)
@@ -82,7 +83,7 @@ extension ClientTests {
                     """)
         }
 
-        /// As proxies that write their settings by themselves do.
+        /// Self-configuring proxies follow events this way.
         @Test func whoFollowsTheEventsSeesWhatChanges() throws {
             let output = try run(
                 """

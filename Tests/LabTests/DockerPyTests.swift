@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// A Python that has the `docker` module: Debian's, for which `make test-deps` installs it, or the one in use.
+/// A Python with the `docker` module: Debian's, for which `make test-deps` installs it, or the one on the PATH.
 enum DockerPy {
     static let python = ["/usr/bin/python3", "python3"].first {
         (try? Command.run([$0, "-c", "import docker"]))?.status == 0
@@ -9,10 +9,10 @@ enum DockerPy {
 }
 
 extension AppTests {
-    /// Docker's library for Python, asking n1's socket. It spells modes in lower case.
+    /// Docker's Python library against n1's socket. It spells modes in lower case.
     @Suite(.serialized, .enabled(if: DockerPy.python != nil, "no Python with the module docker on this machine"))
     struct DockerPyTests {
-        /// Runs a script that has `client` and `mode`; a failure of it fails the test.
+        /// Runs a script with `client` and `mode` predefined. A nonzero exit fails the test.
         @discardableResult
         private func run(_ script: String, sourceLocation: SourceLocation = #_sourceLocation) throws -> String {
             let python = try #require(DockerPy.python)
@@ -40,7 +40,7 @@ extension AppTests {
             try run("client.services.get('pyscale').scale(6)")
             #expect(try AppTests.inspect("pyscale", "{{.Spec.Mode.Replicated.Replicas}}") == "6")
             try waitForTasks(6, of: "pyscale")
-            // It sends no mode here.
+            // The library sends no mode here.
             try run(
                 """
                 client.services.get("pyscale").update(

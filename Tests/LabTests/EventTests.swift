@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// What happens in a cluster, as people and the docker client are told of it.
+/// Cluster events, as `swarmctl` and the docker client show them.
 @Suite(.serialized, .lab("events", number: 11, managers: 1, workers: 1)) struct EventTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
@@ -31,17 +31,17 @@ import Testing
         #expect(tasks.contains { $0.contains(#""state.new":"running""#) && $0.contains(#""node":"n2""#) })
         let nodes = try events("--filter", "type=node", "--filter", "node=n2")
         #expect(nodes.contains { $0.contains(#""availability.new":"drain""#) })
-        // The one that followed saw it as it happened.
+        // The following client received the events live.
         try lab.waitUntil("the follower has seen the end") {
             try String(contentsOfFile: follower, encoding: .utf8).contains(" service remove ")
         }
         _ = try lab.exec("n1", ["sh", "-c", "kill $(cat \(follower).pid)"])
-        // A worker tells of its own containers.
+        // A worker reports the events of its own containers.
         let own = try lab.exec("n2", ["swarmctl", "events", "--since", "5m", "--until", "0s"])
         #expect(own.status == 0 && own.output.contains(" container start "), "\(own)")
     }
 
-    /// Its log is applied again, which is no news.
+    /// Replaying the Raft log must not emit events.
     @Test func aRestartedManagerDoesNotTellItsPastAnew() throws {
         let lab = try lab()
         try lab.on("n1", "secret", "create", "old", "/etc/hostname")
@@ -60,7 +60,7 @@ import Testing
         let lab = try lab()
         try lab.on("n1", "config", "create", "known", "/etc/hostname")
         try lab.on("n1", "config", "rm", "known")
-        // The client cuts times to whole seconds, so the last one is not over yet.
+        // The client truncates times to whole seconds, so events of the current second are missing at first.
         try lab.waitUntil("the client has printed both") {
             let client = try lab.exec(
                 "n1",

@@ -1,18 +1,18 @@
 import Foundation
 import Testing
 
-/// Bad conditions of the machine: one clear line, an exit code that is not 0, and nothing damaged.
+/// Faults of the machine must give one clear error line and a nonzero exit code, and damage nothing.
 @Suite(.serialized, .lab("faults", number: 6, managers: 1)) struct FailureTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
     private static let arguments = ["--cgroup-parent", "/swarm-lab-faults-own"]
 
-    /// Runs a swarmd on the node to its end; it has no more than 20 s.
+    /// Runs a swarmd on the node until it exits, with a timeout of 20 s.
     private func swarmd(_ arguments: String...) throws -> Command.Result {
         try lab().exec("n1", ["timeout", "20", "swarmd"] + FailureTests.arguments + arguments)
     }
 
-    /// Refused with one line that holds all the texts.
+    /// Expects exit code 1 and a single error line that contains all the texts.
     private func expectRefusal(
         _ result: Command.Result, _ texts: String..., sourceLocation: SourceLocation = #_sourceLocation
     ) {
@@ -25,7 +25,7 @@ import Testing
         }
     }
 
-    /// Runs `body` while the node's swarmd is down; everything that was written before is there afterwards.
+    /// Runs `body` while the node's swarmd is down, then checks that all earlier writes survived.
     private func whileDown(_ name: String, _ body: (Lab) throws -> Void) throws {
         let lab = try lab()
         try lab.createConfig(name)
@@ -41,7 +41,7 @@ import Testing
         #expect(before.contains(name))
     }
 
-    // MARK: The state folder
+    // MARK: The state directory
 
     @Test func aFileInPlaceOfTheStateFolderIsNamed() throws {
         let lab = try lab()
@@ -60,8 +60,8 @@ import Testing
         }
     }
 
-    /// R25: a byte in the midst of the log or in its last write, which was acknowledged like the others: refused with file and
-    /// offset, and left as it is for whoever repairs it.
+    /// R25: a corrupt byte in the middle of the log, or in its last write, which was acknowledged like the others.
+    /// swarmd rejects the log, reports file and offset, and leaves the file unchanged for repair.
     @Test(arguments: [false, true]) func r25DamageInTheLogIsNamedAndLeftAlone(isLast: Bool) throws {
         try whileDown("before-damage-\(isLast)") { lab in
             let folder = "\(lab.folder)/n1/lib/raft"
@@ -82,19 +82,19 @@ import Testing
                 #expect(reason.contains(text), "\(reason)")
             }
             let offset = reason.components(separatedBy: "at byte ").last?.prefix { $0.isNumber }
-            // Where the batch begins; the first one behind the segment's header.
+            // The offset is the start of the batch; the first batch follows the segment's header.
             let mark = try #require(whole[..<(isLast ? last : 100)].range(of: Data("BTCH".utf8), options: .backwards))
             #expect(offset == "\(mark.lowerBound)", "\(reason)")
             #expect(after == damaged)
         }
     }
 
-    /// R25: what was being written when the power went counts in no part.
+    /// R25: a write that a power loss interrupted is discarded entirely.
     @Test(arguments: Lab.TornWrite.allCases) func r25ATornEndOfTheLogIsCutOff(kind: Lab.TornWrite) throws {
         let lab = try lab()
         try lab.createConfig("kept-\(kind)")
         let before = try lab.configs()
-        // The end of a log is what its manager wrote as a leader, or this, the last of all.
+        // The write that gets torn is this one, or a later one that the manager made as leader.
         try lab.createConfig("last-\(kind)")
         try lab.lab("kill", "n1")
         let isTorn = try lab.tearTail(of: "n1", kind)
@@ -106,7 +106,7 @@ import Testing
         #expect(try !isTorn())
     }
 
-    /// R25: without its log a manager would begin anew, and this one another cluster of its own.
+    /// R25: a manager that started without its log would begin with empty state; this one would form a new cluster.
     @Test func r25AManagerWithoutItsLogDoesNotBeginAnew() throws {
         try whileDown("before-loss") { lab in
             func move(_ name: String, _ other: String) throws {
@@ -122,7 +122,7 @@ import Testing
         }
     }
 
-    /// R25c: the machine stops in the midst of everything and starts again.
+    /// R25c: the machine crashes and reboots.
     @Test func r25cTheOnlyManagerIsReadyAfterAnAbruptReboot() throws {
         let lab = try lab()
         try lab.on(
@@ -137,7 +137,8 @@ import Testing
             let running = try lab.tasks(of: "rebooted").filter(\.isRunning).map(\.id)
             return running.count == 2 && running.allSatisfy { !before.contains($0) }
         }
-        // Longer than the three heartbeats after which it would be down is too long for here: nothing told of it.
+        // Waiting out the three heartbeats after which the node would be down takes too long. Check that no event
+        // reported it down.
         #expect(try states() == "Ready")
         let events = try lab.exec(
             "n1",
@@ -159,7 +160,7 @@ import Testing
 
     // MARK: Ports
 
-    /// A program that has a port of the node until it is killed.
+    /// Starts a program that holds a port of the node until it is killed.
     private func occupy(_ port: Int, isUDP: Bool) throws -> String {
         let lab = try lab()
         let kind = isUDP ? "SOCK_DGRAM" : "SOCK_STREAM"
@@ -181,7 +182,7 @@ import Testing
     @Test(arguments: [(2377, false), (4789, true)])
     func aPortInUseIsNamedWithItsOwner(port: Int, isUDP: Bool) throws {
         try whileDown("before-port-\(port)") { lab in
-            // The overlay's port belongs to a process that goes on without swarmd.
+            // The overlay's port belongs to the network process, which outlives swarmd.
             let end = "while pkill --ns $$ --nslist net -x swarm-network; do sleep 0.05; done"
             if isUDP { try lab.exec("n1", ["sh", "-c", end]).succeed() }
             let pid = try occupy(port, isUDP: isUDP)
@@ -195,7 +196,7 @@ import Testing
 
     // MARK: A full disk
 
-    /// A swarmd that writes its output and, at its end, its exit code.
+    /// Starts a swarmd whose output and exit code are written to files.
     private func startOwn(_ name: String) throws {
         let script = "swarmd \"$@\" > /run/swarm/\(name).log 2>&1; echo $? > /run/swarm/\(name).code"
         _ = try lab().start("n1", ["sh", "-c", script, "sh"] + FailureTests.arguments)
@@ -209,7 +210,7 @@ import Testing
         try #require(result.status == 0, "\(result.errors)")
     }
 
-    /// An image that does not fit is refused before the log has no room any more, and what was written of it goes.
+    /// An oversized image is rejected before the log runs out of space, and its partial data is removed.
     private func anImageLeavesSpaceForTheState(_ lab: Lab) throws {
         let make =
             "mkdir /run/big; head -c 60000000 /dev/urandom > /run/big/data; tar -C /run/big -cf /run/big.tar data"
@@ -220,7 +221,7 @@ import Testing
         try lab.exec("n1", ["sh", "-c", "echo small | swarmctl config create small -"]).succeed()
     }
 
-    /// R25: a disk that is full when a cluster is made, then one that fills while it runs.
+    /// R25: the disk is full when the cluster is created, and later fills up while it runs.
     @Test func r25AFullDiskLosesNothingThatWasAcknowledged() throws {
         try whileDown("before-full") { lab in
             defer { _ = try? lab.exec("n1", ["umount", "/var/lib/swarm"]) }
@@ -265,7 +266,7 @@ import Testing
 }
 
 extension Command.Result {
-    /// Fails the test where the command failed.
+    /// Fails the test if the command failed.
     func succeed(sourceLocation: SourceLocation = #_sourceLocation) {
         #expect(status == 0, "\(errors)", sourceLocation: sourceLocation)
     }

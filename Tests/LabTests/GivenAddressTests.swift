@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension AppTests {
-    /// Addresses that people choose for networks and services.
+    /// User-specified addresses of networks and services.
     @Suite(.serialized) struct GivenAddressTests {
         private static let file = """
             services:
@@ -48,7 +48,7 @@ extension AppTests {
             let ask = "wget -q -O - http://10.78.0.9/"
             let before = try lab.on("n1", "exec", "given_web.1", "sh", "-c", ask)
 
-            // Its successor has the same, and others find it there.
+            // The replacement task has the same address, and is reachable there.
             try lab.on("n1", "service", "update", "--no-resolve-image", "--env-add", "VERSION=2", "given_db")
             #expect(try address(of: "given_db.1") == "10.78.0.9/24")
             try lab.waitUntil("the new task answers") {

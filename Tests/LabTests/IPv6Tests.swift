@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// A cluster whose machines reach each other by IPv6 alone.
+/// A cluster whose machines reach each other only over IPv6.
 @Suite(.serialized, .lab("six", number: 22, managers: 1, workers: 1, isIPv6: true)) struct IPv6Tests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
@@ -27,7 +27,7 @@ import Testing
             "web", ["--publish", "8080:80", "--init", "box:1", "sh", "-c", NetworkChecks.server])
         try checks.portAnswersEverywhere(8080)
         for node in lab.nodes { #expect(try lab.exec(node, ["swarmctl", "network", "check"]).status == 0) }
-        // By the manager's way to another node's containers.
+        // Exec through the manager into another node's container.
         try checks.create("far", ["--constraint", "node.hostname==n2", "box:1", "sleep", "1000"])
         #expect(try lab.on("n1", "exec", "far.1", "echo", "here") == "here")
         try lab.on("n1", "service", "rm", "web", "far")
@@ -44,7 +44,7 @@ import Testing
         let format = "{{range .NetworkSettings.Networks}}{{.GlobalIPv6Address}}{{end}}"
         let addresses = try (1...2).map { try lab.on("n1", "inspect", "pair.\($0)", "--format", format) }
         #expect(addresses.allSatisfy { $0.hasPrefix("fd00:9::") } && addresses[0] != addresses[1])
-        // Each other, and the outside by either node.
+        // The tasks reach each other, and the outside from both nodes.
         let outside = lab.address(of: "outside")
         for (asker, address) in [
             ("pair.1", addresses[1]), ("pair.2", addresses[0]), ("pair.1", outside), ("pair.2", outside),
@@ -55,7 +55,7 @@ import Testing
         try lab.on("n1", "service", "rm", "pair")
     }
 
-    /// The same host in both subnets, as a container is.
+    /// A virtual IP has the same host number in both subnets, as a container does.
     @Test func aVirtualIPIsThereByBoth() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--ipv6", "--attachable", "--subnet", "fd00:8::/64", "both")
@@ -67,7 +67,7 @@ import Testing
                 "--network", "both", "--endpoint-mode", "vip", "--mode", "global", "--init", "--update-monitor", "1s",
                 "box:1", "sh", "-c", NetworkChecks.server,
             ])
-        // As Docker has it: one address for a network.
+        // As in Docker, the API reports one address per network.
         let format = "{{range .Endpoint.VirtualIPs}}{{.Addr}} {{end}}"
         let told = try lab.on("n1", "service", "inspect", "shared", "--format", format)
         let place = told.split(whereSeparator: { " /".contains($0) })
@@ -100,7 +100,7 @@ import Testing
         try lab.on("n2", "rm", "--force", "client")
     }
 
-    /// As `docker network create --ipv6` makes them, without a service.
+    /// Local bridge networks, as `docker network create --ipv6` creates them, without a service.
     @Test func bridgesHaveIPv6AndAreApart() throws {
         let lab = try lab()
         for (name, number) in [("six", 20), ("apart", 21)] {

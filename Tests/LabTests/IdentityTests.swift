@@ -1,21 +1,21 @@
 import Foundation
 import Testing
 
-/// R26, R27: certificates that run out, and clocks that are wrong.
+/// R26, R27: expired certificates and wrong clocks.
 ///
-/// Time goes by by starting daemons with their clocks moved.
+/// The tests simulate the passage of time by starting daemons with a clock offset.
 @Suite(.serialized, .lab("identity", number: 30, managers: 3, workers: 2)) struct IdentityTests {
     private static let day = 86_400
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    /// R26: nobody could be asked for a new certificate while all were off.
+    /// R26: no certificate could be renewed while all nodes were off.
     @Test func r26aTheWholeClusterPastExpiryComesBack() throws {
         let lab = try lab()
         try lab.keepSteady()
         let ids = try lab.nodeIDs()
         let processes = try lab.processes(of: "steady")
         try lab.moveTime(to: lab.today(after: 100 * Self.day), of: lab.nodes)
-        // Managers sign their own; nothing is to be done.
+        // Managers sign their own new certificates automatically.
         for node in ["n1", "n2", "n3"] {
             try lab.waitUntilReady(node)
             #expect(try lab.log(node).contains("it has signed a new one by its own copy of the state"))
@@ -37,7 +37,7 @@ import Testing
         try lab.waitUntil("all nodes are ready") { try lab.readyNodes() == lab.nodes }
         #expect(try lab.nodeIDs() == ids)
         #expect(try lab.processes(of: "steady") == processes)
-        // What the others made of it is the same: new tasks run there.
+        // The managers also treat them as the same nodes: new tasks run there.
         try lab.on(
             "n1", "service", "create", "--no-resolve-image", "--name", "new", "--mode", "global", "box:1", "sleep",
             "1000")
@@ -47,7 +47,7 @@ import Testing
         try lab.on("n1", "service", "rm", "new")
     }
 
-    /// R26: the others have renewed theirs twice meanwhile.
+    /// R26: the other nodes have renewed their certificates twice meanwhile.
     @Test func r26bAFollowerThatSleptPastItsExpiryComesBackByItself() throws {
         let lab = try lab()
         try lab.lab("kill", "n2")
@@ -80,7 +80,7 @@ import Testing
         try lab.waitUntil("it is ready") {
             try lab.on("n5", "node", "ls", "--format", "{{.ID}} {{.Status}}") == "\(own) Ready"
         }
-        // It was the clock that was wrong, and nobody else can give it a certificate that counts now.
+        // The clock was wrong and is corrected. No other node can issue a certificate that is valid now.
         try lab.moveTime(to: lab.today(), of: ["n5"])
         try lab.waitUntil("it is ready by the right clock") {
             try lab.on("n5", "node", "ls", "--format", "{{.ID}} {{.Status}}") == "\(own) Ready"
@@ -136,7 +136,7 @@ import Testing
         try lab.waitUntil("three managers decide") { try managers() == 3 }
         #expect(try lab.nodeIDs() == ids)
         #expect(try lab.processes(of: "steady") == processes)
-        // It counts: one of the others may go.
+        // n3 votes again: the quorum survives the loss of another manager.
         try lab.lab("kill", "n1")
         try lab.waitUntil("the other two decide") {
             try lab.exec("n3", ["swarmctl", "config", "create", "c-\(UUID().uuidString)", "/etc/hostname"]).status == 0
@@ -162,7 +162,8 @@ import Testing
         #expect(try lab.nodeIDs() == ids)
     }
 
-    /// As a virtual machine's is: the log denies what the member has acknowledged, and must not speak for it again.
+    /// As after restoring a VM snapshot: the log lacks entries that the member acknowledged, and must not be used for
+    /// it again.
     @Test func r26eAManagerWhoseDiskWasPutBackSaysSoAndComesBackByOneCommand() throws {
         let lab = try lab()
         try lab.keepSteady()
@@ -171,7 +172,7 @@ import Testing
         let process = try lab.processID(of: "steady", on: "n3")
         try lab.lab("kill", "n3")
         try FileManager.default.copyItem(atPath: log, toPath: log + ".old")
-        // Another leader than this one would not know what n3 acknowledged, and make up for it.
+        // A different leader would not know what n3 acknowledged, and would just resend the entries.
         let leader = try lab.leader(isOneOf: ["n1", "n2"])
         try lab.start("n3", at: lab.today())
         try lab.waitUntilReady("n3")
@@ -192,13 +193,14 @@ import Testing
         #expect(output == "This node returned to its swarm as a manager.")
         try lab.waitUntil("three managers decide") { try managers() == 3 }
         try lab.createConfig("with-another-log", on: "n3")
-        // Nobody knows yet that nothing of it is missed.
+        // The old log is kept, since it may still hold entries that are needed.
         #expect(FileManager.default.fileExists(atPath: log + ".aside"))
         #expect(try lab.nodeIDs() == ids)
         #expect(try lab.processID(of: "steady", on: "n3") == process)
     }
 
-    /// A disk that was put back may have elected a leader that lacks what a third one knows to be committed.
+    /// A manager with a rolled-back disk may help elect a leader that lacks entries which a third manager knows are
+    /// committed.
     @Test func r26eAManagerThatTheOthersOverruleGoesOnAsAWorkerAndKeepsItsLog() throws {
         let lab = try lab()
         try lab.keepSteady()
@@ -242,7 +244,7 @@ import Testing
         #expect(try lab.processID(of: "steady", on: right) == process)
     }
 
-    /// Those that take part.
+    /// The number of managers that are leader or reachable.
     private func managers() throws -> Int {
         try lab().on("n1", "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}").split(separator: "\n")
             .count { $0.hasSuffix("Leader") || $0.hasSuffix("Reachable") }
@@ -271,7 +273,7 @@ import Testing
         let ids = try lab.nodeIDs()
         try lab.moveTime(to: lab.today() + 600, of: ["n4"])
         try lab.moveTime(to: lab.today() - 600, of: ["n2", "n5"])
-        // Only over sessions of after the start does a new service come to all nodes.
+        // A new service reaches all nodes only if they have opened new sessions since the restart.
         try lab.on(
             "n1", "service", "create", "--detach", "--no-resolve-image", "--name", "skewed", "--mode", "global",
             "box:1",
@@ -286,7 +288,8 @@ import Testing
         try lab.waitUntil("all are ready") { try lab.readyNodes() == lab.nodes }
     }
 
-    /// A new certificate is from before that time: the error names both, nothing is renewed in a hurry.
+    /// The node's clock is earlier than its certificate's validity. The error names both times, and there is no burst
+    /// of renewals.
     @Test func r27bADayBackwardsIsNamedAndMakesNoStorm() throws {
         let lab = try lab()
         try lab.keepSteady()
@@ -309,12 +312,12 @@ import Testing
         try lab.waitUntil("it is back") { try lab.readyNodes() == lab.nodes }
     }
 
-    /// The one that issues certificates and judges them by its clock.
+    /// The leader issues certificates and validates them by its own clock.
     @Test func r27cALeaderADayBackwardsIsNamedAndTheOthersGoOn() throws {
         let lab = try lab()
         let managers = ["n1", "n2", "n3"]
         let former = try lab.leader(among: managers)
-        // The leader itself cannot tell this from a clock that was ahead, and may take up its certificate of before.
+        // The leader cannot distinguish this from a clock that was ahead, and may return to its previous certificate.
         func certificates() throws -> [String] {
             try lab.nodes.filter { $0 != former }.map {
                 try String(contentsOfFile: "\(lab.folder)/\($0)/lib/identity/node.pem", encoding: .utf8)
@@ -363,7 +366,7 @@ import Testing
     }
 }
 
-/// A token with a secret of nobody's.
+/// Produces a join token with a wrong secret.
 private struct JoinTokenText {
     let parts: [String]
     init(_ token: String) { parts = token.split(separator: "-").map(String.init) }

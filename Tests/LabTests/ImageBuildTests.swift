@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Images of Dockerfiles, from the command to what runs.
+/// Builds from Dockerfiles, from the build command to the running container.
 extension ContainerTests {
     private static let dockerfile = """
         # syntax=docker/dockerfile:1
@@ -52,13 +52,13 @@ extension ContainerTests {
         #expect(try swarmctl("run", "--rm", "site:1", "cat", "/site/size") == "\(secret.utf8.count)")
         #expect(try build("-q").output == build("-q").output)
 
-        // One step is done again, with the cache that it had.
+        // One step runs again, and its cache mount has kept its content.
         try write("good morning", "site/page.txt")
         _ = try build("-t", "site:1")
         #expect(try swarmctl("run", "--rm", "site:1") == "ann says good morning")
         #expect(try swarmctl("run", "--rm", "site:1", "cat", "/site/times") == "built\nbuilt")
 
-        // Neither the secret nor its place is in what the command has left.
+        // The build output contains neither the secret nor its mount point.
         _ = try build("--target", "build", "--output", "type=tar,dest=\(folder)/files.tar")
         let files = try Data(contentsOf: URL(fileURLWithPath: folder + "/files.tar"))
         #expect(files.range(of: Data("src/times".utf8)) != nil)
@@ -87,7 +87,7 @@ extension ContainerTests {
                 command: ["sh", "-c", "cat /page; exec sleep 1000"]
             """
         try file.write(toFile: folder + "/compose.yml", atomically: true, encoding: .utf8)
-        // Otherwise Docker Hub is asked for it.
+        // Without `--build`, the image would be requested from Docker Hub.
         try swarmctl("stack", "deploy", "--build", "-c", folder + "/compose.yml", "brought")
         try lab.waitUntil("it has its page") { try swarmctl("service", "logs", "--raw", "brought_web") == "here" }
         let format = "{{.Spec.TaskTemplate.ContainerSpec.Image}}"

@@ -2,9 +2,9 @@ import Foundation
 import Testing
 
 extension AppTests {
-    /// What an image says of itself reaches its containers.
+    /// An image's configuration applies to its containers.
     @Suite(.serialized) struct ImageConfigTests {
-        /// The tests' image with more files, with instructions for its configuration.
+        /// Imports the test image with additional files, and with Dockerfile instructions for its configuration.
         private func image(_ name: String, on node: String = "n2", files script: String = "", _ changes: String...)
             throws
         {
@@ -38,7 +38,7 @@ extension AppTests {
             try lab.waitUntil("it has spoken") {
                 try AppTests.logs("configured").contains("hello:1000:/work:directory\n1")
             }
-            // Of an ended task that was replaced, the log stays.
+            // The log of a replaced task stays available.
             try lab.on("n1", "service", "update", "--no-resolve-image", "--force", "--detach", "configured")
             try lab.waitUntil("the image's signal came") { try AppTests.logs("configured").contains("got usr1") }
             try AppTests.remove("configured")
@@ -47,7 +47,8 @@ extension AppTests {
             }
         }
 
-        /// An image as builders make it: the empty layer behind WORKDIR comes twice. Its root has a number for a name.
+        /// An image as builders produce it: the empty layer of WORKDIR appears twice. Its uid 0 has a numeric user
+        /// name.
         @Test func anImageWithALayerTwiceRunsAsTheServiceSays() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("twice")
@@ -87,7 +88,7 @@ extension AppTests {
             try AppTests.create(
                 "user", "--init", "--constraint", "node.hostname==n2", "--mount", "type=volume,src=inuse,dst=/data",
                 "used:1", "sleep", "1000")
-            // The daemon's next life knows it too.
+            // The daemon still knows what is in use after a restart.
             try lab.lab("kill", "n2")
             try lab.lab("start", "n2")
             try lab.waitUntil("the node is back") {
@@ -132,13 +133,13 @@ extension AppTests {
                 try lab.tasks(of: "checked").contains { $0.id == task && $0.error.contains("unhealthy") }
             }
 
-            // `--no-healthcheck` is stronger than the image.
+            // `--no-healthcheck` overrides the image.
             try AppTests.create("unchecked", here[0], here[1], "--no-healthcheck", "--env", "READY=never", "checked:1")
             #expect(try lab.tasks(of: "unchecked").contains(where: \.isRunning))
             try AppTests.remove("checked", "unchecked")
         }
 
-        /// Docker's rule: an empty volume gets what the image has at its mount point, once.
+        /// Docker's rule: an empty volume is populated once with the image's content at its mount point.
         @Test func anEmptyVolumeGetsTheImagesContent() throws {
             let lab = try AppTests.lab()
             try image(
@@ -163,7 +164,7 @@ extension AppTests {
                 "/data/inner/deep 4755 0:0 regular file", "file\n/etc/shadow\n",
             ] { #expect(text.contains(line), "\(text)") }
 
-            // What is in it by then is the user's: another image's content is not laid over it.
+            // Once populated, the volume holds user data: another image's content does not overwrite it.
             try AppTests.remove("filled")
             try image("content:2", files: "mkdir data; echo second > data/file; echo more > data/more")
             try AppTests.create(
@@ -177,7 +178,7 @@ extension AppTests {
                 "content:1", "sh", "-c", "ls /data | wc -l; exec sleep 1000")
             try lab.waitUntil("it has looked") { try AppTests.logs("bare") == "0" }
 
-            // A link out of the image leads to the image's root, never to the node's.
+            // A symlink that points out of the image resolves within the image's root, never the node's.
             try AppTests.create(
                 "escape", there[0], there[1], "--mount", "type=volume,source=escape,target=/away/up", "content:1", "sh",
                 "-c", "ls -A /root /away/up | wc -l; exec sleep 1000")

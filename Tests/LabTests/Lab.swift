@@ -1,20 +1,20 @@
 import Foundation
 import Testing
 
-/// A cluster of network namespaces for one suite of tests; seen from outside, through `swarmctl`.
+/// A cluster of network namespaces for one test suite, driven from outside through `swarmctl`.
 final class Lab: Sendable {
     let folder: String
     private let prefix: String
 
     @TaskLocal static var current: Lab?
 
-    /// Built programs lie beside the test bundle.
+    /// The built programs are in the test bundle's directory.
     static let programs = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath().deletingLastPathComponent()
         .path
 
     /// - Parameters:
-    ///   - isIPv6: hosts have no address of IPv4.
-    ///   - release: the folder of another `swarmd` and `container-init` than those that were built.
+    ///   - isIPv6: the hosts have no IPv4 address.
+    ///   - release: a directory with the `swarmd` and `container-init` to use instead of the built ones.
     init(
         name: String, number: Int, managers: Int, workers: Int, isIPv6: Bool = false, release: String? = nil
     ) throws {
@@ -25,14 +25,14 @@ final class Lab: Sendable {
                 "\(Lab.programs)/swarmctl", "lab", "up", "--dir", folder, "--prefix", prefix, "--managers",
                 "\(managers)", "--workers", "\(workers)",
             ] + (release.map { ["--swarmd", "\($0)/swarmd", "--container-init", "\($0)/container-init"] } ?? []),
-            // Somebody may work with a daemon of the machine: nodes do not hear of it.
+            // The developer may have a daemon configured in DOCKER_HOST; the nodes must not use it.
             environment: ["DOCKER_HOST": "unix:///run/no-daemon.sock"])
         guard result.status == 0 else {
             throw LabError("lab up failed: \(result.errors)\(result.output)")
         }
     }
 
-    /// Removes the lab. A daemon that crashed, or a thread that is busy at rest, fails the test.
+    /// Removes the lab. A crashed daemon, or a busy thread in an idle one, fails the test.
     func down() throws {
         let check = try swarmctl(["lab", "check"])
         if check.status != 0 { Issue.record("\(folder): \(check.errors)") }
@@ -44,7 +44,7 @@ final class Lab: Sendable {
         }
         let result = try swarmctl(["lab", "down"])
         guard result.status == 0 else { throw LabError("lab down failed: \(result.errors)") }
-        // Of daemons that a test has started by itself: the lab does not know them.
+        // Remove the cgroups of daemons that a test started directly, which the lab does not track.
         let own = "*/swarm-\(folder.split(separator: "/").last ?? "lab")-own*"
         _ = try Command.run([
             "find", "/sys/fs/cgroup", "-depth", "-type", "d", "-path", own, "-exec", "rmdir", "{}", "+",
@@ -67,7 +67,7 @@ final class Lab: Sendable {
         return prefix.contains(":") ? "\(prefix)::\(number)" : "\(prefix).\(number)"
     }
 
-    /// Of the host that a registry may be started on.
+    /// The address of the host on which tests can start a registry.
     var registryAddress: String { address(of: "registry") }
 
     private func swarmctl(_ arguments: [String]) throws -> Command.Result {
@@ -83,12 +83,12 @@ final class Lab: Sendable {
         return result
     }
 
-    /// Runs something on a host of the lab, whatever its exit code.
+    /// Runs a command on a host of the lab, without checking its exit code.
     func exec(_ node: String, _ command: [String]) throws -> Command.Result {
         try swarmctl(["lab", "exec", node, "--"] + command)
     }
 
-    /// `swarmctl …` on a node; a failure of it fails the test.
+    /// Runs `swarmctl …` on a node. A nonzero exit fails the test.
     @discardableResult
     func on(_ node: String, _ arguments: String...) throws -> String {
         let result = try exec(node, ["swarmctl"] + arguments)
@@ -99,7 +99,7 @@ final class Lab: Sendable {
         return result.output.trimmingCharacters(in: .whitespacesAndNewlines)
     }
 
-    /// The small image of the tests, on every node.
+    /// Imports the small test image on every node.
     func importImage(_ name: String = "box:1") throws {
         let archive = try TestImage.archive()
         for node in nodes { try on(node, "image", "import", archive, name) }
@@ -167,10 +167,11 @@ enum Command {
         var errors: String
     }
 
-    /// The longest that one may take, in seconds: one that hangs fails its test, and names itself.
+    /// Timeout per command, in seconds. A command that hangs fails its test, and the error names it.
     private static let limit = 150
 
-    /// Runs a command to its end. Its output goes to files: a daemon that inherited a pipe would keep it open.
+    /// Runs a command until it exits. Its output goes to files, because a daemon that inherited a pipe would keep it
+    /// open.
     static func run(_ arguments: [String], environment: [String: String] = [:]) throws -> Result {
         let base = "/tmp/swarm-test-" + UUID().uuidString
         defer { for suffix in [".out", ".err"] { unlink(base + suffix) } }
@@ -180,7 +181,7 @@ enum Command {
         posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
         posix_spawn_file_actions_addopen(&actions, 1, base + ".out", O_WRONLY | O_CREAT | O_TRUNC, 0o600)
         posix_spawn_file_actions_addopen(&actions, 2, base + ".err", O_WRONLY | O_CREAT | O_TRUNC, 0o600)
-        // Test threads block signals, and what they start would not hear of timeout(1) or Ctrl-C.
+        // Test threads block signals. A child that inherited the mask would miss those of timeout(1) and Ctrl-C.
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
@@ -210,7 +211,7 @@ enum Command {
     }
 }
 
-/// Busybox as a root folder: the one image that needs no internet.
+/// A BusyBox root file system: the only image that needs no internet.
 enum TestImage {
     static func archive() throws -> String {
         let archive = "/tmp/swarm-test-image.tar"
@@ -224,7 +225,7 @@ enum TestImage {
             echo 'app:x:1000:1000:app:/:/bin/sh' >> "$1/etc/passwd"
             tar -C "$1" -cf "$1.tar" . && mv "$1.tar" "$2" && rm -rf "$1"
             """
-        // Another process may be making it, too.
+        // Another process may be building the archive concurrently.
         let folder = "/tmp/swarm-test-image-" + UUID().uuidString
         let result = try Command.run(["sh", "-c", script, "sh", folder, archive])
         guard result.status == 0 else { throw LabError("cannot make the test image: \(result.errors)") }

@@ -3,7 +3,7 @@ import Testing
 
 /// `swarmctl lab` itself.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct LabCommandTests {
-    /// After `kill -9` of its first process, or a reboot of a machine that keeps the folder.
+    /// For example after `kill -9` of the lab's first process, or a reboot that keeps the lab's directory.
     @Test func aLabWhoseProcessesDiedIsStartedAnew() throws {
         let first = try Lab(name: "dead", number: 20, managers: 1, workers: 0)
         try first.on("n1", "config", "ls")
@@ -14,19 +14,19 @@ import Testing
         let second = try Lab(name: "dead", number: 20, managers: 1, workers: 0)
         defer { try? second.down() }
         #expect(try second.on("n1", "node", "ls", "--format", "{{.Hostname}} {{.Status}}") == "n1 Ready")
-        // The caller's daemon is not the node's.
+        // The caller's DOCKER_HOST does not apply on the node.
         let asked = try Command.run(
             ["\(Lab.programs)/swarmctl", "lab", "exec", "--dir", second.folder, "n1", "--", "swarmctl", "node", "ls"],
             environment: ["DOCKER_HOST": "unix:///none.sock"])
         #expect(asked.status == 0, "\(asked.errors)")
     }
 
-    /// And `lab exec` ends as the command does.
+    /// `lab exec` also exits with the command's status.
     @Test func aSignalReachesTheCommandOnTheNode() throws {
         let lab = try Lab(name: "signals", number: 20, managers: 1, workers: 0)
         defer { try? lab.down() }
         let command = #"trap "exit 7" "$1"; : > "$2"; while :; do sleep 0.05; done"#
-        // What a shell starts in the background ignores SIGINT, unless env(1) changes that.
+        // A shell's background jobs ignore SIGINT, unless env(1) resets it.
         let script = """
             signal=$1 mark=$2; shift 2
             env --default-signal "$@" "$signal" "$mark" &

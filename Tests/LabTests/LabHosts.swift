@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension Lab {
-    /// A config's worth of cluster state that a test can look for.
+    /// Creates a config, as a piece of cluster state that a test can look for.
     func createConfig(_ name: String, on node: String = "n1") throws {
         try on(node, "config", "create", name, "/etc/hostname")
     }
@@ -15,12 +15,12 @@ extension Lab {
         try waitUntil("swarmd of \(node) answers") { try exec(node, ["swarmctl", "node", "ls"]).status == 0 }
     }
 
-    /// The manager that leads, in the eyes of the first one that knows.
+    /// The leader according to the first of the nodes that knows one.
     func leader(among nodes: [String], seconds: Double = 15) throws -> String {
         try leader(seenFrom: nodes, seconds: seconds) { _ in true }
     }
 
-    /// Waits until one of the nodes leads: another one may be named for a while that does no more.
+    /// Waits until one of the nodes leads. A former leader may still be reported for a while.
     @discardableResult
     func leader(isOneOf nodes: [String], seconds: Double = 15) throws -> String {
         try leader(seenFrom: nodes, seconds: seconds, where: nodes.contains)
@@ -46,8 +46,8 @@ extension Lab {
         return found
     }
 
-    /// The machine stops in the midst of everything and starts again: gone are all processes of the node's cgroups, its daemon,
-    /// and what lies in memory.
+    /// Simulates a crash and reboot: kills the daemon and all processes in the node's cgroups, and clears its in-memory
+    /// state.
     func reboot(_ node: String) throws {
         let script = """
             kill -9 $(cat "$1/swarmd.pid")
@@ -66,7 +66,7 @@ extension Lab {
         try lab("start", node)
     }
 
-    /// Runs a program on a host until ``stop(_:on:)``; its number in the lab.
+    /// Runs a program on a host until ``stop(_:on:)``. Returns its pid in the lab.
     func start(_ host: String, _ command: [String], output: String = "/dev/null") throws -> String {
         let script = "out=$1; shift; \"$@\" > \"$out\" 2>&1 & echo $!"
         let result = try exec(host, ["sh", "-c", script, "sh", output] + command)
@@ -79,7 +79,7 @@ extension Lab {
         _ = try exec(host, ["kill", "-\(signal)", pid])
     }
 
-    /// Starts a swarmd that cannot take part in its cluster, and ends it: what it says of that when it is asked.
+    /// Starts a swarmd that cannot take part in its cluster, reads the error that it reports, and kills it.
     func reasonOfBrokenMembership(_ node: String) throws -> String {
         try lab("start", node)
         try waitUntil("\(node) says that it is broken") {
@@ -92,7 +92,7 @@ extension Lab {
         return reason
     }
 
-    /// The number of a task's first process in the lab.
+    /// The pid, in the lab, of a task's first process.
     func processID(of task: String, seenFrom node: String = "n1") throws -> String {
         let json = try api(node, "/tasks/\(task)")
         guard let range = json.range(of: "\"PID\":[0-9]+", options: .regularExpression),
@@ -101,7 +101,7 @@ extension Lab {
         return String(pid)
     }
 
-    /// The first process of the task of a service on a node.
+    /// The pid of the first process of a service's task on a node.
     func processID(of service: String, on node: String) throws -> String {
         guard let task = try tasks(of: service).first(where: { $0.node == node && $0.isRunning }) else {
             throw LabError("no task of \(service) runs on \(node)")
@@ -114,7 +114,7 @@ extension Lab {
         ["nsenter", "--net=/proc/\(pid)/ns/net", "--"] + command
     }
 
-    /// The addresses that a name has for a container; an error of the resolver is an issue.
+    /// Resolves a name from inside a container. Throws if the resolver fails.
     func addresses(of name: String, node: String, inside pid: String) throws -> Set<String> {
         let result = try exec(
             node,

@@ -11,12 +11,12 @@ extension Lab {
 
     func readyNodes(seenFrom node: String = "n1") throws -> [String] { try nodeIDs(seenFrom: node).keys.sorted() }
 
-    /// What `swarmd` of a node has written since it was started by ``start(_:at:)``.
+    /// The log of a node's `swarmd` since ``start(_:at:)`` started it.
     func log(_ node: String) throws -> String {
         try String(contentsOfFile: "\(folder)/\(node)/swarmd.log", encoding: .utf8)
     }
 
-    /// Starts a daemon that is down, with its clock moved by so many seconds and an empty log.
+    /// Starts a stopped daemon with an empty log and a clock offset in seconds.
     func start(_ node: String, at offset: Int) throws {
         let file = "\(folder)/\(node)/swarmd.log"
         let handle = try FileHandle(forUpdating: URL(fileURLWithPath: file))
@@ -25,7 +25,7 @@ extension Lab {
         try lab("start", node, "--clock-offset=\(offset)")
     }
 
-    /// By how many seconds the lab's time is ahead of the machine's. Later tests begin there.
+    /// The offset of the lab's time from the machine's, in seconds. It persists for later tests.
     func today(after further: Int = 0) throws -> Int {
         let file = "\(folder)/today"
         let isKnown = FileManager.default.fileExists(atPath: file)
@@ -34,7 +34,7 @@ extension Lab {
         return now + further
     }
 
-    /// A task on each node, which is to notice nothing of anything.
+    /// Ensures a task on each node, which the tests expect to stay undisturbed.
     func keepSteady() throws {
         if try !on("n1", "service", "ls", "--format", "{{.Name}}").split(separator: "\n").contains("steady") {
             try on(
@@ -47,14 +47,15 @@ extension Lab {
         }
     }
 
-    /// Ends these nodes' daemons and starts them at another time, in seconds from now.
+    /// Kills these nodes' daemons and restarts them with a clock offset in seconds.
     func moveTime(to offset: Int, of nodes: [String]) throws {
         for node in nodes { try lab("kill", node) }
         for node in nodes { try start(node, at: offset) }
         for node in nodes { try waitUntilAnswers(node) }
     }
 
-    /// Until a node has a session of after its start with the leader: only over one does a new service come to it.
+    /// Waits until a restarted node has a new session with the leader. A new service can reach the node only through
+    /// one.
     func waitUntilInSession(_ node: String) throws {
         let name = "session-\(UUID().uuidString.prefix(8).lowercased())"
         try on(
@@ -68,7 +69,7 @@ extension Lab {
         try waitUntil("swarmd of \(node) answers") { try exec(node, ["swarmctl", "info"]).status == 0 }
     }
 
-    /// The containers of a service by node, with their processes: the same ones are the same text.
+    /// The container ids and pids of a service, by node. Equal strings mean the same processes.
     func processes(of service: String) throws -> [String: String] {
         let running = try tasks(of: service).filter(\.isRunning)
         return Dictionary(

@@ -10,7 +10,7 @@ import Testing
     private func lab() throws -> Lab { try #require(Lab.current) }
 
     private func post(_ path: String, _ object: [String: Any]) throws -> [String: Any] {
-        // The leader's loops have thousands of tasks to think of meanwhile.
+        // The leader's control loops are busy with thousands of tasks meanwhile.
         let client = SocketClient(path: "\(try lab().folder)/n1/swarm.sock", timeoutMilliseconds: 30_000)
         let body = try JSONSerialization.data(withJSONObject: object)
         guard case .status(201, let answer) = client.request("POST", path, body: body) else {
@@ -19,7 +19,7 @@ import Testing
         return try JSONSerialization.jsonObject(with: answer) as? [String: Any] ?? [:]
     }
 
-    /// Without a node that fits, tasks are in the state and nowhere else.
+    /// No node satisfies the constraint, so the tasks exist only in the cluster state.
     private func createPendingServices() throws {
         for number in 0..<LargeStateTests.services {
             _ = try post(
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    /// A task of the worker with 600 configs of 8 KiB.
+    /// Creates a task on the worker with 600 configs of 8 KiB.
     private func createLargeTask() throws {
         var references: [[String: Any]] = []
         let data = Data(repeating: 0x78, count: 8 << 10).base64EncodedString()
@@ -75,7 +75,7 @@ import Testing
         try lab.waitUntil("all its configs are there") {
             try lab.on("n1", "service", "logs", "wide").contains("\(LargeStateTests.configs)")
         }
-        // A new session gets everything at once.
+        // A new session receives all assignments at once.
         try lab.lab("kill", "n2")
         try lab.lab("start", "n2")
         try lab.on("n1", "service", "scale", "--detach", "waiting-0=1")

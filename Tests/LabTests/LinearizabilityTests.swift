@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Reads and writes of a real cluster whose managers die, stand still and are cut off.
+/// Reads and writes on a real cluster whose managers are killed, paused and partitioned.
 @Suite(.serialized, .lab("history", number: 13, managers: 3)) struct LinearizabilityTests {
     private static let managers = ["n1", "n2", "n3"]
     private static let keys = ["register-a", "register-b"]
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    /// Each manager answers a read, which it can only with a quorum.
+    /// Waits until each manager answers a read, which requires a quorum.
     private func waitUntilAllAnswer() throws {
         for node in LinearizabilityTests.managers {
             try lab().waitUntil("\(node) answers") {
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    /// A fault hits the leader, then a follower; the longer half of an election timeout passes between two.
+    /// Injects each kind of fault, into the leader in even rounds and into a follower in odd ones.
     private func playFaults(rounds: Int) throws {
         for round in 0..<rounds {
             for fault in Fault.allCases {
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    /// `SWARM_LAB_ROUNDS` plays more rounds than two, `SWARM_HISTORY` names a file for the history.
+    /// `SWARM_LAB_ROUNDS` sets the number of rounds (default 2), `SWARM_HISTORY` a file for the history.
     @Test func readsAndWritesAreLinearizableUnderFaults() throws {
         let environment = ProcessInfo.processInfo.environment
         let lab = try lab()

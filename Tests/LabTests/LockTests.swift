@@ -7,7 +7,7 @@ import Testing
 
     private func state() throws -> String { try lab().on("n1", "info", "--format", "{{.Swarm.LocalNodeState}}") }
 
-    /// What an attacker with the disk would read.
+    /// The key file, as an attacker with the disk would read it.
     private func keyFile() throws -> String {
         try String(contentsOfFile: "\(try lab().folder)/n1/lib/identity/keys", encoding: .utf8)
     }
@@ -71,7 +71,7 @@ import Testing
         try lab.waitUntilReady("n1")
     }
 
-    /// What a manager keeps is locked however it became one; a worker starts by itself.
+    /// A manager's keys are locked however it became a manager. A worker starts without being unlocked.
     @Test func aManagerThatIsOneAgainIsLockedAgain() throws {
         let lab = try lab()
         func keys() throws -> String {
@@ -85,7 +85,7 @@ import Testing
             try lab.waitUntil("the keys of n2 are open") { try keys().contains(" open") }
             #expect(!FileManager.default.fileExists(atPath: "\(lab.folder)/n2/lib/raft"))
         }
-        // A key of one's own for backups, although there is an unlock key.
+        // Backups can have a separate key even though there is an unlock key.
         let file = "/tmp/swarm-test-\(UUID().uuidString).backup"
         defer { for suffix in ["", ".key"] { try? FileManager.default.removeItem(atPath: file + suffix) } }
         for _ in 0..<2 { try lab.on("n1", "backup", "--key-file", "\(file).key", file) }
@@ -94,14 +94,14 @@ import Testing
         try lab.on("n1", "update", "--autolock", "false")
     }
 
-    /// A secret in the state, the authority's key and what is in flight: none of it can be read from the disk.
+    /// Secrets in the state, the CA's key and in-flight data cannot be read from the disk.
     @Test func nothingOfTheStateStandsReadableOnTheDisk() throws {
         let lab = try lab()
         let marker = "marker-\(UUID().uuidString)"
         _ = try lab.exec("n1", ["sh", "-c", "echo \(marker) | swarmctl secret create s-\(UUID().uuidString) -"])
         let found = try Command.run(["grep", "-rlaF", marker, "\(lab.folder)/n1/lib"])
         #expect(found.status == 1 && found.output.isEmpty, "\(found.output)")
-        // A task's record outlives the daemon; its environment and the account that its image was pulled with do not.
+        // A task's record is persisted, but its environment and registry credentials are not.
         let created = try lab.exec(
             "n1",
             [
@@ -126,7 +126,7 @@ import Testing
 }
 
 extension LockTests {
-    /// The keys never lie open: what was written once can be read from a disk for long.
+    /// The keys are never written unlocked, because data can be recovered from a disk long after it is replaced.
     @Test func aClusterThatBeginsLockedTellsItsKeyOnceAndNeedsIt() throws {
         let lab = try #require(Lab.current)
         try lab.on("n2", "leave")
@@ -149,7 +149,7 @@ extension LockTests {
 }
 
 extension Lab {
-    /// What the tasks' containers are: the same ids and pids are the same processes.
+    /// The container id and pid of each task. Equal strings mean the same processes.
     func containers(of tasks: [String], seenFrom node: String = "n1") throws -> [String] {
         try tasks.map { task in
             let json = try api(node, "/tasks/\(task)")

@@ -49,7 +49,7 @@ import Testing
             let answer = try lab.exec("n2", Lab.inside(client, ["curl", "-sS", "-m", "2", "http://\(address)/"]))
             #expect(answer.status == 0, "\(answer)")
         }
-        // From another machine of the LAN, and between both nodes.
+        // Over IPv6, from another machine of the LAN and between both nodes.
         let six = try lab.exec("n2", Lab.inside(client, ["dig", "+short", "@127.0.0.11", "web", "AAAA"]))
         let addressesOfIPv6 = six.output.split(separator: "\n").map(String.init)
         #expect(addressesOfIPv6.count == 2, "\(six)")
@@ -59,7 +59,7 @@ import Testing
             let answer = try lab.exec("n2", Lab.inside(client, ["curl", "-sS", "-m", "2", "http://[\(address)]/"]))
             #expect(answer.status == 0, "\(answer)")
         }
-        // By the tasks of all nodes in turn, its own among them.
+        // The published port is served by the tasks of all nodes in turn, including the local one.
         try checks.portAnswersEverywhere(8094)
         for node in lab.nodes {
             for _ in 0..<8 { #expect(try lab.answers(8094, at: lab.address(of: node)), "port 8094 of \(node)") }
@@ -76,7 +76,7 @@ import Testing
             }
         }
 
-        // A restarted daemon leaves them as they are.
+        // A restarted daemon leaves the interfaces unchanged.
         try lab.lab("kill", "n2")
         try lab.lab("start", "n2")
         try lab.waitUntil("the worker is back") { try lab.exec("n2", ["swarmctl", "network", "check"]).status == 0 }

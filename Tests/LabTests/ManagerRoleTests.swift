@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Nodes that become managers, cease to be ones, leave and are removed.
+/// Nodes that are promoted, are demoted, leave and are removed.
 @Suite(.serialized, .lab("roles", number: 10, managers: 3, workers: 2)) struct ManagerRoleTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
@@ -9,7 +9,7 @@ import Testing
         var id: String
         var name: String
         var status: String
-        /// Leader, Reachable, Unreachable or nothing.
+        /// Leader, Reachable, Unreachable or empty.
         var manager: String
     }
 
@@ -22,7 +22,7 @@ import Testing
         }
     }
 
-    /// The one of this name that is up.
+    /// The ready node with this name.
     private func row(_ name: String, seenFrom node: String) throws -> NodeRow {
         try #require(try nodes(seenFrom: node).first { $0.name == name && $0.status == "Ready" })
     }
@@ -53,7 +53,7 @@ import Testing
         return up.map(\.name).sorted() == names && rows.count { !$0.manager.isEmpty } == names.count
     }
 
-    /// What the tasks' containers are: the same ids and pids are the same processes.
+    /// The container id and pid of each task. Equal strings mean the same processes.
     private func processes(of tasks: [String], seenFrom node: String) throws -> [String] {
         try tasks.map { task in
             let json = try lab().api(node, "/tasks/\(task)")
@@ -67,7 +67,7 @@ import Testing
         try lab().exec(node, ["swarmctl", "config", "create", "c-\(UUID().uuidString)", "/etc/hostname"])
     }
 
-    /// The fourth of four managers: three of them decide only with it.
+    /// With one of four managers down, the quorum of three needs the promoted one.
     @Test func aPromotedWorkerDecidesWithTheOthers() throws {
         let lab = try lab()
         try lab.on(
@@ -96,7 +96,8 @@ import Testing
         try lab.on("n1", "service", "rm", "steady")
     }
 
-    /// R22: two workers become managers at once, then two managers workers, whoever leads one of them; each write is accepted.
+    /// R22: two workers are promoted at once, then two managers are demoted, possibly the leader. Every write is
+    /// accepted.
     @Test func r22SeveralManagersComeAndGoAtOnceWhileWritesAreAccepted() throws {
         let lab = try lab()
         func waitWhileWriting(_ names: [String], seenFrom node: String) throws {
@@ -108,13 +109,13 @@ import Testing
         }
         try lab.on("n1", "node", "promote", "n4", "n5")
         try waitWhileWriting(["n1", "n2", "n3", "n4", "n5"], seenFrom: "n1")
-        // Each of the five counts: three decide.
+        // All five vote: three form a quorum.
         for node in ["n2", "n3"] { try lab.lab("kill", node) }
         try lab.waitUntil("a write is accepted", seconds: 10) { try write(on: "n5").status == 0 }
         for node in ["n2", "n3"] { try lab.lab("start", node) }
         try waitForManagers(["n1", "n2", "n3", "n4", "n5"], seenFrom: "n4")
         let leader = try leader(seenFrom: "n4")
-        // Where one of the three leads, it is among those that go.
+        // If one of the original three leads, it is among those demoted.
         let going = ["n1", "n2", "n3"].sorted { $0 == leader && $1 != leader }.prefix(2)
         let staying = try #require(["n1", "n2", "n3"].first { !going.contains($0) })
         try lab.on(staying, "node", "demote", going[0], going[1])
@@ -124,13 +125,13 @@ import Testing
                 try lab.exec(node, ["swarmctl", "node", "ls"]).errors.contains("not a swarm manager")
             }
         }
-        // Two come and two go.
+        // Two are promoted and two demoted.
         try lab.on(staying, "node", "promote", going[0], going[1])
         try lab.on(staying, "node", "demote", "n4", "n5")
         try waitWhileWriting(["n1", "n2", "n3"], seenFrom: staying)
     }
 
-    /// R22: the leader goes.
+    /// R22: the leader is demoted.
     @Test func r22ADemotedLeaderHandsOverAndNoTaskNotices() throws {
         let lab = try lab()
         try lab.on(
@@ -155,7 +156,7 @@ import Testing
         try lab.on(others[0], "service", "rm", "calm")
     }
 
-    /// R22: a manager sleeps while Raft goes on without it, and is promoted again before it knows.
+    /// R22: a paused manager is removed from Raft, and is promoted again before it learns of that.
     @Test func r22AManagerThatIsPromotedAgainAtOnceTakesPartAgain() throws {
         let lab = try lab()
         let (leader, sleeping, third) = try leaderAndFollowers()
@@ -167,14 +168,14 @@ import Testing
         try lab.on(leader, "node", "promote", sleeping)
         try lab.lab("cont", sleeping)
         try waitForManagers(["n1", "n2", "n3"], seenFrom: leader)
-        // It counts: the other two decide with it alone.
+        // It votes again: it forms a quorum with the leader alone.
         try lab.lab("kill", third)
         try lab.waitUntil("a write is accepted", seconds: 10) { try write(on: sleeping).status == 0 }
         try lab.lab("start", third)
         try waitForManagers(["n1", "n2", "n3"], seenFrom: sleeping)
     }
 
-    /// R22: a manager goes while another one is down.
+    /// R22: attempts to remove a manager while another one is down.
     @Test func r22WhatWouldLoseTheQuorumIsRefused() throws {
         let lab = try lab()
         let (leader, lost, kept) = try leaderAndFollowers()
@@ -182,7 +183,7 @@ import Testing
         try lab.waitUntil("the loss is seen") {
             try nodes(seenFrom: leader).contains { $0.name == lost && $0.manager == "Unreachable" }
         }
-        // So does the follower, which asks the leader: the node is not Down yet.
+        // The follower reports the loss too, since it asks the leader. The node is not Down yet.
         let row = try #require(try nodes(seenFrom: kept).first { $0.name == lost })
         #expect(row.manager == "Unreachable" && row.status == "Ready", "\(row)")
         let demotion = try lab.exec(kept, ["swarmctl", "node", "demote", kept])
@@ -192,13 +193,13 @@ import Testing
         #expect(leave.status != 0 && leave.errors.contains("loss of quorum"))
         let removal = try lab.exec(leader, ["swarmctl", "node", "rm", "--force", lost])
         #expect(removal.status != 0 && removal.errors.contains("must be demoted"))
-        // The others are as they were.
+        // The remaining managers are unaffected.
         #expect(try write(on: kept).status == 0)
         try lab.lab("start", lost)
         try waitForManagers(["n1", "n2", "n3"], seenFrom: leader)
     }
 
-    /// R22: nobody has noticed yet that it is gone.
+    /// R22: the manager's death has not been detected yet.
     @Test func r22AManagerThatDiedAMomentAgoDoesNotCount() throws {
         let lab = try lab()
         let (leader, lost, kept) = try leaderAndFollowers()
@@ -211,7 +212,7 @@ import Testing
         try waitForManagers(["n1", "n2", "n3"], seenFrom: leader)
     }
 
-    /// R22: the leader is no manager before it is removed, and of two managers it hands over to the other one.
+    /// R22: a leader must be demoted before it is removed. With two managers, it hands over to the other one.
     @Test func r22TwoManagersBecomeOneAndTheLastOneStays() throws {
         let lab = try lab()
         let old = try leader(seenFrom: "n1")
@@ -266,7 +267,7 @@ import Testing
         try lab.waitUntil("it is back under another id") { try isBack("n4", insteadOf: id) }
     }
 
-    /// As on a full disk: the managers have admitted the node when it cannot keep its certificate.
+    /// As on a full disk: the managers have already admitted the node when it fails to store its certificate.
     @Test func aJoinThatFailsLeavesNothingOnTheManagersList() throws {
         let lab = try lab()
         let id = try row("n4", seenFrom: "n1").id

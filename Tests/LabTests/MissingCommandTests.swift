@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension OneNodeTests {
-    /// The tests' image has no command of its own.
+    /// The test image has no default command.
     @Test func whoCreatesAServiceWithoutACommandIsTold() throws {
         let lab = try #require(Lab.current)
         let create = ["swarmctl", "service", "create", "--no-resolve-image", "--name", "idle", "box:1"]

@@ -2,10 +2,10 @@ import Foundation
 import Testing
 
 extension ContinuityTests {
-    /// A mount shows a file, and each start of `swarmd` makes that of its socket anew.
+    /// A bind mount refers to one inode, and `swarmd` recreates its socket file at each start.
     @Test func containersReachTheAPIAgainAfterEachEndOfTheDaemon() throws {
         let lab = try #require(Lab.current)
-        // No Docker has made that path on this machine. The client is the machine's own.
+        // Docker's socket path does not exist on this machine. The container uses the machine's curl.
         var options = ["--mount", "type=bind,src=/var/run/docker.sock,dst=/run/docker.sock"]
         for folder in ["/usr", "/lib", "/lib64"] where FileManager.default.fileExists(atPath: folder) {
             options += ["--mount", "type=bind,src=\(folder),dst=\(folder),ro"]

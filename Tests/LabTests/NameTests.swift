@@ -6,7 +6,7 @@ import Testing
     private func lab() throws -> Lab { try #require(Lab.current) }
     private func checks() throws -> NetworkChecks { NetworkChecks(lab: try lab()) }
 
-    /// A container on each node to ask from.
+    /// Starts a container on each node to send lookups from. Returns their pids by node.
     private func askers(_ service: String, network: String) throws -> [String: String] {
         let lab = try lab()
         let hostname = service + "-{{.Node.Hostname}}"
@@ -54,7 +54,7 @@ import Testing
         try lab.on("n1", "service", "rm", "brief", "ask-ends")
     }
 
-    /// A node that is lost is noticed after three heartbeats (15 s, +10 %); then the same 5 s are left.
+    /// A lost node is detected after three heartbeats (15 s, +10 %); then the same limit of 5 s applies.
     @Test func r3ALostNodesAddressesGoFromTheAnswersOfTheOthers() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "losses")
@@ -97,7 +97,7 @@ import Testing
         try lab.on("n1", "service", "scale", "staging_web=0")
         try expectAnswers("web", 0, on: asker, seconds: 15, since: Date())
         try lab.waitUntil("the last task has gone") { try lab.tasks(of: "staging_web").filter(\.isRunning).isEmpty }
-        // What the node was told before has come with it.
+        // Once the node sees this change, it has received all earlier ones too.
         try lab.on("n1", "service", "scale", "prod_web=2")
         try expectAnswers("prod_web", 2, on: asker, seconds: 5, since: Date())
         try expectAnswers("web", 0, on: asker, seconds: 5, since: Date())
@@ -120,7 +120,7 @@ import Testing
 
         """
 
-    /// As nginx, HAProxy and Java do: one address, looked up once, leads to whatever serves.
+    /// nginx, HAProxy and Java look a name up once: that address must keep leading to a serving task.
     @Test func anAnswerThatIsKeptForEverLosesNoRequest() throws {
         let lab = try lab()
         let base = "\(lab.folder)/kept"
@@ -164,7 +164,7 @@ import Testing
 
     private static let verboseServer = "mkdir -p /www; echo here > /www/index.html; exec httpd -f -vv -p 80 -h /www"
 
-    /// On the task's node and nowhere else, and the task sees who asks.
+    /// The port answers only on the task's node, and the task sees the client's address.
     @Test func aHostPortAnswersOnItsNodeAloneAndShowsTheClient() throws {
         let lab = try lab()
         try checks().create(
@@ -183,7 +183,7 @@ import Testing
         try lab.on("n1", "service", "rm", "local")
     }
 
-    /// Its port is free for the one that comes next, and the reason why it did not start is not hidden by another.
+    /// The port is free for the next task, and no other error hides the reason for the failed start.
     @Test func aTaskThatCannotBeStartedGivesItsHostPortBack() throws {
         let lab = try lab()
         let arguments = ["--publish", "mode=host,target=80,published=8097", "--constraint", "node.hostname==n2"]
@@ -197,7 +197,8 @@ import Testing
         try lab.on("n1", "service", "rm", "wrong", "right")
     }
 
-    /// An ingress port too shows the client on the node that was asked; elsewhere the asked node stands for it.
+    /// With an ingress port, a task on the contacted node sees the client's address. Other tasks see that node's
+    /// address.
     @Test func aTaskOnTheAskedNodeSeesTheClient() throws {
         let lab = try lab()
         try checks().create(
@@ -214,7 +215,7 @@ import Testing
         try lab.on("n1", "service", "rm", "seen")
     }
 
-    /// So no node stands for the client; the choice is changed without another task.
+    /// No node forwards with its own address in place of the client's. Changing the setting does not replace the task.
     @Test func aServiceThatKeepsClientsAddressesAnswersWhereItRunsAlone() throws {
         let lab = try lab()
         let label = "swarm.ports.client-address"
@@ -242,7 +243,8 @@ import Testing
         try lab.on("n1", "service", "rm", "kept")
     }
 
-    /// It had the port before the service; once it has gone for good it comes too late.
+    /// A program that bound the port before the service keeps it. Once the service has taken the port over, it is too
+    /// late.
     @Test func aProgramOfANodeKeepsItsPort() throws {
         let lab = try lab()
         let node = lab.address(of: "n3")
@@ -287,7 +289,7 @@ import Testing
         try lab.on("n1", "service", "rm", "late")
     }
 
-    /// The others answer for it, and its task there answers with them.
+    /// The other nodes serve the port, and the task on the occupied node is one of their backends.
     @Test func aGlobalServiceRunsAlsoWhereAProgramHasItsPort() throws {
         let lab = try lab()
         let node = lab.address(of: "n3")

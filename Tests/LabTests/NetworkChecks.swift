@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// What a network has to do, seen from outside: the same on a plain host and on one that another program's rules cut.
+/// Black-box network checks, shared by the tests on plain hosts and on hosts with another program's firewall rules.
 struct NetworkChecks {
     let lab: Lab
 
@@ -14,7 +14,7 @@ struct NetworkChecks {
         try #require(result.status == 0, "\(result.errors)", sourceLocation: sourceLocation)
     }
 
-    /// On every node: from outside, and at its own 127.0.0.1.
+    /// Expects the port to answer on every node, from outside and at the node's 127.0.0.1.
     func portAnswersEverywhere(_ port: Int, sourceLocation: SourceLocation = #_sourceLocation) throws {
         for node in lab.nodes {
             try lab.waitUntil(
@@ -25,7 +25,7 @@ struct NetworkChecks {
         }
     }
 
-    /// A name leads round to each task in turn, on whatever node it is.
+    /// Expects a name to resolve round-robin to every task, on any node.
     func namesLeadToEveryTask(network: String, sourceLocation: SourceLocation = #_sourceLocation) throws {
         try create(
             "names",
@@ -67,7 +67,7 @@ struct NetworkChecks {
         return found
     }
 
-    /// A task reaches a host that is no node, by its node's address.
+    /// Expects tasks to reach a host outside the cluster, with their node's address as the source.
     func tasksReachOutside(sourceLocation: SourceLocation = #_sourceLocation) throws {
         let outside = lab.address(of: "outside")
         let log = "\(lab.folder)/outside-requests.txt"

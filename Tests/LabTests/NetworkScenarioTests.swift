@@ -1,10 +1,10 @@
 import Foundation
 import Testing
 
-// What has gone wrong on networks of clusters again and again, and needs a kernel to be seen.
+// Recurring failures of cluster networks that need a real kernel to reproduce.
 
 extension AttachableTests {
-    /// R6: it sends nothing, so that nobody can learn where it is now.
+    /// R6: the moved container sends nothing, so peers cannot learn its new location from traffic.
     @Test func r6AnAddressThatMovesToAnotherNodeIsReachedThereAtOnce() throws {
         let lab = try #require(Lab.current)
         try lab.on("n1", "network", "create", "--attachable", "--subnet", "10.53.0.0/24", "moves")
@@ -33,7 +33,7 @@ extension AttachableTests {
 }
 
 extension VirtualIPTests {
-    /// Opens connections, waits until the kernel has forgotten them as it does with idle ones, and sends again.
+    /// Opens connections, waits until conntrack has expired them as idle, and sends again.
     private static let idler = """
         import socket, sys, time
         for _ in range(4):
@@ -45,7 +45,7 @@ extension VirtualIPTests {
             except ConnectionError: print("ended")
         """
 
-    /// R8: no connection through a virtual IP hangs, however long it was idle; for less than 20 minutes none is forgotten.
+    /// R8: no connection through a virtual IP hangs, however long it was idle. None expires in less than 20 minutes.
     @Test func r8AnIdleConnectionGoesOnOrEndsAndNeverHangs() throws {
         let lab = try #require(Lab.current)
         try lab.on("n1", "network", "create", "--attachable", "idle")

@@ -12,7 +12,7 @@ import Testing
         try #require(result.status == 0, "\(result.errors)")
     }
 
-    /// Prints OK for each answer and the error for each that is lost: a new connection each, no retry.
+    /// Sends each request on a new connection, without retries. Prints the error of each lost request, then the totals.
     static let requests = """
         import os, socket, sys, time
         hosts, port, end, stop = sys.argv[1].split(","), int(sys.argv[2]), time.time() + float(sys.argv[3]), sys.argv[4:]
@@ -62,7 +62,7 @@ import Testing
         try lab.on("n1", "service", "rm", "web")
     }
 
-    /// A forwarder of syslog keeps its port, and NAT rules see the first packet of a flow only.
+    /// A syslog forwarder keeps its source port, and NAT rules see only the first packet of a flow.
     @Test func r9AUDPClientThatKeepsItsPortFollowsAnUpdate() throws {
         let lab = try lab()
         try create("log", "--publish", "5140:514/udp", "--stop-grace-period", "1s", "box:1", "sleep", "1000")
@@ -80,19 +80,19 @@ import Testing
         try lab.on("n1", "service", "rm", "log")
     }
 
-    /// R10: names lead round to each task in turn, on whatever node; an ended task's address goes from the answers.
+    /// R10: names resolve round-robin to every task, on any node. A stopped task's address is removed from the answers.
     @Test func r10ServicesFindEachOtherByNameAcrossNodes() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "back")
         try NetworkChecks(lab: lab).namesLeadToEveryTask(network: "back")
     }
 
-    /// NAT to a host that is no node.
+    /// NAT to a host outside the cluster.
     @Test func tasksReachTheOutside() throws {
         try NetworkChecks(lab: try lab()).tasksReachOutside()
     }
 
-    /// Captures what passes an interface, until it is ended; the folder is outside the node.
+    /// Starts tcpdump on an interface and returns its pid. The file's directory is outside the node.
     private func capture(_ node: String, _ interface: String, to file: String, inside pid: String? = nil) throws
         -> String
     {
@@ -109,7 +109,7 @@ import Testing
         try Data(contentsOf: URL(fileURLWithPath: file)).range(of: Data(marker)) != nil
     }
 
-    /// Sends a marker by TCP and UDP again and again: what is sent is in clear inside the namespace alone.
+    /// Sends markers over TCP and UDP in a loop. They must be in clear text only inside the namespace.
     private static let sender = """
         import socket, sys, time
         address, tcp, udp = sys.argv[1], bytes.fromhex(sys.argv[2]), bytes.fromhex(sys.argv[3])
@@ -122,7 +122,7 @@ import Testing
             time.sleep(0.1)
         """
 
-    /// Says which markers have arrived, each once.
+    /// Prints each marker that arrives.
     private static let receiver = """
         import select, socket
         listener = socket.create_server(("0.0.0.0", 9000))
@@ -138,14 +138,15 @@ import Testing
                     peer.close()
         """
 
-    /// Random markers sent from a task to another node's by TCP and UDP, while a node joins, the leader is killed and the
-    /// sender's and the receiver's swarmd are restarted: seen inside the sender's namespace (control), on no underlay.
+    /// A task sends random markers over TCP and UDP to a task on another node, while a node joins, the leader is
+    /// killed, and both ends' swarmd restart. The markers appear inside the sender's namespace (the control), but on no
+    /// underlay.
     @Test func r19NothingOfANetworkLeavesANodeInClear() throws {
         let lab = try lab()
         let markers = (0..<2).map { _ in (0..<32).map { _ in UInt8.random(in: 0...255) } }
         let words = markers.map { $0.map { String(format: "%02x", $0) }.joined() }
         try lab.on("n4", "leave")
-        // It comes back as another node: this entry would stay down.
+        // n4 rejoins under a new id, so this entry would stay down.
         try lab.waitUntil("the left node is removed") {
             try lab.exec("n1", ["swarmctl", "node", "rm", "n4"]).status == 0
         }
@@ -190,7 +191,7 @@ import Testing
             for node in lab.nodes { #expect(try !holds("\(base).\(node)", marker), "in clear on \(node)") }
         }
         for node in ["n1", "n2"] {
-            // The overlay's datagrams are there, so the capture saw the traffic: the port 4789 twice, UDP.
+            // The capture did see the overlay's traffic: these bytes are UDP source and destination port 4789.
             #expect(try holds("\(base).\(node)", [0x12, 0xb5, 0x12, 0xb5]))
         }
         try lab.on("n1", "service", "rm", "source", "receiver")
@@ -212,7 +213,7 @@ import Testing
         }
     }
 
-    /// What was changed by hand, what was repaired, and who does not answer.
+    /// The check reports manual changes, repairs, and nodes that do not answer.
     @Test func aManagerChecksTheNetworksOfAllNodes() throws {
         let lab = try lab()
         func check(_ node: String) throws -> Command.Result {
@@ -239,7 +240,8 @@ import Testing
         try lab.waitUntil("n4 is back") { try check("n1").status == 0 }
     }
 
-    /// Containers that still stop talk meanwhile, and another network of that name and subnet waits for them.
+    /// Containers that are still stopping can communicate, and a new network with the same name and subnet waits for
+    /// them.
     @Test func aRemovedNetworkServesItsTasksUntilTheyHaveEnded() throws {
         let lab = try lab()
         let shared = "\(lab.folder)/shared"
@@ -285,7 +287,7 @@ import Testing
         }
     }
 
-    /// A restart of the daemon interrupts neither names nor ports for good.
+    /// Names and ports work again after a restart of the daemon.
     @Test func networksOutliveTheDaemon() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "lasting")
@@ -303,7 +305,7 @@ import Testing
         try lab.on("n1", "service", "rm", "stays")
     }
 
-    /// Its overlay key is in memory alone: the machine that starts again has another one, which the others take up.
+    /// The overlay key is only in memory: a rebooted node has a new one, which the other nodes adopt.
     @Test func r7ContainersOfARebootedNodeTalkToOthersAgain() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "reborn")

@@ -29,7 +29,8 @@ import Testing
         }
     }
 
-    /// Behind one that waits for the disk, from a client that reads late: each costs an answer, not a place on a stack or in memory.
+    /// Requests are pipelined after one that waits for the disk, and the client reads late. They must not use up stack
+    /// or memory.
     @Test func thousandsOfRequestsInOneGoAreAnswered() throws {
         let script = """
             import socket, sys, threading
@@ -54,7 +55,7 @@ import Testing
         #expect(result.output == "30001\n", "\(result.errors)")
     }
 
-    /// The C library's setting is for `swarmd` alone.
+    /// The glibc malloc tunable applies only to `swarmd`.
     @Test func theDaemonsHeapIsNotThatOfItsContainers() throws {
         let lab = try lab()
         try create("heaps", "box:1", "sleep", "1000")
@@ -68,7 +69,7 @@ import Testing
         try lab.on("n1", "service", "rm", "heaps")
     }
 
-    /// What a container may do, read from inside it.
+    /// Checks a container's permissions from inside it.
     @Test func aContainerIsConfinedFromTheFirst() throws {
         let lab = try lab()
         let script = """
@@ -88,13 +89,13 @@ import Testing
         #expect(text.contains("Seccomp:\t2"))
         #expect(text.contains("kcore 0"))
         #expect(text.contains("write refused"))
-        // 3 is the folder that `ls` itself has open.
+        // 3 is the directory that `ls` itself has open.
         #expect(text.contains("descriptors 0 1 2 3 \n") || text.contains("descriptors 0 1 2 3\n"))
         #expect(text.contains("made") && text.contains("denied") && !text.contains("opened"))
         try lab.on("n1", "service", "rm", "confined")
     }
 
-    /// What `docker run` gives one container, a compose file gives those of a service.
+    /// A compose file gives a service's containers the same host access that `docker run` gives one container.
     @Test func aServiceHasOfItsNodeWhatItsFileSays() throws {
         let lab = try lab()
         let folder = "\(lab.folder)/near"
@@ -140,7 +141,8 @@ import Testing
         try lab.waitUntil("its last hook has run") { FileManager.default.fileExists(atPath: "\(folder)/left") }
     }
 
-    /// The daemon may open many files, for the sake of its containers; what they may is what services usually may.
+    /// The daemon needs a high open-file limit for its containers. The containers get the usual limit of system
+    /// services.
     @Test func openFilesAreLimitedInContainersAlone() throws {
         let lab = try lab()
         let limits = try lab.exec("n1", ["sh", "-c", "grep 'Max open files' /proc/$(pidof -s swarmd)/limits"])
@@ -177,7 +179,8 @@ import Testing
         try lab.on("n1", "service", "rm", "three", "nope")
     }
 
-    /// Its mount's source is missing: tried once, and again when it was said, or as soon as the service is mended.
+    /// The mount's source is missing. The task is tried once, then again at the announced time or as soon as the
+    /// service is fixed.
     @Test func aTaskThatIsRefusedWaitsForItsNextAttempt() throws {
         let lab = try lab()
         try create(
@@ -205,7 +208,8 @@ import Testing
         try lab.on("n1", "service", "rm", "hungry")
     }
 
-    /// Same container id, pid and start time; no line lost or doubled; the end of one that ended meanwhile is known.
+    /// Container id, pid and start time stay the same, no log line is lost or duplicated, and an exit during the outage
+    /// is reported.
     @Test func containersOutliveTheDaemon() throws {
         let lab = try lab()
         try create(
@@ -222,7 +226,7 @@ import Testing
             let start = stat.split(separator: ")").last?.split(separator: " ").dropFirst(19).first ?? ""
             return "\(json[first]) \(json[second]) \(start)"
         }
-        // By name: containers of the tests before are being removed meanwhile.
+        // Compare names, since containers of earlier tests are being removed meanwhile.
         func exits() throws -> Set<String> {
             let tasks = "\(lab.folder)/n1/lib/tasks"
             return Set(
@@ -233,7 +237,7 @@ import Testing
         let exitsBefore = try exits()
         let before = try status()
         try lab.lab("kill", "n1")
-        // The other container ends while no daemon is there: its supervisor records that.
+        // The other container exits while the daemon is down, and its supervisor records that.
         try lab.waitUntil("the other has ended without a daemon") {
             try !exits().isSubset(of: exitsBefore)
         }

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Leaders that stand still or lose power, and logs that are damaged, with a service on a worker that must not notice.
+/// Paused leaders, power losses and damaged logs, with a service on a worker that must be unaffected.
 @Suite(.serialized, .lab("outage", number: 14, managers: 3, workers: 1)) struct OutageTests {
     private static let managers = ["n1", "n2", "n3"]
 
@@ -15,7 +15,8 @@ import Testing
         return try lab.running(name)
     }
 
-    /// What was told of nodes that went down, on one manager: the same on all, though one that stood still tells it later.
+    /// The node-down events that one manager reports. They are the same on all managers, but a paused one reports them
+    /// later.
     private func lossesTold(by node: String, since start: Date) throws -> [String] {
         let result = try lab().exec(
             node,
@@ -42,7 +43,8 @@ import Testing
         try lab().on(other, "node", "ls", "--format", "{{.Hostname}} {{.Status}}").contains("\(node) Ready")
     }
 
-    /// R1: a node is cut off for longer than the managers wait for it. Once it is back, all names are, everywhere and without help.
+    /// R1: a node is partitioned for longer than the heartbeat timeout. Once it is back, all names recover everywhere
+    /// automatically.
     @Test func r1AllNamesAreBackAfterANodeWasCutOff() throws {
         let lab = try lab()
         try setHeartbeat(seconds: 1)
@@ -65,13 +67,14 @@ import Testing
         }
         #expect(try known(on: "n4", inside: former) == 4, "what was known last is answered where nobody tells more")
         try lab.lab("heal")
-        // 10 s where the machine has nothing else to do.
+        // Takes 10 s on an idle machine.
         try lab.waitUntil("every container knows all four again", seconds: 40, allKnowAll)
         try setHeartbeat(seconds: 5)
         try lab.on("n1", "service", "rm", "everywhere")
     }
 
-    /// A node that lost its power says no word to those who were connected. One that only its managers do not hear serves them on.
+    /// A node that loses power sends nothing to its connected clients. A node that only the managers have lost keeps
+    /// serving them.
     @Test func connectionsEndWithTheirNodeAndNotBefore() throws {
         let lab = try lab()
         try setHeartbeat(seconds: 1)
@@ -86,7 +89,7 @@ import Testing
         try checks.create(
             "caller", ["--network", "kept", "--constraint", "node.hostname==n1", "box:1", "sleep", "1000"])
         let caller = try lab.processID(of: "caller", on: "n1")
-        // The kernel asks each second whether the other end is there.
+        // The clients send a TCP keepalive every second.
         let keep = """
             import socket, sys
             s = socket.create_connection((sys.argv[1], int(sys.argv[2])), timeout=5)
@@ -111,7 +114,7 @@ import Testing
 
         try lab.lab("kill", "n4")
         try lab.waitUntil("the managers have lost the node") { try !isReady("n4", seenFrom: "n1") }
-        // Longer than the other nodes wait for its answer.
+        // Longer than the other nodes' timeout for a silent peer.
         usleep(8_000_000)
         #expect(try told() == ["here\n", "here\n"])
         try lab.lab("partition", "n4")
@@ -125,7 +128,7 @@ import Testing
         try lab.on("n1", "service", "rm", "echo", "caller")
     }
 
-    /// The other nodes lead clients past a node that does not answer long before the managers miss it.
+    /// The other nodes route clients around a silent node long before the managers mark it down.
     @Test func clientsAreLedPastASilentNode() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "past")
@@ -140,7 +143,7 @@ import Testing
         let client = try lab.processID(of: "one", on: "n1")
         let addresses = try lab.addresses(of: "many", node: "n1", inside: client)
         try #require(addresses.count == 2)
-        // As long as one connection of four leads to the silent node, 40 in a row do not happen.
+        // While one connection in four goes to the silent node, 40 do not succeed in a row.
         let ask = """
             import socket, sys, time
             row, end = 0, time.monotonic() + 60
@@ -162,7 +165,7 @@ import Testing
         try lab.on("n1", "service", "rm", "many", "one")
     }
 
-    /// R23: a leader that stood still for longer than any deadline finds nobody down when it goes on, and leads no more.
+    /// R23: a leader that was paused for longer than any timeout marks no node down when it resumes, and steps down.
     ///
     /// With heartbeats of 1 s a node is down after 3 s. `SWARM_LAB_PAUSE_SECONDS=60 SWARM_LAB_ROUNDS=10` is the long form.
     @Test func r23AStoppedLeaderTakesNobodyDownWhenItGoesOn() throws {
@@ -185,7 +188,7 @@ import Testing
             try lab.lab("cont", old)
             try lab.waitUntil("the node is ready again") { try isReady(old, seenFrom: others[0]) }
             try lab.waitUntil("the old leader follows") { try lab.leader(among: [old]) != old }
-            // Nobody but the one that stood still, whoever tells it.
+            // No manager reports any node down except the paused one.
             for node in OutageTests.managers {
                 let losses = try lossesTold(by: node, since: begun).dropFirst(known)
                 #expect(losses.allSatisfy { $0.contains("\"name\":\"\(old)\"") }, "told by \(node): \(losses)")
@@ -196,7 +199,7 @@ import Testing
         try lab.on("n1", "service", "rm", "patient")
     }
 
-    /// R24: no packet says that the leader is gone; the agents find the next one, and no task notices.
+    /// R24: no packet signals the leader's death. The agents find the next leader, and no task is affected.
     @Test func r24AgentsFindTheNextLeaderAfterAPowerCut() throws {
         let lab = try lab()
         let before = try createService("calm")
@@ -206,7 +209,7 @@ import Testing
         let cut = Date()
         try lab.lab("kill", old)
         try lab.leader(isOneOf: others, seconds: 10)
-        // The worker's agent gets a task by its new session only.
+        // The worker's agent can receive a task only through a new session.
         try lab.exec(others[0], ["swarmctl", "service", "scale", "--detach", "calm=4"]).succeed()
         try lab.waitUntil("the worker runs a fourth task", seconds: 20) {
             try lab.tasks(of: "calm", on: others[0]).count(where: \.isRunning) == 4
@@ -224,7 +227,8 @@ import Testing
         try lab.on(others[0], "service", "rm", "calm")
     }
 
-    /// R25: damage before the log's end names file, offset and command; whoever follows it has the manager back.
+    /// R25: for damage before the log's end, the error names the file, the offset and a command that restores the
+    /// manager.
     @Test func r25AManagerWithADamagedLogComesBackByTheCommandThatItNames() throws {
         let lab = try lab()
         try lab.createConfig("before-damage")
@@ -252,7 +256,7 @@ import Testing
 }
 
 extension Lab {
-    /// The tasks of a service that run, each with what tells one start of its container from another.
+    /// The running tasks of a service, each with container id, pid and start time, so that a restart shows.
     func running(_ service: String, on node: String = "n1") throws -> [String] {
         try tasks(of: service, on: node).filter(\.isRunning).map { task in
             let json = try api(node, "/tasks/\(task.id)")
@@ -273,7 +277,7 @@ extension Lab {
         return (name, URL(fileURLWithPath: "\(folder)/\(name)"))
     }
 
-    /// Turns one byte in the midst of a node's log, whose swarmd is down; the file's path on the node.
+    /// Flips one byte in the middle of a node's log while its swarmd is down. Returns the file's path on the node.
     func damageLog(of node: String) throws -> String {
         let (name, url) = try lastSegment(of: node)
         var bytes = try Data(contentsOf: url)
@@ -282,12 +286,12 @@ extension Lab {
         return "/var/lib/swarm/raft/\(name)"
     }
 
-    /// What there is of a write that had not ended when the power went.
+    /// The remains of a write that a power loss interrupted.
     enum TornWrite: CaseIterable { case sectorMissing, cutOff }
 
     /// Tears the last write to a node's log, whose swarmd is down.
     ///
-    /// - Returns: what says whether it is still there.
+    /// - Returns: a function that reports whether the torn write is still there.
     func tearTail(of node: String, _ kind: TornWrite) throws -> () throws -> Bool {
         let (_, url) = try lastSegment(of: node)
         var bytes = try Data(contentsOf: url)

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// One swarm becomes two where `restore` or `recover` is used although its other managers are well.
+/// A swarm splits in two if `restore` or `recover` is used while its other managers are healthy.
 @Suite(.serialized, .lab("parted", number: 47, managers: 3, workers: 0)) struct PartedTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
@@ -10,7 +10,7 @@ import Testing
         let file = "/tmp/swarm-test-\(UUID().uuidString).backup"
         defer { for suffix in ["", ".key"] { try? FileManager.default.removeItem(atPath: file + suffix) } }
         try lab.on("n1", "backup", "--key-file", "\(file).key", file)
-        // Its disk is replaced.
+        // Simulate replacing n1's disk.
         try lab.lab("kill", "n1")
         let emptied = try Command.run(["find", "\(lab.folder)/n1/lib", "-mindepth", "1", "-delete"])
         #expect(emptied.status == 0, "\(emptied)")
@@ -28,7 +28,7 @@ import Testing
         try lab.leader(isOneOf: ["n2", "n3"])
         try lab.createConfig("of-two", on: "n2")
         try lab.lab("heal")
-        // Whoever starts looks for a leader at all addresses that it knows.
+        // A starting node looks for a leader at all addresses that it knows.
         for node in ["n2", "n3", "n2"] {
             try lab.lab("kill", node)
             try lab.lab("start", node)
@@ -37,7 +37,7 @@ import Testing
         for (node, config) in [("n1", "of-one"), ("n2", "of-two"), ("n3", "of-two")] {
             #expect(try lab.configs(on: node) == [config], "\(node)")
         }
-        // One of them alone is told what there is to do.
+        // A manager that is left alone reports the other swarm and the remedy.
         try lab.lab("kill", "n3")
         try lab.waitUntil("n2 says that there is another swarm") {
             try lab.on("n2", "info").contains("keeps its own state")

@@ -8,7 +8,7 @@ extension AppTests {
             try AppTests.lab().on("n1", "exec", container, "sh", "-c", command)
         }
 
-        /// What a container sees of its network, and may do there.
+        /// A script that prints a container's network setup and capabilities.
         private static let view = """
             readlink /proc/self/ns/net; hostname; cat /etc/hosts /etc/resolv.conf; grep -E 'Cap(Eff|Bnd)' /proc/self/status
             cat /proc/sys/net/ipv4/ip_unprivileged_port_start
@@ -44,7 +44,7 @@ extension AppTests {
             let members = try lab.on("n2", "network", "inspect", "host", "--format", "{{json .Containers}}")
             #expect(members.contains(task.name), "\(members)")
 
-            // Nothing of the node's network is touched when its daemon finds the container again.
+            // The daemon leaves the node's network untouched when it recovers the container after a restart.
             try lab.lab("kill", "n2")
             try lab.lab("start", "n2")
             try lab.waitUntil("n2 has found it") {
@@ -70,7 +70,7 @@ extension AppTests {
             }
         }
 
-        /// The way outside that an internal network is not.
+        /// The bridge provides the route to the outside that an internal network lacks.
         @Test func theBridgeLeadsOutsideBesideAnInternalNetwork() throws {
             let lab = try AppTests.lab()
             try lab.on("n1", "network", "create", "--internal", "inner")
@@ -81,7 +81,7 @@ extension AppTests {
             let ping = "ping -c 1 -W 2 \(lab.address(of: "outside")) > /dev/null && echo reached || echo lost"
             try lab.waitUntil("the bridge leads outside") { try inside("both.1", ping) == "reached" }
             #expect(try inside("inner.1", ping) == "lost")
-            // In the network, in ingress and in the bridge.
+            // One entry each for the internal network, ingress and the bridge.
             #expect(try inside("both.1", "grep -c $(hostname) /etc/hosts") == "3")
             try lab.waitUntil("its neighbour finds it") {
                 try inside("inner.1", "wget -q -O - http://both/ || true") == inside("both.1", "hostname")
@@ -89,11 +89,11 @@ extension AppTests {
             for node in lab.nodes {
                 try lab.waitUntil("the port answers on \(node)") { try lab.answers(8092, at: lab.address(of: node)) }
             }
-            // Of all nodes, whichever is asked.
+            // The verbose output covers the tasks of all nodes, whichever node is asked.
             let services = try lab.on(
                 "n1", "network", "inspect", "--verbose", "inner", "--format", "{{json .Services}}")
             #expect(services.contains("\"both\"") && services.contains(lab.address(of: "n2")), "\(services)")
-            // What would be gone with the next task.
+            // Connecting a task's container is rejected, because its replacement would lose the connection.
             let refused = try lab.exec("n2", ["swarmctl", "network", "connect", "inner", "both.1"])
             #expect(refused.status != 0 && refused.errors.contains("service update --network-add"), "\(refused)")
             let used = try lab.exec("n1", ["swarmctl", "network", "prune", "--force"])

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension ClientTests {
-    /// Debian's Prometheus, which finds what it watches in Docker's API.
+    /// Debian's Prometheus, which discovers its targets through Docker's API.
     @Suite(.serialized, .enabled(if: isHere("prometheus"), "no Prometheus on this machine: make client-deps"))
     struct PrometheusTests {
         private static func settings(_ socket: String) -> String {
@@ -41,7 +41,7 @@ extension ClientTests {
                 ], output: log)
         }
 
-        /// What is known of the targets of a job.
+        /// The discovered labels of a job's targets.
         private func targets(_ job: String) throws -> [[String: String]] {
             let all = (try answer("targets") as? [String: Any])?["activeTargets"] as? [[String: Any]] ?? []
             return all.filter { $0["scrapePool"] as? String == job }
@@ -88,7 +88,7 @@ extension ClientTests {
         private static let observe = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
             .appendingPathComponent("../../deploy/observe").standardizedFileURL.path
 
-        /// The queries of a board, each with its variables filled in.
+        /// Collects the queries in a dashboard's JSON, recursively.
         private static func queries(in value: Any) -> [String] {
             switch value {
             case let object as [String: Any]:
@@ -98,12 +98,12 @@ extension ClientTests {
             }
         }
 
-        /// What there may be nothing of: troubles, and reads and writes of a disk.
+        /// Queries that may have no data: errors, dropped packets, and disk reads and writes.
         private static let rare = [
             #"code=~"[45].*""#, "swarm_overlay_dropped_total", "container_fs_reads", "container_fs_writes",
         ]
 
-        /// `deploy/observe` as it is, but for the place of the API and the time between two scrapes.
+        /// Uses `deploy/observe` unchanged, except for paths and the scrape interval.
         @Test func theClusterIsWatched() throws {
             let lab = try ClientTests.lab()
             for arguments in [["rules", "alerts.yml"], ["config", "prometheus.yml"]] {
@@ -113,7 +113,7 @@ extension ClientTests {
             let alerts = try Command.run(["promtool", "test", "rules", "Tests/scripts/alerts.yml"])
             #expect(alerts.status == 0, "\(alerts.output)\(alerts.errors)")
             try lab.lab("kill", "n1")
-            // It holds the port at first, and the node does its work.
+            // Another program holds the metrics port at first; the node must work anyway.
             let other = try lab.start(
                 "n1", ["/usr/bin/python3", "-m", "http.server", "9323"], output: lab.folder + "/other.log")
             try lab.waitUntil("another program has the port") {
@@ -134,7 +134,8 @@ extension ClientTests {
                 "service", "create", "--no-resolve-image", "--name", "seen", "--limit-memory", "64M", "--limit-cpu",
                 "0.5", "--publish", "8094:80", "box:1", "sleep", "1000")
             let address = "http://\(lab.address(of: "n1")):9323"
-            // 1: it cannot be read. 3: a name is not as Prometheus would have it, which some of Docker's are not.
+            // Exit code 1 is a parse error. 3 means that a name breaks Prometheus's conventions, as some of Docker's
+            // do.
             let check = try lab.exec("n1", ["sh", "-c", "curl -sS \(address)/metrics | promtool check metrics"])
             #expect([0, 3].contains(check.status), "\(check.output)\(check.errors)")
             let info = ["curl", "-sS", "-w", "%{http_code}", "\(address)/info"]
@@ -170,7 +171,7 @@ extension ClientTests {
             }
             let board = try JSONSerialization.jsonObject(
                 with: Data(contentsOf: URL(fileURLWithPath: Self.observe + "/board.json")))
-            // As Grafana fills them in where everything is chosen.
+            // Substitute the variables as Grafana does when everything is selected.
             let queries = Self.queries(in: board).map { query in
                 query.replacingOccurrences(of: "$__rate_interval", with: "1m")
                     .replacingOccurrences(of: "$node", with: ".*").replacingOccurrences(of: "$service", with: ".+")
@@ -178,7 +179,7 @@ extension ClientTests {
             var rare = 0
             for query in queries {
                 if Self.rare.contains(where: query.contains) {
-                    // What Prometheus cannot read is an error.
+                    // The result may be empty, but an invalid query throws.
                     _ = try result(query)
                     rare += 1
                 } else {

@@ -2,9 +2,9 @@ import Foundation
 import Testing
 
 extension AppTests {
-    /// Services whose tasks are asked whether they are ready.
+    /// Services with readiness checks.
     @Suite(.serialized) struct ReadinessTests {
-        /// It runs all the while: only where others find it changes.
+        /// The task keeps running throughout; only its reachability by name and port changes.
         @Test func aTaskIsCalledOnceItIsReadyAndPreparedBefore() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("ready")

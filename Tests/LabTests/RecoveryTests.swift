@@ -1,11 +1,11 @@
 import Foundation
 import Testing
 
-/// Most managers are gone for good.
+/// Recovery after the permanent loss of most managers.
 @Suite(.serialized, .lab("recovery", number: 32, managers: 3, workers: 1)) struct RecoveryTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    /// All that has to be there afterwards.
+    /// The state that must survive a recovery.
     private struct Belongings: Equatable {
         var services: String
         var secrets: String
@@ -22,7 +22,7 @@ import Testing
                 .joined(separator: "\n")
         }
         let tokens = try ["worker", "manager"].map { role in
-            // The addresses that follow are those of the managers of the moment.
+            // Drop the rest of the token, which lists the current managers' addresses.
             try lab.on("n1", "token", role, "-q").split(separator: "-").prefix(4).joined(separator: "-")
         }
         let swarm = try lab.api("n1", "/swarm")
@@ -44,7 +44,7 @@ import Testing
         try lab().tasks(of: service).filter { $0.isRunning && nodes.contains($0.node) }.map(\.id).sorted()
     }
 
-    /// Managers that are lost for good are started on machines of their own again, as new members.
+    /// Joins the machines of the lost managers again, as new members.
     private func rejoin() throws {
         let lab = try lab()
         let token = try lab.on("n1", "token", "manager", "-q")
@@ -62,7 +62,7 @@ import Testing
         try forgetFormerNodes()
     }
 
-    /// What the machines were before they joined again.
+    /// Removes the node entries that the machines had before they rejoined.
     private func forgetFormerNodes() throws {
         let lab = try lab()
         try lab.waitUntil("four nodes are ready, and no others are known") {
@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    /// - Parameter address: of n1.
+    /// - Parameter address: n1's address.
     private func check(_ before: Belongings, staying: [String], containers: [String], at address: String) throws {
         let lab = try lab()
         try lab.waitUntilReady("n1")
@@ -103,7 +103,7 @@ import Testing
             "mkdir -p /tmp/w && hostname > /tmp/w/index.html && exec httpd -f -h /tmp/w")
     }
 
-    /// The machine with the state is gone, the backup is not.
+    /// The machine with the state is lost, but the backup survives.
     @Test func aBackupBeginsTheClusterAgainOnAnotherMachine() throws {
         let lab = try lab()
         try deploy()
@@ -116,7 +116,7 @@ import Testing
         let key = try #require(made.range(of: "SWMKEY-1-[A-Za-z0-9+/]{43}", options: .regularExpression)).lowerBound
         let text = String(made[key...].prefix(9 + 43))
         try lab.on("n1", "backup", "--key-file", "\(file).key", file)
-        // By another way to the same file, and not over what is none.
+        // A backup follows a symlink, and does not overwrite anything but a regular file.
         try FileManager.default.createSymbolicLink(atPath: file + ".link", withDestinationPath: file)
         try lab.on("n1", "backup", "--key-file", "\(file).key", "\(file).link")
         #expect(try FileManager.default.destinationOfSymbolicLink(atPath: file + ".link") == file)
@@ -133,7 +133,7 @@ import Testing
         let staying = try running("web", on: ["n4"])
         let containers = try lab.containers(of: staying)
         for node in ["n1", "n2", "n3"] { try lab.lab("kill", node) }
-        // As it is told where the identity is damaged: the log stays, and may be all that is left.
+        // Follow the advice for a damaged identity: keep the log, which may be all that is left.
         let state = "\(lab.folder)/n1/lib"
         try FileManager.default.moveItem(atPath: "\(state)/identity", toPath: "\(state)/identity.aside")
         let log = try FileManager.default.contentsOfDirectory(atPath: "\(state)/raft")
@@ -149,7 +149,7 @@ import Testing
         #expect(try FileManager.default.contentsOfDirectory(atPath: "\(state)/raft.former.1") == log)
         #expect(try belongings() == before)
         #expect(try !lab.configs().contains("later") && lab.configs().contains("kept"))
-        // The worker knows this address, and goes on with what it runs.
+        // The worker knows this address, and keeps its tasks running.
         try rejoin()
         #expect(Set(try running("web", on: ["n4"])).isSuperset(of: staying))
         #expect(try lab.containers(of: staying) == containers)
@@ -169,7 +169,7 @@ import Testing
         let refused = try lab.exec("n1", ["swarmctl", "recover", "--yes"])
         #expect(refused.status == 1 && refused.errors.contains("have a leader"), "\(refused)")
 
-        // (a) as it is.
+        // (a) The plain case.
         var before = try belongings()
         var staying = try running("web", on: ["n1", "n4"])
         var containers = try lab.containers(of: staying)
@@ -179,7 +179,7 @@ import Testing
             plan.contains("1 service,") && plan.contains("1 worker") && plan.contains(lab.address(of: "n3")), "\(plan)")
         #expect(try lab.exec("n1", ["swarmctl", "recover"]).errors.contains("--yes"))
         #expect(try lab.exec("n1", ["swarmctl", "leave"]).errors.contains("the last copy of the swarm's state"))
-        // A machine that has lost its power does not say goodbye, and must not hold this one up.
+        // An unresponsive node, as after a power loss, must not block the recovery.
         try lab.lab("stop", "n4")
         let begin = Date()
         try lab.on("n1", "recover", "--yes")
@@ -213,7 +213,7 @@ import Testing
         defer { try? move("n1", from: other, to: own) }
         let done = try lab.on("n1", "recover", "--yes", "--advertise-addr", other)
         #expect(done.contains("continues as the only one") && done.contains("swarmctl join --renew TOKEN"), "\(done)")
-        // The worker knows only addresses where nobody is any more; it is not down for that.
+        // The worker knows only stale manager addresses, but is not marked down for that.
         #expect(try lab.on("n1", "node", "ls", "--format", "{{.Status}}").contains("Disconnected"))
         let token = try lab.on("n1", "token", "worker", "-q")
         #expect(token.contains("\(other):2377"))
@@ -222,18 +222,18 @@ import Testing
         #expect(try lab.on("n1", "unlock-key", "-q") == key)
     }
 
-    /// Nodes that run, and are in no cluster.
+    /// Ensures that the nodes are running and belong to no cluster.
     private func takeOut(_ nodes: String...) throws {
         let lab = try lab()
         for node in nodes {
-            // It runs already, where no test came before this one.
+            // The node is already running if this is the first test.
             _ = try? lab.lab("start", node)
             try lab.waitUntil("swarmd of \(node) answers") { try lab.exec(node, ["swarmctl", "info"]).status == 0 }
             _ = try lab.exec(node, ["swarmctl", "leave", "--force"])
         }
     }
 
-    /// Killed as soon as it is a member: it is one of a whole cluster then.
+    /// The node is killed as soon as its identity is written. If it is a member by then, its cluster must be complete.
     @Test func anInitThatIsCutOffHasBegunTheClusterOrNotAtAll() throws {
         let lab = try lab()
         try takeOut("n2")
@@ -257,7 +257,7 @@ import Testing
         }
     }
 
-    /// Its heir is a learner at first.
+    /// The succeeding manager is a learner at first.
     @Test func theLastManagerLeavesOnceAnotherHasTheState() throws {
         let lab = try lab()
         try takeOut("n2", "n3")
@@ -276,9 +276,9 @@ import Testing
         try lab.on("n3", "leave", "--force")
     }
 
-    /// Gives a machine another address in the place of its own.
+    /// Replaces a machine's address.
     private func move(_ node: String, from old: String, to new: String) throws {
-        // Else the first address would take the others of its network along.
+        // Without promote_secondaries, deleting the primary address also deletes the others in its subnet.
         let script = """
             echo 1 > /proc/sys/net/ipv4/conf/all/promote_secondaries
             link=$(ip -o -4 address | grep -m1 ' \(old)/' | cut -d' ' -f2)
@@ -288,7 +288,7 @@ import Testing
         #expect(moved.status == 0, "\(moved.errors)")
     }
 
-    /// The machine does not have the address, which others reach it at: it is kept through restarts, too.
+    /// The advertised address is not one of the machine's own. It is kept, also across restarts.
     @Test func anAddressBeyondANATIsKept() throws {
         let lab = try lab()
         try takeOut("n2", "n3")

@@ -1,10 +1,11 @@
 import Foundation
 import Synchronization
 
-/// Registers in a real cluster: configs, whose label is counted up.
+/// Clients of registers in a real cluster. A register is a config with a counter in a label.
 ///
-/// A value bears one version for ever, so the version check of an update is a comparison with the value that was read. Several
-/// clients write the same one at the same time: whoever is told that it was made must be the one who made it.
+/// Each value has exactly one version, so an update's version check is a compare-and-set against the value that was
+/// read. Several clients write the same value concurrently; only the one whose write took effect may be told that it
+/// succeeded.
 final class RegisterClients: Sendable {
     private struct State {
         var history = RegisterHistory()
@@ -17,7 +18,7 @@ final class RegisterClients: Sendable {
     private let hasEnded = Mutex(false)
     private let running = DispatchGroup()
 
-    /// - Parameter sockets: of the managers.
+    /// - Parameter sockets: the managers' socket paths.
     init(sockets: [String], keys: [String]) {
         self.sockets = sockets
         self.keys = keys
@@ -25,7 +26,7 @@ final class RegisterClients: Sendable {
 
     var history: RegisterHistory { state.withLock { $0.history } }
 
-    /// Clients that go on until ``end()``, each with at most so many operations.
+    /// Starts clients that run until ``end()``, each for at most `operations` steps.
     func start(_ count: Int, operations: Int) {
         for number in 0..<count {
             running.enter()
@@ -54,7 +55,7 @@ final class RegisterClients: Sendable {
         var manager = first
         var client = freshClient()
         for _ in 0..<operations where !hasEnded.withLock({ $0 }) {
-            // The impatient leave writes behind whose outcome they do not know.
+            // Short timeouts produce writes with an unknown outcome.
             let socket = SocketClient(
                 path: sockets[manager % sockets.count], timeoutMilliseconds: Int.random(in: 100...5000))
             let key = keys.randomElement() ?? keys[0]
@@ -62,7 +63,7 @@ final class RegisterClients: Sendable {
             case .done: break
             case .unanswered: manager += 1
             case .unknown:
-                // Its write is under way for ever: what follows is somebody else's.
+                // The write stays pending forever, so later operations need a new client id.
                 client = freshClient()
                 manager += 1
             }

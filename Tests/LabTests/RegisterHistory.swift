@@ -1,12 +1,12 @@
 // Not Foundation, which has an Operation too.
 import Simulation
 
-/// What clients of registers did and saw, in the order in which they began it.
+/// The operations of register clients and their results, in invocation order.
 struct RegisterHistory: Sendable {
-    /// By register. The times are nanoseconds of one clock; the checker only compares them.
+    /// Each with its register's key. Times are nanoseconds of one clock; the checker only compares them.
     private(set) var operations: [(key: String, operation: Operation)?] = []
 
-    /// - Returns: what names the operation in the other calls.
+    /// - Returns: the operation's number, for the other methods.
     mutating func read(_ key: String, client: Int, at time: Int) -> Int {
         call(key, Operation(client: client, kind: .read, calledAt: time, returnedAt: .max, outcome: .unknown))
     }
@@ -35,7 +35,7 @@ struct RegisterHistory: Sendable {
         operations[number]?.operation.returnedAt = time
     }
 
-    /// Nothing was sent, or a read had no answer: it says nothing.
+    /// Drops an operation that proves nothing: a request that was never sent, or an unanswered read.
     mutating func withdraw(_ number: Int) { operations[number] = nil }
 
     // MARK: Checking
@@ -44,7 +44,7 @@ struct RegisterHistory: Sendable {
         Dictionary(grouping: operations.compactMap { $0 }, by: \.key).mapValues { $0.map(\.operation) }
     }
 
-    /// Why it is not linearizable; nil when it is.
+    /// The reason why the history is not linearizable, or nil if it is.
     var problem: String? {
         for (key, history) in byKey.sorted(by: { $0.key < $1.key }) {
             switch Linearizability.check(history) {
@@ -66,9 +66,9 @@ struct RegisterHistory: Sendable {
     var refusals: Int { count { $0.outcome == .refused } }
     var unknowns: Int { count { $0.outcome == .unknown } }
 
-    /// Reads that another client's write, which was over before, should have shown something newer to.
+    /// Makes one read stale: it misses a write that another client completed before the read began.
     ///
-    /// - Returns: histories with one read changed to the value before that write; nil where no read is left to change.
+    /// - Returns: the history with that read changed to the value before the write, or nil if there is no such read.
     func falsified(at fraction: Double) -> RegisterHistory? {
         let candidates = operations.indices.filter { stale(at: $0) != nil }
         guard !candidates.isEmpty else { return nil }
@@ -79,7 +79,7 @@ struct RegisterHistory: Sendable {
         return changed
     }
 
-    /// What the read must not see any more: the value that the last write before it replaced.
+    /// A value that the read must no longer see: the one replaced by another client's last completed write.
     private func stale(at index: Int) -> UInt64? {
         guard let (key, read) = operations[index], read.kind == .read else { return nil }
         let before = operations[..<index].last { entry in

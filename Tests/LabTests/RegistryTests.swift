@@ -7,9 +7,9 @@ struct LabRegistry {
     /// `HOST:PORT`, as images name it.
     let name: String
 
-    /// Starts one, or finds it running.
+    /// Starts a registry, unless it is already running.
     ///
-    /// - Parameter account: `user:password` that it asks for.
+    /// - Parameter account: the `user:password` that the registry requires.
     init(_ lab: Lab, port: Int, account: String? = nil) throws {
         self.lab = lab
         name = "\(lab.registryAddress):\(port)"
@@ -38,7 +38,7 @@ struct LabRegistry {
         try lab.waitUntil("the registry answers") { try curl("/v2/").status == 0 }
     }
 
-    /// Asks the registry from its own host.
+    /// Sends a request to the registry from its own host.
     func curl(_ path: String, _ arguments: String...) throws -> Command.Result {
         try lab.exec("registry", ["curl", "-sS"] + arguments + ["http://\(name)\(path)"])
     }
@@ -53,7 +53,7 @@ struct LabRegistry {
 }
 
 extension AppTests {
-    /// Images on their way: registry, accounts, compressions, archives.
+    /// Image distribution: registries, credentials, compression formats and archives.
     @Suite(.serialized) struct RegistryTests {
         /// An open registry with `box:1` in it.
         private func registry() throws -> LabRegistry {
@@ -111,7 +111,7 @@ extension AppTests {
             try AppTests.remove("missing")
         }
 
-        /// The account reaches the nodes that pull, and nobody who asks the API.
+        /// The credentials reach the nodes that pull, but the API never returns them.
         @Test func anAccountGoesToTheNodesAndIsNeverShown() throws {
             let lab = try AppTests.lab()
             let registry = try LabRegistry(lab, port: 5001, account: "ann:open-sesame")
@@ -137,7 +137,7 @@ extension AppTests {
             #expect(update.status == 0, "\(update.errors)")
             #expect(try lab.tasks(of: "private").contains { $0.isRunning && $0.node == "n2" })
 
-            // `docker login` leaves the account in a file.
+            // `docker login` stores the credentials in a file.
             let config = try AppTests.folder("docker-config")
             let auth = Data("ann:open-sesame".utf8).base64EncodedString()
             try "{\"auths\": {\"\(registry.name)\": {\"auth\": \"\(auth)\"}}}".write(
@@ -171,7 +171,7 @@ extension AppTests {
             }
             let wrong = try login("guess")
             #expect(wrong.status == 1 && wrong.errors.contains("cannot log in to \(registry.name)"), "\(wrong)")
-            // Other tests begin without it.
+            // Other tests expect to start logged out.
             defer { _ = try? lab.exec("n1", ["swarmctl", "logout", registry.name]) }
             let right = try login("open-sesame")
             try #require(right.status == 0, "\(right.errors)")
@@ -198,7 +198,7 @@ extension AppTests {
             let folder = try AppTests.folder("layers")
             let source = "docker://\(registry.name)/box:1"
             try registry.copy("--dest-decompress", source, "dir:\(folder)/plain")
-            // A registry each: skopeo does not compress again what is there already.
+            // One registry per format, because skopeo does not recompress layers that already exist.
             for (format, port) in [("gzip", 5003), ("zstd", 5004)] {
                 let registry = try LabRegistry(lab, port: port)
                 let target = "docker://\(registry.name)/box-\(format):1"
@@ -224,7 +224,7 @@ extension AppTests {
             try AppTests.remove("gzip", "zstd", "listed")
         }
 
-        /// A list whose first entry is of another platform.
+        /// Pushes a manifest list whose first entry is for another platform.
         private func pushList(_ registry: LabRegistry, _ folder: String) throws {
             let script = """
                 import hashlib, json, sys
@@ -251,7 +251,7 @@ extension AppTests {
             try #require(put.status == 0, "\(put.errors)")
         }
 
-        /// Its second layer names a file whose folder is a link below, and takes another one away.
+        /// The second layer adds a file in a directory that is a symlink in the lower layer, and removes another file.
         @Test func anImagesLayersAreSeenTogether() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("seen")
@@ -271,7 +271,7 @@ extension AppTests {
             try lab.on("n2", "image", "load", "--input", "\(folder)/image.tar")
             let seen = try lab.on("n2", "run", "--rm", "seen:1", "sh", "-c", "ls /usr/lib; cat /lib/new; readlink /lib")
             #expect(seen == "new\nnew\nusr/lib")
-            // From the daemon and from its own archive it is the same.
+            // Exploring the image in the daemon and in its saved archive gives the same result.
             try lab.on("n2", "image", "save", "--output", "\(folder)/saved.tar", "seen:1")
             let figures = try ["seen:1", "\(folder)/saved.tar"].map { image in
                 try lab.on("n2", "image", "explore", "--json", image).split(separator: "\n")
@@ -280,7 +280,7 @@ extension AppTests {
             #expect(figures[0] == figures[1] && figures[0].joined().contains("old"), "\(figures)")
         }
 
-        /// No registry knows the image: nodes take it from the one that has built it.
+        /// No registry has the image: nodes fetch it from the node that built it.
         @Test func whatAStackBuildsRunsOnAllNodes() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("own")
@@ -300,12 +300,12 @@ extension AppTests {
             try lab.waitUntil("all nodes have the page") {
                 try AppTests.logs("own_web").split(separator: "\n") == ["here", "here", "here"]
             }
-            // By its name, too.
+            // A worker can also run the image by its name.
             #expect(try lab.on("n2", "run", "--rm", "own-web", "cat", "/page") == "here")
             try lab.on("n1", "stack", "rm", "own")
         }
 
-        /// Without a push: nobody but the manager has the image when the service is created, and again when it is updated.
+        /// There is no push: only the manager has the image when the service is created, and again when it is updated.
         @Test func aServiceTakesItsImageFromTheManagerThatHasBuiltIt() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("mine")

@@ -1,18 +1,19 @@
 import Foundation
 
-/// The programs of an earlier commit, kept beside the checkout.
+/// The programs of an earlier commit, stored next to the checkout.
 struct Release: Sendable, CustomStringConvertible {
     private static let folder = "../shared/released"
     private static let archive = "programs.tar.xz"
 
-    /// Those that are there: a new one is tried without a change here.
+    /// All stored releases. A new one is tested without a change here.
     static let all: [Release] = ((try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []).sorted()
         .filter { FileManager.default.fileExists(atPath: "\(folder)/\($0)/\(archive)") }.map(Release.init(commit:))
 
     let commit: String
     var description: String { commit }
 
-    /// A copy of today's programs, which are others to a node. It stands for all later ones that are not kept yet.
+    /// Copies the current programs, which a node treats as a different build. The copy stands in for releases not
+    /// stored yet.
     static func copyOfToday() throws -> String {
         let folder = "\(FileManager.default.currentDirectoryPath)/.build/released/today"
         try? FileManager.default.removeItem(atPath: folder)
@@ -23,11 +24,11 @@ struct Release: Sendable, CustomStringConvertible {
         return folder
     }
 
-    /// The folder with `swarmd`, `swarmctl` and `container-init`.
+    /// Unpacks the release, and returns the directory with `swarmd`, `swarmctl` and `container-init`.
     func unpack() throws -> String {
         let folder = "\(FileManager.default.currentDirectoryPath)/.build/released/\(commit)"
         if FileManager.default.fileExists(atPath: folder) { return folder }
-        // Renamed when it is whole. Another suite may do the same meanwhile.
+        // Rename the directory once it is complete, since another suite may unpack concurrently.
         let part = "\(folder).\(UUID().uuidString)"
         try FileManager.default.createDirectory(atPath: part, withIntermediateDirectories: true)
         let result = try Command.run(["tar", "-xJf", "\(Release.folder)/\(commit)/\(Release.archive)", "-C", part])

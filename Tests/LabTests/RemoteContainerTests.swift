@@ -1,14 +1,14 @@
 import Foundation
 import Testing
 
-/// What is asked of a manager about a container of another node: it answers as the node itself would.
+/// Requests to a manager about a container on another node: the manager responds as that node would.
 @Suite(.serialized, .lab("remote", number: 18, managers: 1, workers: 1)) struct RemoteContainerTests {
     private static let clients = ["swarmctl"] + (DockerClient.isHere ? ["docker"] : [])
 
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    /// A shell's line on the manager, where `$C` is the client. One that hangs ends with 124. It stays in the shell's
-    /// process group: another one may not use the terminal.
+    /// Runs a shell line on the manager, with the client in `$C`. A client that hangs exits with 124. The client stays
+    /// in the shell's process group, because other groups may not use the terminal.
     private func run(_ client: String, _ line: String, on node: String = "n1") throws -> Command.Result {
         try lab().exec(
             node,
@@ -29,7 +29,7 @@ import Testing
         defer { _ = try? lab().on("n1", "service", "rm", "far") }
         let ended = try run(client, "$C exec far.1 sh -c 'echo out; echo err >&2; exit 3'")
         #expect((ended.status, ended.output, ended.errors) == (3, "out\n", "err\n"))
-        // The end of the input alone ends the program, whose output still comes.
+        // The program exits only at the end of its input, and its output still arrives.
         #expect(try run(client, "seq 20000 | $C exec -i far.1 sh -c 'wc -l; echo done'").output == "20000\ndone\n")
         // The client's input stays open longer than the program runs.
         let open = try run(
@@ -42,7 +42,7 @@ import Testing
         #expect(try run(client, "$C exec far.1 nothing").status == 127)
     }
 
-    /// A shell without anybody at its terminal waits for somebody, and goes on when they leave.
+    /// A shell with no client attached to its terminal waits for one, and keeps running after the client detaches.
     @Test(arguments: clients) func aTerminalIsJoinedAndLeft(client: String) throws {
         try lab().on(
             "n1", "service", "create", "--no-resolve-image", "--name", "shell", "--constraint", "node.hostname==n2",
@@ -62,7 +62,7 @@ import Testing
         #expect(try run(client, "$C inspect -f '{{.State.Running}}' shell.1").output == "true\n")
     }
 
-    /// One view of all nodes; a node that is gone holds nobody up.
+    /// One view covers all nodes, and an unresponsive node does not block it.
     @Test func tasksOfAllNodesAreShown() throws {
         try lab().on(
             "n1", "service", "create", "--no-resolve-image", "--name", "wide", "--mode", "global", "--init", "box:1",
@@ -75,7 +75,7 @@ import Testing
         defer { _ = try? lab().lab("cont", "n2") }
         let rest = try run("swarmctl", "$C service stats --no-stream --format '{{.Node}}' wide")
         #expect(rest.status == 0 && rest.output == "n1\n" && rest.errors.contains("no usage data from n2"), "\(rest)")
-        // Named by its node: the slot of a global service.
+        // A global service's task is named by its node id instead of a slot.
         let there = "wide.$(swarmctl node inspect -f '{{.ID}}' n2)"
         let entered = try run("swarmctl", "$C exec \(there) true")
         #expect(entered.status == 1 && entered.errors.contains("cannot be reached"), "\(entered)")
@@ -95,7 +95,7 @@ import Testing
         #expect(committed.status == 1 && committed.errors.contains("commit it there"), "\(committed)")
         let missing = try run(client, "$C cp files.1:/nothing .")
         #expect(missing.status == 1 && missing.errors.contains("/nothing"), "\(missing)")
-        // More than what lies on the way can hold.
+        // More data than the buffers along the way can hold.
         let refused = try run(client, "head -c 8000000 /dev/zero > much; $C cp much files.1:/fixed/")
         #expect(refused.status == 1 && refused.errors.contains("read-only"), "\(refused)")
     }
@@ -109,7 +109,7 @@ import Testing
         #expect(try run(client, "$C logs --tail 1 brief.1").output == "last\n")
     }
 
-    /// More than HTTP/2 has on a connection without being told.
+    /// More streams than an HTTP/2 connection allows by default.
     @Test func manyPeopleFollowTheLogsOfOneNode() throws {
         try create("ticking", "while :; do echo tick; sleep 0.2; done")
         defer { _ = try? lab().on("n1", "service", "rm", "ticking") }
@@ -145,7 +145,7 @@ import Testing
         #expect(answers.output.split(separator: "\n").count == 3 && answers.output.hasSuffix("1\n"), "\(answers)")
     }
 
-    /// Workers have no way to others' containers, and say so.
+    /// Workers cannot reach other nodes' containers, and report an error.
     @Test func onlyManagersReachThem() throws {
         try lab().on(
             "n1", "service", "create", "--no-resolve-image", "--name", "mine", "--constraint", "node.hostname==n1",
@@ -167,7 +167,7 @@ import Testing
         try lab().waitUntil("its task can be entered again") { try run(client, "$C exec lost.1 true").status == 0 }
     }
 
-    /// It tells the managers its port, and its labels, by which the task comes to it.
+    /// The worker reports its port to the managers, and its labels, by which the task is placed on it.
     @Test func aWorkerThatListensAtAnotherPortIsReached() throws {
         let lab = try lab()
         let former = try lab.on("n1", "node", "inspect", "n2", "--format", "{{.ID}}")

@@ -1,28 +1,29 @@
 import Foundation
 import Testing
 
-/// Asks a service again and again in every way that clients have, each time anew: 200 connections a second from four nodes.
+/// Sends requests to a service continuously over every client path, each on a new connection: 200 a second with four
+/// nodes.
 ///
-/// From outside its published port at each node; from a container on each node one of its tasks, found by `tasks.NAME`, and what NAME
-/// leads to: its virtual IP, where it has one.
+/// From outside, it calls the published port on each node. From a container on each node, it calls a task found by
+/// `tasks.NAME`, and the address of NAME, which is the virtual IP if the service has one.
 struct RequestWatch {
-    /// What became of one way.
+    /// The results for one path.
     struct Report: Decodable {
         /// `port of n1`, `web from n1`.
         var way: String
         var answered: Int
-        /// Not answered within 5 s, or otherwise than with the page.
+        /// Requests that got no response within 5 s, or a response other than the page.
         var failed: Int
         /// Seconds.
         var slowest: Double
-        /// When the slowest one began, to be found in the nodes' logs.
+        /// The start time of the slowest request, for searching the nodes' logs.
         var slowestAt: String
         /// The longest times between two answers, in seconds.
         var gaps: [Double]
         var problems: [String]
     }
 
-    /// Seconds from one request to the next: of each of four ports, and of each of two names in four containers.
+    /// Request intervals in seconds: for each of the four ports, and for each of the two names in four containers.
     private static let (portPause, namePause) = (0.05, 1.0 / 15)
 
     private static let script = """
@@ -77,12 +78,12 @@ struct RequestWatch {
     private let base: String
     private var hosts = ["outside"]
 
-    /// - Parameter clients: a service with a container on each node, which is left alone meanwhile.
+    /// - Parameter clients: a service with a container on each node, which must not change meanwhile.
     init(_ lab: Lab, of service: String, port: Int, from clients: String) throws {
         self.lab = lab
         base = "\(lab.folder)/requests-\(service)"
         try RequestWatch.script.write(toFile: "\(base).py", atomically: true, encoding: .utf8)
-        // Of an earlier watch.
+        // Remove the stop file of an earlier watch.
         try? FileManager.default.removeItem(atPath: "\(base).stop")
         for node in lab.nodes {
             hosts.append(node)
@@ -102,7 +103,7 @@ struct RequestWatch {
         _ = try lab.start(host, command, output: "\(base)-\(host).json")
     }
 
-    /// Requests of all clients that were answered until now.
+    /// The number of requests answered so far, over all clients.
     func answered() throws -> Int {
         try hosts.map { host in
             try #require(Int(String(contentsOfFile: "\(base)-\(host).count", encoding: .utf8)))

@@ -2,8 +2,8 @@ import Foundation
 import Testing
 
 extension ContainerTests {
-    /// A file system that keeps root out of its only folder, which belongs to user 1000: as NFS does with `root_squash`, but without a
-    /// server. It answers the kernel's FUSE requests by number: 26 is its start, 3 asks for a file's attributes, 34 and 27 for access.
+    /// A FUSE file system that denies root access to its only directory, which belongs to user 1000. It imitates NFS
+    /// with `root_squash`, without a server. Opcodes: 26 is INIT, 3 GETATTR, 34 ACCESS and 27 OPENDIR.
     private static let server = """
         import ctypes, os, struct, sys
         fd = os.open('/dev/fuse', os.O_RDWR)

@@ -1,17 +1,17 @@
 import Foundation
 
-/// Requests to a node's API over its socket, one connection each: what went wrong is told apart.
+/// Sends requests to a node's API socket, one connection each, and distinguishes unsent requests from lost ones.
 struct SocketClient: Sendable {
     enum Answer {
         case status(Int, body: Data)
-        /// Nobody was asked.
+        /// The request was not sent.
         case notSent
-        /// It was asked, and nobody knows what came of it.
+        /// The request was sent, and its outcome is unknown.
         case lost
     }
 
     let path: String
-    /// A paused daemon is not waited for.
+    /// Short, so that a paused daemon does not block the client.
     var timeoutMilliseconds = 2000
 
     func request(_ method: String, _ target: String, body: Data = Data()) -> Answer {
@@ -45,7 +45,7 @@ struct SocketClient: Sendable {
         }
     }
 
-    /// Up to the end of the connection: half an answer is none.
+    /// Reads until the connection closes. A truncated response counts as lost.
     private func answer(from descriptor: Int32) -> Answer {
         var received = Data()
         var part = [UInt8](repeating: 0, count: 65536)
@@ -66,7 +66,7 @@ struct SocketClient: Sendable {
         return .status(status, body: Data(body))
     }
 
-    /// The object at a path, where there is an answer.
+    /// The JSON object at a path, or nil unless the response has status 200.
     func object(_ target: String) -> Any? {
         guard case .status(200, let body) = request("GET", target) else { return nil }
         return try? JSONSerialization.jsonObject(with: body)

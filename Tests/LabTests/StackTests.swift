@@ -131,7 +131,7 @@ extension AppTests {
             #expect(try lab.exec("n1", ["swarmctl", "stack", "history", "tale"]).status == 1)
         }
 
-        /// The migration needs the database, and the one of the earlier version is done.
+        /// The migration depends on the database, and the earlier version's migration has already completed.
         @Test func `A failed deployment goes back in order, and runs no migration twice`() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("order")
@@ -192,7 +192,7 @@ extension AppTests {
             #expect(try !lab.on("n1", "network", "ls").contains("malformed"))
         }
 
-        /// A log or data elsewhere than asked for would be missed late.
+        /// Otherwise the user would notice too late that logs or data did not go where requested.
         @Test func driversThatAreNotThereAreRefusedBeforeAnythingIsMade() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("drivers")

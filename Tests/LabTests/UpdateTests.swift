@@ -2,9 +2,9 @@ import Foundation
 import Testing
 
 extension AppTests {
-    /// Updates that go wrong, and what stays up meanwhile.
+    /// Failing updates, and the tasks that stay up meanwhile.
     @Suite(.serialized) struct UpdateTests {
-        /// Says its version on port 80; healthy unless the version is `bad`.
+        /// Serves its version on port 80. Healthy unless the version is `bad`.
         private static let server = """
             mkdir -p /www; echo "$VERSION" > /www/index.html; [ "$VERSION" = bad ] || touch /tmp/ok
             exec httpd -f -p 80 -h /www
@@ -23,7 +23,7 @@ extension AppTests {
             try #require(result.status == 0, "\(result.errors)\(result.output)")
         }
 
-        /// Answers at a published port of every node, one line each.
+        /// Returns four responses from the published port of every node, one line each.
         private func answers(_ port: Int) throws -> [String] {
             let lab = try AppTests.lab()
             return try lab.nodes.flatMap { node in
@@ -50,7 +50,7 @@ extension AppTests {
             #expect(update.errors.contains("unhealthy"), "\(update.errors)")
             #expect(try AppTests.inspect("pausing", "{{.UpdateStatus.State}}") == "paused")
             #expect(try AppTests.inspect("pausing", "{{.UpdateStatus.Message}}").contains("update paused"))
-            // One of the two was never touched, and what is unhealthy is asked nothing.
+            // One of the two tasks was never touched, and the unhealthy one gets no requests.
             let kept = try lab.tasks(of: "pausing").filter { $0.isRunning && before.contains($0.id) }
             #expect(kept.count == 1)
             #expect(try answers(8091).allSatisfy { $0 == "good" })
@@ -104,7 +104,7 @@ extension AppTests {
             try AppTests.remove("returning")
         }
 
-        /// The old task ends after the new one has become healthy, not before.
+        /// The old task stops only after the new one has become healthy.
         @Test func startFirstStartsFirst() throws {
             let lab = try AppTests.lab()
             try create("overlapping", port: 8093, "--update-order", "start-first")
@@ -123,7 +123,7 @@ extension AppTests {
                 let range = json.range(of: "\"Timestamp\":\"[^\"]+\"", options: .regularExpression)
                 return String(json[try #require(range)])
             }
-            // Both are RFC 3339 with nine digits after the point: their order is that of the texts.
+            // Both are RFC 3339 with nine fractional digits, so they can be compared as strings.
             #expect(try time(new) < time(old))
             #expect(try answers(8093).allSatisfy { $0 == "new" })
             try AppTests.remove("overlapping")

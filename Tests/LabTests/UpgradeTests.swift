@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Clusters of earlier commits, whose nodes go over to today's programs one after the other.
+/// Clusters of earlier commits, upgraded node by node to the current programs.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct UpgradeTests {
     @Test(
         .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
@@ -22,7 +22,7 @@ import Testing
         try cluster.beginAgainFromTheBackup(on: "n4", backup)
     }
 
-    /// Neither a command, an alias, an option nor a value of one is gone, and nothing is needed that was not.
+    /// No command, alias, option or option value was removed, and nothing optional became required.
     @Test(
         .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
         arguments: Release.all, ["swarmctl", "swarmd"])
@@ -33,14 +33,14 @@ import Testing
         #expect(old.command.missing(in: new.command).filter { !Self.corrected.contains($0) } == [])
     }
 
-    /// Where today's way is right and that of then was not.
+    /// Intentional differences, where the old behavior was wrong.
     private static let corrected = [
-        // A tag that was pushed again stayed what it had been, unlike with Docker's client.
+        // With the old default, a tag that was pushed again kept its old digest, unlike with Docker's client.
         "swarmctl stack deploy --resolve-image: without it, it was changed"
     ]
 }
 
-/// The same from a version whose data path goes on without `swarmd`: nobody waits.
+/// The same upgrade from a version whose data path outlives `swarmd`: no request is delayed.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct ReplacementTests {
     @Test func r20dWhereTheNetworkOutlivesItsDaemonNoRequestNotices() throws {
         let programs = try Release.copyOfToday()
@@ -57,9 +57,10 @@ import Testing
 }
 
 extension UpgradedCluster {
-    /// R12: each time a node has no daemon for as long as 2,000 requests take, which is ten seconds.
+    /// R12: in each round one node has no daemon for 2,000 requests, which is ten seconds.
     func losesDaemonsTenTimes() throws {
-        // A node that is away for 15 s is down, and its tasks are replaced: on a busy machine 2,000 requests take as long.
+        // By default a node is down after 15 s and its tasks are replaced. On a busy machine, 2,000 requests take that
+        // long.
         try setHeartbeat("15s")
         let tasks = try lastingTasks()
         let watch = try RequestWatch(lab, of: "web", port: 8040, from: "every")
@@ -86,16 +87,17 @@ extension UpgradedCluster {
         try #require(result.status == 0, "\(result)")
     }
 
-    /// Node by node under load, while services are changed; then all daemons start again at once.
+    /// Upgrades node by node under load while services are changed, then restarts all daemons at once.
     func upgradeAll(from release: String) throws {
         let tasks = try lastingTasks()
         try #require(tasks.count == 8)
         let watch = try RequestWatch(lab, of: "web", port: 8040, from: "every")
-        // Both ways: a new follower and a new worker under an old leader, then an old manager among new ones.
+        // Cover both directions: a new follower and a new worker under an old leader, then an old manager among new
+        // ones.
         let order = ["n2", "n4", "n1", "n3"]
         for (index, node) in order.enumerated() {
             let beats = try beats(on: node)
-            // The leader, which dies under what one of then and one of today ask for.
+            // n1 is the leader. It is killed while writes arrive through one old and one new manager.
             let endWrites = node == "n1" ? try writeMeanwhile(by: ["n2", "n3"]) : {}
             print("\(Date()): \(node) goes over")
             try upgrade(node)
@@ -123,10 +125,11 @@ extension UpgradedCluster {
             print("upgrade from \(release): \(report)")
             #expect(report.failed == 0 && report.answered > 100, "\(report)")
             if isOfTheFirstVersion {
-                // One gap a node, as its data path ends with its daemon: below one second where the machine has nothing else to do.
+                // One gap per node, since its data path stops with its daemon. It is below one second on an idle
+                // machine.
                 #expect(report.gaps.first ?? 5 < 3 && report.gaps.dropFirst().first ?? 5 < 2, "\(report)")
             } else {
-                // A packet that is lost comes again after a second.
+                // A lost packet would be retransmitted after a second.
                 #expect(report.slowest < 1, "\(report)")
             }
         }

@@ -1,9 +1,9 @@
 import Foundation
 import Testing
 
-/// What today's managers do beside one of then.
+/// The behavior of upgraded managers while an old one remains.
 extension UpgradedCluster {
-    /// Options of a service by what they ask for, as errors call it.
+    /// Service options, each with the feature's name in error messages.
     private static let newOptions: [(what: String, options: [String])] = [
         ("a limit of swap", ["--limit-memory", "64M", "--memory-swap", "0"]),
         (
@@ -22,7 +22,7 @@ extension UpgradedCluster {
         ("a service with an address of its own", ["--network", "name=inner,ip=10.61.0.77"]),
     ]
 
-    /// Some need what ``prepareForRefusals()`` makes.
+    /// Some of these need the objects that ``prepareForRefusals()`` creates.
     private var otherCommands: [(what: String, words: [String])] {
         [
             (
@@ -58,14 +58,14 @@ extension UpgradedCluster {
 
         """
 
-    /// What the refused commands are about, on today's manager n2.
+    /// Creates the objects that the rejected commands refer to, on the upgraded manager n2.
     private func prepareForRefusals() throws {
         try UpgradedCluster.hooks.write(toFile: "\(lab.folder)/hooks.yml", atomically: true, encoding: .utf8)
         try lab.on(
             "n2", "network", "create", "--config-only", "--subnet", "10.64.0.0/24", "-o", "parent=eth0", "office")
         try lab.on("n2", "image", "import", try TestImage.archive(), "early:1")
         try lab.on("n2", "network", "create", "--attachable", "open")
-        // Both tasks are where they must be, until another node will do as well.
+        // The constraint forces both tasks onto n1; then n2 becomes eligible too.
         try lab.on("n2", "node", "update", "--label-add", "place=here", "n1")
         try lab.on(
             "n2", "service", "create", "--quiet", "--no-resolve-image", "--name", "leaning", "--replicas", "2",
@@ -80,7 +80,8 @@ extension UpgradedCluster {
         try lab.on("n2", "image", "rm", "early:1")
     }
 
-    /// Each new feature is tried while one node would not read it: it is refused by name, or waits for that node, which goes on.
+    /// Tries each new feature while one node is too old for it. The feature is rejected by name or deferred, and the
+    /// old node keeps working.
     func triesEveryFeature(beside old: String) throws {
         guard isOfTheFirstVersion else { return }
         try prepareForRefusals()
@@ -98,7 +99,7 @@ extension UpgradedCluster {
         #expect(delayed.status == 0 && delayed.errors.contains("resolves to its tasks' addresses"), "\(delayed)")
 
         try doesWithoutLabelsAndPlatforms(beside: old)
-        // Of a worker, a manager is asked, which may be the old one.
+        // A worker asks a manager, which may be the old one.
         for node in ["n2", "n4"] {
             let joined = try lab.exec(node, ["swarmctl", "run", "--rm", "--network", "open", "box:1", "true"])
             #expect(
@@ -121,7 +122,7 @@ extension UpgradedCluster {
         }
     }
 
-    /// Clients say these by themselves, and go on working.
+    /// Clients send volume labels and platforms on their own, so these cause a warning instead of an error.
     private func doesWithoutLabelsAndPlatforms(beside old: String) throws {
         let spec = """
             {"Name": "plainer", "Mode": {"Replicated": {"Replicas": 0}}, "TaskTemplate": {
@@ -141,7 +142,7 @@ extension UpgradedCluster {
         try lab.on("n2", "service", "rm", "plainer")
     }
 
-    /// What had to wait for the last node comes by itself.
+    /// Checks that deferred features take effect automatically once the last node is upgraded.
     func getsWhatWaited() throws {
         guard isOfTheFirstVersion else { return }
         for service in ["later", "web"] {
@@ -152,8 +153,8 @@ extension UpgradedCluster {
         try lab.on("n1", "service", "rm", "later")
     }
 
-    /// Clients that write all the time, by way of these managers, until the returned function is called. Where the leader dies under
-    /// them, managers write again what they do not know the outcome of.
+    /// Starts clients that write continuously through these managers, until the returned function is called. If the
+    /// leader dies, the managers retry writes whose outcome is unknown.
     func writeMeanwhile(by managers: [String]) throws -> () throws -> Void {
         let script = """
             import http.client, json, os, socket, sys, threading, time
@@ -190,7 +191,7 @@ extension UpgradedCluster {
         _ = try lab.start(
             "outside", ["/usr/bin/python3", "-c", script, "\(base).stop"] + sockets, output: "\(base).json")
         return { [lab] in
-            // Those of the first moment wait for the next leader, which may be there before any other is sent.
+            // The first writes wait for the next leader, which may be elected before any further write is sent.
             try lab.waitUntil("clients go on writing") {
                 try lab.configs(on: managers[0]).count { $0.hasPrefix("write-") } > 20
             }

@@ -1,9 +1,9 @@
 import Foundation
 import Testing
 
-/// What was there then and has to go on: `swarmctl` with all that it asks for, and all that the API answered.
+/// Backward compatibility: the old `swarmctl` with all its requests, and all fields that the old API returned.
 extension UpgradedCluster {
-    /// Every option that a service could be created with, and no task.
+    /// Creates a service with every option of the old version, and no tasks.
     static let creationWithAllOptions =
         [
             "service", "create", "--detach", "--no-resolve-image", "--name", "full", "--replicas", "0",
@@ -34,7 +34,7 @@ extension UpgradedCluster {
             "1000",
         ]
 
-    /// The `swarmctl` of then, on a manager.
+    /// Runs the old `swarmctl` on a manager.
     @discardableResult
     func then(_ arguments: [String]) throws -> String {
         let result = try lab.exec("n1", ["\(programs)/swarmctl"] + arguments)
@@ -44,7 +44,7 @@ extension UpgradedCluster {
         return result.output
     }
 
-    // MARK: Its commands
+    // MARK: Commands of the old swarmctl
 
     private static let stack = """
         services:
@@ -53,7 +53,7 @@ extension UpgradedCluster {
 
         """
 
-    /// One command a line, without `swarmctl`; $1 is a folder with the files `text` and `stack.yml`.
+    /// One command per line, without `swarmctl`. $1 is a directory with the files `text` and `stack.yml`.
     private static let commands = """
         node ls --filter role=manager
         node inspect n2
@@ -102,7 +102,7 @@ extension UpgradedCluster {
         version
         """
 
-    /// Today's daemon does what the `swarmctl` of then asks for, and makes the same of it.
+    /// Checks that the current daemon serves the old `swarmctl`'s commands, with the same results.
     func serveTheCommandsOfThen() throws {
         let folder = "\(lab.folder)/then"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
@@ -127,7 +127,7 @@ extension UpgradedCluster {
         #expect(UpgradedCluster.holds(try full(), former))
     }
 
-    // MARK: What the API answered
+    // MARK: API responses
 
     private func paths() throws -> [String] {
         let task = try #require(try lastingTasks().map(\.id).min())
@@ -139,7 +139,7 @@ extension UpgradedCluster {
         ]
     }
 
-    /// By path, on the first node.
+    /// The first node's responses, by path.
     func answers() throws -> [String: Any] {
         let client = SocketClient(path: "\(lab.folder)/n1/swarm.sock", timeoutMilliseconds: 10_000)
         return Dictionary(
@@ -149,7 +149,8 @@ extension UpgradedCluster {
             })
     }
 
-    /// What is missing of answers of before, or of another kind than then. Objects are found again by their ids.
+    /// Lists the fields of an old response that are missing or have another type in the new one. Objects are matched by
+    /// id.
     static func missing(_ old: Any, in new: Any?, _ path: String = "") -> [String] {
         switch (old, new) {
         case (is NSNull, _): return []
@@ -163,7 +164,7 @@ extension UpgradedCluster {
                 return object?["ID"] as? String ?? object?["Id"] as? String
             }
             guard let first = old.first else { return [] }
-            // Values without a name of their own are all alike.
+            // Elements without an id all have the same shape, so compare only the first.
             if id(first) == nil { return new.first.map { missing(first, in: $0, "\(path)[]") } ?? [] }
             return old.flatMap { old in
                 new.first { id($0) == id(old) }.map { missing(old, in: $0, "\(path)[]") } ?? []
@@ -173,14 +174,14 @@ extension UpgradedCluster {
         }
     }
 
-    /// Fields that are there only while they say something.
+    /// Fields that are present only in some states.
     private static let timely: Set = ["Leader", "Err", "UpdateStatus", "PreviousSpec"]
 
     // MARK: A backup
 
     private var backup: String { "\(lab.folder)/then.backup" }
 
-    /// - Returns: what is in it.
+    /// - Returns: the objects in the backup.
     func backUp() throws -> Set<String> {
         try then(["backup", "--key-file", "\(backup).key", backup])
         return try belongings(on: "n1")
@@ -189,7 +190,7 @@ extension UpgradedCluster {
     private func belongings(on node: String) throws -> Set<String> {
         Set(
             try ["secrets", "configs", "networks", "services"].flatMap { kind in
-                // Today's nodes also tell of networks of their own.
+                // Current nodes also list their local networks.
                 try objects("/\(kind)", on: node).filter { ($0["Scope"] as? String ?? "swarm") == "swarm" }.map {
                     object in
                     let name = object["Name"] ?? (object["Spec"] as? [String: Any])?["Name"]
@@ -198,7 +199,7 @@ extension UpgradedCluster {
             })
     }
 
-    /// On a machine that was none of the managers, which are gone.
+    /// Kills all managers, and restores the backup on a machine that was not a manager.
     func beginAgainFromTheBackup(on node: String, _ belongings: Set<String>) throws {
         try lab.on(node, "leave", "--force")
         for manager in lab.nodes where manager != node { try lab.lab("kill", manager) }

@@ -1,9 +1,9 @@
 import Foundation
 import Testing
 
-/// Three managers and a worker with something of every kind in them, made by the programs of an earlier commit.
+/// Three managers and a worker with objects of every kind, created by the programs of an earlier commit.
 struct UpgradedCluster {
-    /// A running task: the same one as before is the same container, and its first process the same one.
+    /// A running task. Equal values mean the same container and the same first process.
     struct LastingTask: Hashable {
         var id: String
         var node: String
@@ -13,13 +13,13 @@ struct UpgradedCluster {
     }
 
     let lab: Lab
-    /// The programs of then.
+    /// The directory of the old programs.
     let programs: String
-    /// What they call themselves.
+    /// The version that the old programs report.
     let version: String
 
-    /// The node's Python, since the image's `httpd` has nine clients wait and drops what others send: on a busy machine these call again
-    /// after a second, as if the network had lost it.
+    /// Uses the node's Python, because the image's `httpd` has a backlog of nine and drops further connections. On a
+    /// busy machine, those clients would retry after a second, which looks like packet loss.
     private static let server = """
         /bin/ln -s usr/lib /lib; /bin/ln -s usr/lib64 /lib64; exec /usr/bin/python3 -c '
         import asyncio
@@ -38,7 +38,7 @@ struct UpgradedCluster {
         '
         """
 
-    /// - Parameter programs: the folder of those that the lab runs.
+    /// - Parameter programs: the directory of the programs that the lab runs.
     init(_ lab: Lab, programs: String) throws {
         self.lab = lab
         self.programs = programs
@@ -78,9 +78,9 @@ struct UpgradedCluster {
         return objects
     }
 
-    // MARK: What has to stay
+    // MARK: State that must survive
 
-    /// The tasks that nobody changes.
+    /// The tasks of the services that the test does not change.
     func lastingTasks() throws -> Set<LastingTask> {
         let services = Set(
             try objects("/services").filter { service in
@@ -103,7 +103,7 @@ struct UpgradedCluster {
             zip(tasks, times).map { LastingTask(id: $0.id, node: $0.node, process: $0.process, startedAt: "\($1)") })
     }
 
-    /// What is stored of secrets, configs, networks, nodes, and services that nobody changes.
+    /// The stored secrets, configs, networks, nodes, and services that the test does not change.
     func stored() throws -> [String: Any] {
         var stored: [String: Any] = [:]
         for kind in ["secrets", "configs", "networks", "nodes", "services"] {
@@ -114,16 +114,16 @@ struct UpgradedCluster {
                 var kept = object
                 // A service may be given a virtual IP.
                 if kind == "services" { kept["UpdatedAt"] = nil }
-                // They come and go.
+                // A network's containers come and go.
                 if kind == "networks" { kept["Containers"] = nil }
-                // Of a node the rest is told anew with each start.
+                // Keep only a node's spec: the node reports the rest again at each start.
                 stored["\(kind)/\(id)"] = kind == "nodes" ? spec : kept
             }
         }
         return stored
     }
 
-    /// Whether everything of `old` is in `new`, which may say more.
+    /// Whether `new` contains everything in `old`. It may have additional fields.
     static func holds(_ new: Any?, _ old: Any) -> Bool {
         switch (new, old) {
         case (let new as [String: Any], let old as [String: Any]):
@@ -148,7 +148,7 @@ struct UpgradedCluster {
         }
     }
 
-    /// How often the health check of the container on a node has run: each is an exec that its supervisor does.
+    /// Counts the health checks of the container on a node. Each is an exec by the container's supervisor.
     func beats(on node: String) throws -> Int {
         let result = try lab.exec(node, ["sh", "-c", "cat /var/lib/swarm/volumes/data/*/beats | wc -l"])
         guard let count = Int(result.output.trimmingCharacters(in: .whitespacesAndNewlines)) else {
@@ -157,9 +157,9 @@ struct UpgradedCluster {
         return count
     }
 
-    // MARK: What goes on
+    // MARK: Upgrading
 
-    /// The lab's own programs are the earlier ones, so today's are named.
+    /// Starts a node with the current programs. The lab's default is the earlier ones.
     func start(_ node: String) throws {
         let (swarmd, initProgram) = ("\(Lab.programs)/swarmd", "\(Lab.programs)/container-init")
         try lab.lab("start", "--swarmd", swarmd, "--container-init", initProgram, node)
@@ -174,7 +174,8 @@ struct UpgradedCluster {
         }
     }
 
-    /// New containers on every node, asked for at a manager that is upgraded, and others at one that is not, where there is one.
+    /// Replaces containers on every node through an upgraded manager, and scales a service through an old one, if any
+    /// remains.
     func change(step: Int, old: String?, new: String) throws {
         try lab.on(new, "service", "update", "--no-resolve-image", "--env-add", "STEP=\(step)", "changing")
         try lab.on(old ?? new, "service", "scale", "counted=\(step + 1)")
@@ -186,8 +187,8 @@ struct UpgradedCluster {
 
     var isOfTheFirstVersion: Bool { version == "0.1.0" }
 
-    /// As systemd does where the daemon has ended: the newer one's network process leaves the port to an older one when that comes,
-    /// a moment late for its first start.
+    /// Restarts an exited daemon, as systemd does. The newer network process releases its port to an older daemon, but
+    /// slightly too late for that daemon's first start.
     private func startAgain(_ node: String) throws {
         let pid = try String(contentsOfFile: "\(lab.folder)/\(node)/swarmd.pid", encoding: .utf8)
         let isUp = try lab.exec(node, ["kill", "-0", pid.trimmingCharacters(in: .whitespacesAndNewlines)]).status == 0
@@ -210,7 +211,7 @@ struct UpgradedCluster {
         #expect(job.status == 1 && job.errors.contains("a job needs version 0.2.0 on every node"), "\(job)")
     }
 
-    /// A node that goes back, and one that comes with an old program, are told why.
+    /// A downgraded node, and a node that joins with an old version, are rejected with a reason.
     func keepsOldNodesOutOnceTheyWouldMissSomething() throws {
         let limited = try limitSwap()
         try #require(limited.status == 0, "\(limited.errors)")

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// `swarmctl` and `swarmd` of different versions: during an upgrade, and from people's own machines.
+/// `swarmctl` and `swarmd` of different versions: during an upgrade, and on users' own machines.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct VersionSkewTests {
     @Test(
         .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
@@ -24,7 +24,7 @@ import Testing
         #expect(try failures(of: "\(programs)/swarmctl", then, in: lab) == "")
     }
 
-    /// Each command that failed, or whose output lacks the word before it.
+    /// Runs the commands, and returns those that failed or whose output lacks the expected word.
     private func failures(of program: String, _ commands: String, in lab: Lab) throws -> String {
         let folder = "\(lab.folder)/skew"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)

@@ -21,7 +21,7 @@ import Testing
         try lab().exec("n2", ["swarmctl", "exec", container, "sh", "-c", command])
     }
 
-    /// A plain container of the worker's, and its first process as the lab counts them.
+    /// Ensures a plain container on the worker, and returns the pid of its first process in the lab.
     private func client() throws -> String {
         let lab = try lab()
         if try lab.exec("n2", ["swarmctl", "inspect", "client"]).status != 0 {
@@ -64,7 +64,7 @@ import Testing
         #expect(try String(contentsOfFile: report, encoding: .utf8).hasSuffix("lost 0\n"), "see \(report)")
         #expect(try virtualIP(of: "web") == address)
 
-        // Round robin again: the name leads to the tasks, and the address to nobody.
+        // Back to DNS round robin: the name resolves to the tasks, and the virtual IP is removed.
         try lab.on("n1", "service", "update", "--no-resolve-image", "--endpoint-mode", "dnsrr", "web")
         try lab.waitUntil("the name leads to both tasks") {
             try lab.addresses(of: "web", node: "n2", inside: client).count == 2
@@ -75,7 +75,7 @@ import Testing
         try lab.on("n1", "service", "rm", "web")
     }
 
-    /// Whoever looked its name up before, or does so now, hears at once that nobody is there.
+    /// Connections are refused at once, whether the client resolved the name earlier or does so now.
     @Test func aServiceWithoutTasksRefuses() throws {
         let lab = try lab()
         _ = try client()
@@ -94,7 +94,7 @@ import Testing
         try lab.on("n1", "service", "rm", "idle")
     }
 
-    /// A forwarder of syslog keeps its port, and NAT rules see the first packet of a flow only.
+    /// A syslog forwarder keeps its source port, and NAT rules see only the first packet of a flow.
     @Test func r9AUDPClientThatKeepsItsPortFollowsAnUpdate() throws {
         let lab = try lab()
         let client = try client()
@@ -117,14 +117,14 @@ import Testing
         try lab.on("n1", "service", "rm", "log")
     }
 
-    /// As the scripts of many firewalls begin.
+    /// Many firewall scripts begin by flushing all rules.
     @Test func aContainerThatFlushesItsRulesHasItsNamesBack() throws {
         let lab = try lab()
         let client = try client()
         try create("flushed", "--init", "box:1", "sh", "-c", NetworkChecks.server)
         let address = try virtualIP(of: "flushed")
         func isReached() throws -> Bool {
-            // A resolver that does not answer is no issue here.
+            // A resolver timeout is not a test failure here.
             guard (try? lab.addresses(of: "flushed", node: "n2", inside: client)) == [address] else { return false }
             return try inside("client", "timeout 2 wget -q -O - http://\(address)/").status == 0
         }
@@ -136,7 +136,7 @@ import Testing
         try lab.on("n1", "service", "rm", "flushed")
     }
 
-    /// Docker's CLI asks for them unless it is told otherwise.
+    /// Docker's CLI requests virtual IPs by default.
     @Test(.enabled(if: DockerClient.isHere, "no docker client on this machine"))
     func theDockerClientGetsThemByDefault() throws {
         let lab = try lab()

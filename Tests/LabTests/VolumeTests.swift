@@ -8,7 +8,7 @@ extension AppTests {
             return text.split(separator: "\n").count { $0.contains("/volumes/\(volume)/_data ") }
         }
 
-        /// For services and plain containers alike, and over a restart of the daemon.
+        /// This holds for services and plain containers alike, and across a restart of the daemon.
         @Test func aVolumeIsMountedAsLongAsSomebodyUsesIt() throws {
             let lab = try AppTests.lab()
             let options = "volume-opt=type=tmpfs,volume-opt=device=tmpfs,volume-opt=size=1m"
@@ -38,7 +38,7 @@ extension AppTests {
             try lab.on("n2", "volume", "rm", "memory")
         }
 
-        /// The file says nothing of where it is to run.
+        /// The compose file has no placement constraints.
         @Test func aDatabaseKeepsItsRows() throws {
             let lab = try AppTests.lab()
             let file = try AppTests.folder("rows") + "/compose.yml"
@@ -67,7 +67,7 @@ extension AppTests {
             }
             try deploy("one")
             let node = try #require(try lab.tasks(of: "rows_db").first(where: \.isRunning)).node
-            // From now on other nodes have more room.
+            // From now on other nodes have more free CPU.
             try AppTests.create(
                 "busy", "--init", "--constraint", "node.hostname==\(node)", "--reserve-cpu", "\(processors * 0.2)",
                 "box:1", "sleep", "1000")
@@ -136,7 +136,7 @@ extension AppTests {
             }
         }
 
-        /// Its data would be hidden by what is mounted over it.
+        /// The mount would hide the directory's data.
         @Test func aFolderWithDataDoesNotBecomeAShare() throws {
             let lab = try AppTests.lab()
             let there = ["--constraint", "node.hostname==n2"]

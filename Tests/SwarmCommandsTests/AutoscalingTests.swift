@@ -5,17 +5,17 @@ import Foundation
 import Primitives
 import Testing
 
-/// What people see and do where autoscaling chooses the number of replicas.
+/// Commands and their output for autoscaled services.
 @Suite struct AutoscalingTests {
     private let swarmctl = CommandLineTool.swarmctl
 
-    /// As the managers do it.
+    /// Scales the service as the managers' autoscaler does.
     private func scale(_ name: String, to count: UInt64, _ engine: FakeEngine) async throws {
         var service = try #require(try await engine.cluster.tables().service(named: name))
         service.spec.mode = .replicated(count)
         service.autoscale = AutoscaleStatus(
             asked: 2, changedAt: service.meta.updatedAt, message: "from 2 to \(count) replicas: work")
-        // Its tasks come with the next write.
+        // The fake cluster creates tasks only on a proposal.
         _ = try await engine.cluster.propose(Transaction([.update(.service(service), bySpec: false)], time: .zero))
     }
 
@@ -52,7 +52,7 @@ import Testing
             let tasks = try await swarmctl("service", "ps", "api", on: engine)
             #expect(tasks.stderr.hasPrefix("api: autoscaled from 2 to 3 replicas: work ("), "\(tasks)")
             #expect(try await swarmctl("service", "ps", "-q", "api", on: engine).stderr.isEmpty)
-            // It is meant, though it is the number of the beginning.
+            // An explicit scale applies even if it equals the initial count.
             let scaled = try await swarmctl("service", "scale", "api=2", on: engine)
             #expect(scaled.status == 0, "\(scaled)")
             #expect(try await replicas("api", engine) == .replicated(2))

@@ -39,7 +39,7 @@ import Testing
         #expect(usage.gaps.isEmpty && usage.isComplete)
     }
 
-    /// As after a restore, where the node has joined anew and its former entry is still there.
+    /// For example after a restore, when the node has rejoined and its old entry still exists.
     @Test func nodesOfOneNameAreToldApart() throws {
         var usage = ClusterUsage()
         var all = try nodes([("n1", "down"), ("n2", "down"), ("back-again-as-n1", "ready")])
@@ -50,7 +50,7 @@ import Testing
         #expect(usage.gaps == ["no usage data from n1 (id-n1), n2: the node is down"])
         #expect(table(usage, .name) == ["web.1 n1 (id-back-agai) 0.00%"])
         #expect(usage.machines(by: .name).map { $0["Name"] } == ["n1 (id-back-agai)"])
-        // Also where only one of them is looked at.
+        // This also holds if only one of them is selected.
         usage.update(all, only: ["id-back-again-as-n1"])
         #expect(table(usage, .name) == ["web.1 n1 (id-back-agai) 0.00%"])
     }
@@ -62,7 +62,7 @@ import Testing
         #expect(usage.next(limit: 2) == ["id-n1", "id-n2"])
         #expect(usage.next(limit: 2) == [])
         usage.note(.success([sample("web.1", cpu: 0, at: 100)]), of: "id-n2")
-        // n1 still has not answered: it takes one place, and is not asked again.
+        // n1 has not responded yet: it counts against the limit, and is not queried again.
         usage.update(all, only: nil)
         #expect(usage.next(limit: 2) == ["id-n4"])
         usage.note(.success([]), of: "id-n4")
@@ -72,7 +72,7 @@ import Testing
         #expect(table(usage, .name) == ["web.1 n2 0.00%"])
         #expect(
             usage.gaps == ["no usage data from n1: no answer within 5 s", "no usage data from n3: the node is down"])
-        // Of one service's tasks, others' nodes say nothing.
+        // When one service is selected, nodes without its tasks are not reported as missing.
         usage.update(all, only: ["id-n2"])
         #expect(usage.gaps.isEmpty)
     }

@@ -7,7 +7,7 @@ import Testing
 
 @testable import SwarmCommands
 
-/// What people type who come from Docker, or are in a hurry.
+/// Docker's spellings of commands, and typos.
 @Suite struct CommandNameTests {
     private let swarmctl = CommandLineTool.swarmctl
 
@@ -16,7 +16,7 @@ import Testing
         ("swarm join --token T 192.0.2.1:2377", "join --manager 192.0.2.1:2377 T"),
         ("service list -q", "service ls -q"),
         ("stack up -c compose.yml shop", "stack deploy -c compose.yml shop"), ("volume remove data", "volume rm data"),
-        // A program's own words stay.
+        // The container program's arguments stay unchanged.
         ("exec web list", "exec web list"),
     ])
     func dockersSpellingsWork(given: String, placed: String) throws {
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    /// An abstract is a phrase as in Docker's help. Examples are typed as they are printed, so they must not wrap.
+    /// An abstract is a phrase, as in Docker's help. Users copy examples as printed, so they must not wrap.
     @Test func eachCommandHasAnExample() {
         func faults(_ commands: [any ParsableCommand.Type], in place: String) -> [String] {
             commands.filter { $0.configuration.shouldDisplay }.flatMap { command -> [String] in
@@ -61,7 +61,7 @@ import Testing
         #expect(faults(Swarmctl.subcommands, in: "swarmctl") == [])
     }
 
-    // MARK: What is taken away
+    // MARK: Removal options
 
     private func changed(_ arguments: String...) throws -> Docker.ServiceSpec {
         var spec = Docker.ServiceSpec(Name: "web")
@@ -118,7 +118,7 @@ import Testing
         for port in ["8331:81", "8333:80", "53:53"] {
             #expect(throws: CommandFailure.self, "\(port)") { try left("--publish-rm", port) }
         }
-        // What is added takes the place of what is published at the same address.
+        // An added port replaces the one published at the same address.
         #expect(try left("--publish-add", "127.0.0.2:90:91") == [8331, 8332, 53, 90, 90])
         #expect(try left("--publish-add", "90:91") == [8331, 8332, 53, 90])
     }
@@ -130,9 +130,9 @@ import Testing
         }
     }
 
-    // MARK: Others who write
+    // MARK: Concurrent writers
 
-    /// R36: what the command asks for is made of what the service is by then, and what the others have changed stays.
+    /// R36: the command reapplies its change to the current service, and other clients' changes are kept.
     @Test func r36AChangeIsMadeAnewWhereAnotherOneCameBetween() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl("service", "create", "-d", "--name", "web", "web:1", on: engine)
@@ -145,7 +145,7 @@ import Testing
             let spec = try #require(try await engine.cluster.tables().service(named: "web")).spec
             #expect(spec.mode == .replicated(5) && spec.task.container.environment == ["A=1"])
             #expect(spec.labels["rival"] == "1")
-            // Somebody who never stops is named in the end.
+            // Under endless contention, the command finally reports the conflict.
             await engine.cluster.contend(times: 1_000)
             let refused = try await swarmctl("service", "scale", "web=6", on: engine)
             #expect(refused.status == 1 && refused.stderr.contains("update out of sequence"), "\(refused)")
@@ -154,7 +154,7 @@ import Testing
 
     // MARK: Tables
 
-    /// Names and states are what people look for.
+    /// Names and states matter most to users.
     @Test func narrowTablesKeepWhatMatters() throws {
         let image = "registry.example/shop/nginx:1.29"
         let listing = Listing(
@@ -173,7 +173,7 @@ import Testing
         #expect(try listing.lines(options, width: nil).first?.hasSuffix("PORTS") == true)
     }
 
-    /// Without a terminal two services that wait for each other would fill a log.
+    /// Without a terminal, two services that wait for each other would fill a log.
     @Test func progressIsLoggedOnce() {
         var printer = ProgressPrinter(isQuiet: false)
         let lines = ["a: 0/1", "b: 0/1", "a: 0/1", "b: 0/1", "b: 1/1"]
@@ -181,7 +181,7 @@ import Testing
         #expect(lines.filter { printer.isNew($0, onTerminal: true) } == lines)
     }
 
-    /// Why a task does not run is readable in any terminal.
+    /// The reason why a task does not run must be readable at any terminal width.
     @Test func anErrorIsNeverCut() throws {
         let error = String(repeating: "manifest unknown ", count: 5)
         let listing = Listing(
@@ -196,7 +196,7 @@ import Testing
                 "NAME    PORTS", "web.1   *:80", "    " + error, "web.2   *:80",
             ])
         #expect(try listing.lines(options, width: 120).first?.hasPrefix("NAME    ERROR") == true)
-        // For programs all of it is in the task's line.
+        // Without a terminal, the whole error is on the task's line, for scripts.
         #expect(
             try listing.lines(options, width: nil) == [
                 "NAME    PORTS   ERROR", "web.1   *:80    " + error.trimmingSuffix(while: { $0 == " " }),

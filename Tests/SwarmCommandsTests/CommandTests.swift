@@ -186,7 +186,7 @@ import Testing
         }
     }
 
-    /// Whoever comes from Docker types these.
+    /// Docker users type these short forms.
     @Test func imagesAreReachedByDockersShortNames() async throws {
         try await FakeEngine.serve { engine in
             #expect(try await swarmctl("pull", "-q", "web:2", on: engine).status == 0)
@@ -198,7 +198,7 @@ import Testing
             #expect(try await swarmctl("history", "web:1", on: engine).status == 0)
             #expect(try await swarmctl("-v", on: engine).stdout.hasPrefix("swarmctl version 0."))
             #expect(try await swarmctl("rmi", "web:2", on: engine).stdout.contains("Untagged: web:2"))
-            // Nobody loses a name that they did not say.
+            // Removing by id does not remove several tags without --force.
             _ = try await swarmctl("tag", "web:1", "app:1", on: engine)
             let id = try await swarmctl("images", "-q", "--no-trunc", "app", on: engine).stdout.dropLast()
             let refused = try await swarmctl("rmi", String(id), on: engine)
@@ -227,12 +227,12 @@ import Testing
                 #expect(pruned.stdout.contains(line), "\(pruned)")
             }
             #expect(await engine.containers.containers().isEmpty)
-            // It has a name of its own.
+            // The volume is named, so it is not pruned.
             #expect(try await swarmctl("volume", "ls", "-q", on: engine).stdout == "data\n")
         }
     }
 
-    /// As Docker's client shows it of the same answer.
+    /// The output matches what Docker's client shows for the same response.
     @Test func whatEachThingTakesIsShown() async throws {
         try await FakeEngine.serve(files: FakeFiles(), builds: FakeBuilds()) { engine in
             _ = try await swarmctl("run", "--name", "old", "web:1", "true", on: engine)

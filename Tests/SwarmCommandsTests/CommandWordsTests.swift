@@ -6,7 +6,7 @@ import Testing
 struct CommandWordsTests {
     @Test(arguments: [
         ("sleep 1000", ["sleep", "1000"]), ("sh -c 'exit 7'", ["sh", "-c", "exit 7"]),
-        // As earlier versions took it.
+        // Text with an unclosed quote is split at spaces, for compatibility.
         ("echo #1 it's", ["echo", "#1", "it's"]),
     ]) func aCommandIsSplitAsAShellDoes(text: String, words: [String]) {
         #expect(SpecOptions.words(text) == words)

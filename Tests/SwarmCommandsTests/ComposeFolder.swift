@@ -1,7 +1,7 @@
 import EngineFakes
 import Foundation
 
-/// A folder with one compose file, which a test writes again and again.
+/// A directory with one compose file, which a test rewrites repeatedly.
 final class ComposeFolder: Sendable {
     private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("compose-\(UUID().uuidString)")
     var file: String { folder.appendingPathComponent("compose.yml").path }

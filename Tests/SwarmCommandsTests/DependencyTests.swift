@@ -9,7 +9,7 @@ import Testing
 
 /// `depends_on` at deployment and update.
 @Suite struct DependencyTests {
-    /// Services that others wait for come behind them in the alphabet.
+    /// Dependencies sort after their dependents, so alphabetical order would be wrong.
     private static let file = """
         services:
           app:
@@ -38,7 +38,7 @@ import Testing
                 done(first) == [
                     "Creating service app_store", "Creating service app_migrate", "Creating service app_app",
                 ])
-            // It would be started again and again.
+            // Otherwise the migration would be restarted endlessly.
             let migrate = try await engine.cluster.tables().service(named: "app_migrate")
             #expect(migrate?.spec.task.restart.condition == RestartCondition.none)
             let again = try await folder.stack("deploy", Self.file, on: engine)
@@ -64,7 +64,7 @@ import Testing
                 ),
                 "\(failed)")
             #expect(try await engine.cluster.tables().service(named: "app_app") == nil)
-            // Nobody would ever hear that it is well.
+            // Without a health check, the service can never be reported healthy.
             let unchecked = Self.file.replacing(", healthcheck: {test: \"true\"}", with: "")
             let late = try await folder.stack("deploy", unchecked.replacing("migrate:1", with: "a:1"), on: engine)
             #expect(
@@ -75,7 +75,7 @@ import Testing
     @Test func `Progress and time are those of the whole stack`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
-            // It runs on, and never completes.
+            // The migration keeps running and never completes.
             let stuck = try await folder.stack("deploy", Self.file, "--timeout", "300ms", on: engine)
             #expect(
                 stuck.stdout.hasSuffix(
@@ -89,12 +89,12 @@ import Testing
             await engine.cluster.before(creating: "app_app") { try await Task.sleep(for: .seconds(2)) }
             let deployed = try await folder.stack("deploy", Self.file, on: engine)
             let time = try #require(deployed.stdout.firstMatch(of: /2 tasks running, 1 complete after ([0-9.]+) s\n/))
-            // Also a second without a change.
+            // The time includes one second without a change.
             #expect(try #require(Double(time.1)) >= 3, "\(deployed)")
         }
     }
 
-    /// Docker's own `stack deploy` never waits for those, and such stacks come up by themselves.
+    /// Docker's `stack deploy` never waits for such dependencies, and these stacks converge on their own.
     @Test func whatOnlyHasToStartHoldsNobodyUpForLong() async throws {
         try await FakeEngine.serve { engine in
             await engine.cluster.failTasks(with: "no such image", of: "store:1")

@@ -8,8 +8,8 @@ import Testing
 
 @testable import SwarmCommands
 
-/// Compose files mean here what they mean to Docker's own client, whose answers are in Tests/docker-stacks, as are the differences that are
-/// meant: ours, and those of ../shared that people wrote for Docker Swarm.
+/// Compose files must mean the same here as to Docker's client. Tests/docker-stacks has its results and the intended
+/// differences. The inputs are our own files and the real-world Docker Swarm files in ../shared.
 @Suite struct DockerStackTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .deletingLastPathComponent()
@@ -30,7 +30,7 @@ import Testing
             for answer in try StackAnswers(file).all(updates: own.contains(url)) {
                 lines += try DockerJSON.encode(answer) + [UInt8(ascii: "\n")]
             }
-            // There are as many threads as processors, and others wait.
+            // The pool has only one thread per processor, and other tests are waiting.
             await Task.yield()
         }
         let asked = FileManager.default.temporaryDirectory.appendingPathComponent("stacks-\(UUID().uuidString)")
@@ -45,8 +45,8 @@ import Testing
     }
 }
 
-/// What `stack config` prints of a file, and what `stack deploy` asks of the API: a list each of the file's name, the kind, the object's
-/// name and the object, for stacks.py.
+/// A file's `stack config` output and the API requests of its `stack deploy`, for stacks.py. Each is a list of file
+/// name, kind, object name and object.
 private struct StackAnswers {
     /// As in stacks.py.
     private static let variables = [
@@ -66,7 +66,7 @@ private struct StackAnswers {
         add(kind, name, try DockerJSON.decode(JSONValue.self, from: DockerJSON.encode(body)))
     }
 
-    /// - Parameter updates: also what a second deployment asks for.
+    /// - Parameter updates: whether to include the requests of a second deployment.
     func all(updates: Bool) throws -> [JSONValue] {
         var answers = self
         let loader = ComposeLoader(stack: "corpus", environment: Self.variables, folder: "/srv/corpus") { _ in
@@ -103,7 +103,7 @@ private struct StackAnswers {
             let spec = try objects.spec(of: service, existing: nil, resolution: .never)
             try add(spec, "services", objects)
             guard updates else { continue }
-            // As the managers have it after a while.
+            // Simulate the stored service after some time: a pinned image and forced updates.
             var pinned = spec
             if !spec.task.container.image.contains("@") {
                 pinned.task.container.image += "@sha256:" + String(repeating: "1", count: 64)
@@ -118,7 +118,7 @@ private struct StackAnswers {
         }
     }
 
-    /// With names for the networks' ids.
+    /// Adds the request with network names in place of ids.
     private mutating func add(_ spec: ServiceSpec, _ kind: String, _ objects: StackObjects) throws {
         var docker = Docker.ServiceSpec(spec)
         var networks = docker.TaskTemplate?.Networks ?? []

@@ -6,7 +6,7 @@ import Foundation
 import Primitives
 import Testing
 
-/// What people leave out, or call by another name.
+/// Arguments that users omit, or give under another name.
 @Suite struct GuessedNameTests {
     private let swarmctl = CommandLineTool.swarmctl
 
@@ -43,7 +43,7 @@ import Testing
                 "\(several)")
             let logs = try await swarmctl("logs", "-t", "--tail", "1", "web", on: engine)
             #expect(logs.status == 0 && logs.stdout.contains("@n1    | out\n"), "\(logs)")
-            // A task is a container of this node here.
+            // In this test, a local container stands in for the task.
             _ = try await swarmctl("service", "create", "-d", "--name", "db", "web:1", on: engine)
             _ = try await swarmctl("run", "-d", "--name", "db.1", "web:1", "sleep", "60", on: engine)
             let one = try await swarmctl("exec", "db", "sh", "-c", "echo here; exit 4", on: engine)
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    /// A machine that was set up anew has left its old node.
+    /// A reinstalled machine leaves its old node entry behind.
     @Test func nodesOfOneNameAreTold() async throws {
         try await FakeEngine.serve { engine in
             var twin = try #require(try await engine.cluster.tables().nodes.sorted.first)

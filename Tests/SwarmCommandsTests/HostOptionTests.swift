@@ -4,7 +4,7 @@ import Testing
 
 @testable import SwarmCommands
 
-/// Options of services by the names that `run` has for them.
+/// Service options that have the same names as those of `run`.
 @Suite struct HostOptionTests {
     private func created(_ arguments: String...) throws -> Docker.TaskSpec {
         let spec = try ServiceCreate.parse(arguments + ["--name", "web", "web:1"]).spec(environment: [:])
@@ -54,13 +54,13 @@ import Testing
         let host = try #require(changed.ContainerSpec?.HostConfig)
         #expect(host.Privileged == false && host.CpuShares == 5)
         #expect(host.Devices?.map(\.PathOnHost) == ["/dev/b", "/dev/c"])
-        // One option of security leaves the others.
+        // Setting one security option keeps the others.
         #expect(changed.ContainerSpec?.Privileges?.Seccomp?.Mode == "unconfined")
         #expect(try updated(changed, "--security-opt", "seccomp=builtin").ContainerSpec?.Privileges?.Seccomp == nil)
         #expect(try updated(changed, "--replicas", "2") == changed)
     }
 
-    /// What is left out stays, for the sake of Docker's clients.
+    /// The API keeps omitted settings for the sake of Docker's clients, so a stack must clear them explicitly.
     @Test func whatAStackGivesUpIsSaid() throws {
         var (old, new) = (Docker.ServiceSpec(Name: "web"), Docker.ServiceSpec(Name: "web"))
         old.TaskTemplate = try created("--privileged", "--memory-swappiness", "7")

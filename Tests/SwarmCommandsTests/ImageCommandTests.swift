@@ -64,7 +64,7 @@ struct ImageCommandTests {
         return entry.header + content + [UInt8](repeating: 0, count: TarEntry.padding(Int64(content.count)))
     }
 
-    /// In one block, as it is (RFC 1951, section 3.2.4).
+    /// Wraps the bytes in one uncompressed block (RFC 1951, section 3.2.4).
     private func gzip(_ bytes: [UInt8]) -> [UInt8] {
         func word(_ value: UInt32, _ count: Int) -> [UInt8] { (0..<count).map { UInt8(value >> (8 * $0) & 0xff) } }
         let sum = bytes.reduce(UInt32.max) { sum, byte in
@@ -86,7 +86,7 @@ struct ImageCommandTests {
         member("./\(path)", [UInt8](repeating: 0x78, count: bytes)) + TarEntry.end
     }
 
-    /// As Docker wrote it before version 25: a layer that comes again is a link.
+    /// Docker's format before version 25: a repeated layer is a symlink.
     @Test func anOldArchiveIsRead() throws {
         let config =
             #"{"os":"linux","architecture":"amd64","history":[{"created_by":"ADD a"},{"empty_layer":true},{"created_by":"COPY b"}]}"#

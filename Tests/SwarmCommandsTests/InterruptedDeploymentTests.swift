@@ -6,7 +6,7 @@ import Testing
 @testable import SwarmCommands
 
 @Suite struct InterruptedDeploymentTests {
-    /// As CI does when somebody cancels a job. Ctrl-C takes the same way.
+    /// CI sends SIGTERM when a job is cancelled. Ctrl-C takes the same code path.
     @Test(.timeLimit(.minutes(5))) func `Who interrupts a deployment is told how far it is, and nothing is undone`()
         async throws
     {
@@ -19,7 +19,7 @@ import Testing
             await engine.cluster.before(creating: "app_web") {
                 let text = try String(contentsOfFile: pidFile, encoding: .utf8)
                 kill(try #require(pid_t(text.trimmingCharacters(in: .whitespacesAndNewlines))), SIGTERM)
-                // No answer comes before it has ended.
+                // Withhold the response until swarmctl has exited.
                 for await _ in answers {}
             }
             let shell = CommandLineTool(path: "/bin/sh")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import SwarmCommands
 
-/// Tags that mean other images by the next deployment.
+/// Tags that point to a different image by the next deployment.
 @Suite struct MovedTagTests {
     private func tasks(_ engine: FakeEngine) async throws -> [String] {
         try await engine.cluster.tables().tasks.sorted.map { "\($0.name) \($0.desiredState)" }
@@ -70,7 +70,7 @@ import Testing
             #expect(images.count { $0.hasPrefix("reg:5000/") } == 1, "\(images)")
             #expect(try await tasks(engine) == before)
 
-            // Other changes are no reason to lose the digest.
+            // Other changes must keep the pinned digest.
             let other = text.replacing(#""reg:5000/b:1""#, with: #""reg:5000/b:1", environment: {A: 1}"#)
             let diff = try await folder.stack("diff", other, on: engine)
             #expect(diff.stdout.contains("environment.A") && !diff.stdout.contains("image"), "\(diff)")
@@ -81,7 +81,7 @@ import Testing
         }
     }
 
-    /// Docker Hub need not be there for them.
+    /// They do not depend on Docker Hub being reachable.
     @Test func `The cluster's own images are known without a registry`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
@@ -95,7 +95,7 @@ import Testing
         }
     }
 
-    /// It may have been given to the service once, by `--with-registry-auth`.
+    /// The service may have received credentials earlier through `--with-registry-auth`.
     @Test func `A service's own account is used`() async throws {
         let text = #"services: {web: {image: "reg:5000/web:1"}}"#
         try await FakeEngine.serve { engine in

@@ -35,7 +35,7 @@ import Testing
             ])
     }
 
-    /// It knows neither drops nor repairs.
+    /// An old node reports neither drops nor repairs.
     @Test func `A node of an earlier version tells its differences`() throws {
         let old: JSONValue = .object([
             "NodeID": .string(""), "Hostname": .string("n2"), "Differences": .array([.string("a"), .string("b")]),
@@ -52,7 +52,7 @@ import Testing
         let swarmctl = CommandLineTool.swarmctl
         let differences = "n1: link swarm0 is missing\n"
         try await FakeEngine.serve(node: FakeNode(check: Self.check("link swarm0 is missing"))) { engine in
-            // Scripts have known the lines about one node for longer.
+            // The output for a single node stays unchanged, because scripts rely on it.
             let one = try await swarmctl("network", "check", on: engine)
             #expect(one.status == 1 && one.stdout == differences, "\(one)")
             let all = try await swarmctl("network", "check", "--all", on: engine)

@@ -8,7 +8,7 @@ import Testing
 
 @testable import SwarmCommands
 
-/// `x-pre-deploy`: jobs before services are made or changed.
+/// `x-pre-deploy`: jobs that run before services are created or updated.
 @Suite struct PreDeployTests {
     private static let file = """
         services:
@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    /// As of two pipelines: a migration that has begun is not ended half-way.
+    /// With two concurrent pipelines, a running migration must not be aborted.
     @Test func anotherDeploymentWaitsForOneThatRuns() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()

@@ -4,12 +4,12 @@ import Testing
 @testable import SwarmCommands
 
 @Suite struct RegistryAccountTests {
-    /// - Parameter helper: the text of a program `docker-credential-test`.
+    /// - Parameter helper: the script for a program `docker-credential-test`.
     private func find(_ image: String, in json: String, helper: String? = nil) throws -> RegistryAccount? {
         try inFolder(json, helper) { try RegistryAccount.find(for: image, environment: $0) }
     }
 
-    /// With the environment of somebody who has this `config.json`.
+    /// Runs `body` with the environment of a user who has this `config.json`.
     private func inFolder<Value>(
         _ json: String, _ helper: String?, _ body: (_ environment: [String: String]) throws -> Value
     ) throws -> Value {
@@ -61,21 +61,21 @@ import Testing
         #expect(odd?.message.contains("hidden") == false)
     }
 
-    /// A token that was stored before the helper came, and has expired since.
+    /// The file has a token that was stored before the helper was configured, and has since expired.
     @Test func aHelperProgramWinsOverTheFile() throws {
         let auth = Data("old:token".utf8).base64EncodedString()
         let answer = #"read name; echo "{\"Username\":\"new\",\"Secret\":\"s\"}""#
         for helpers in [#""credHelpers": {"registry:5000": "test"}"#, #""credsStore": "test""#] {
             let json = #"{"auths": {"registry:5000": {"auth": "\#(auth)"}}, \#(helpers)}"#
             #expect(try find("registry:5000/web", in: json, helper: answer)?.username == "new")
-            // As Docker's client: better than none.
+            // As in Docker's client, the file is the fallback if the helper has no credentials or fails.
             for other in ["echo credentials not found in native keychain; exit 1", "echo locked; exit 1", nil] {
                 #expect(try find("registry:5000/web", in: json, helper: other)?.username == "old")
             }
         }
     }
 
-    /// What GitLab's jobs have.
+    /// GitLab's jobs set `DOCKER_AUTH_CONFIG`.
     @Test func accountsComeFromTheVariableFirst() throws {
         let (file, variable) = (Data("file:a".utf8).base64EncodedString(), Data("ci:b".utf8).base64EncodedString())
         let json = #"{"auths": {"registry:5000": {"auth": "\#(file)"}, "other:5000": {"auth": "\#(file)"}}}"#
@@ -95,12 +95,12 @@ import Testing
         #expect(try RegistryAccount.find(for: "web", environment: ["DOCKER_AUTH_CONFIG": "/tmp/file"]) == nil)
     }
 
-    /// `docker login` with a store leaves no word in `config.json` where the store was there before.
+    /// With a credential store already configured, `docker login` leaves no entry in `config.json`.
     @Test func aStoreIsAskedForWhatNobodyElseHas() throws {
         let store = #"{"credsStore": "test"}"#
         let answer = #"read name; echo "{\"Username\":\"$name\",\"Secret\":\"s\"}""#
         #expect(try find("registry:5000/web", in: store, helper: answer)?.username == "registry:5000")
-        // An image that is for everybody needs neither the program nor its leave.
+        // A public image works even if the helper is missing or locked.
         #expect(try find("web", in: store) == nil)
         #expect(try find("web", in: store, helper: "echo locked; exit 1") == nil)
     }

@@ -24,9 +24,9 @@ import Testing
 
     @Test func `Another command's change is told from the managers' own`() throws {
         let asked = RequestedSpec(try service("web:2", version: 5))
-        // Its status has changed since.
+        // Only the service's status has changed.
         #expect(try asked.standing(of: service("web:2", version: 5, update: "updating")) == .requested)
-        // Somebody else has deployed the same files.
+        // Another client has deployed the same files.
         #expect(try asked.standing(of: service("web:2", version: 6)) == .requested)
         let image = FieldChange(field: "image", old: "web:2", new: "web:3")
         #expect(try asked.standing(of: service("web:3", version: 6, previous: "web:2")) == .replaced([image]))
@@ -36,9 +36,9 @@ import Testing
     @Test func `An update that the managers roll back was not overtaken`() throws {
         let asked = RequestedSpec(try service("web:2", version: 5))
         #expect(try asked.standing(of: service("web:1", version: 6, update: "rollback_started")) == .rolledBack)
-        // Another update has failed, and it went back to this one.
+        // A later update failed and was rolled back to this spec.
         #expect(try asked.standing(of: service("web:2", version: 7, update: "rollback_completed")) == .requested)
-        // Somebody has asked for it.
+        // A user requested this rollback.
         let asks = try service("web:1", version: 6, update: "rollback_started", previous: "web:2")
         #expect(asked.standing(of: asks) != .rolledBack)
     }
@@ -52,7 +52,7 @@ import Testing
         #expect(try asked.standing(of: service("web:2", replicas: 4, version: 7)) == .replaced([replicas]))
     }
 
-    /// Where the next change came before the command has looked at its own.
+    /// The next change arrived before the command had read back its own.
     @Test func `A digest that the managers have added is no change`() throws {
         var asked = RequestedSpec(try service("web:2", version: 5).Spec, version: Docker.ObjectVersion(Index: 5))
         let pinned = try service("web:2@sha256:\(String(repeating: "a", count: 64))", version: 6)

@@ -4,7 +4,7 @@ import EngineFakes
 import Primitives
 import Testing
 
-/// One stack deployed for the first time by two at once.
+/// Two concurrent first deployments of one stack.
 @Suite struct RivalDeploymentTests {
     private static let file = """
         services: {web: {image: "web:1", secrets: [key], configs: [settings]}}
@@ -82,7 +82,7 @@ import Testing
         while try await image(engine) != name { try await Task.sleep(for: .milliseconds(10)) }
     }
 
-    /// Its own tasks do not start, so that it waits.
+    /// The overtaken deployment's tasks do not start, so it keeps waiting.
     @Test(.timeLimit(.minutes(5))) func `The deployment that another one overtakes says what is there instead`()
         async throws
     {

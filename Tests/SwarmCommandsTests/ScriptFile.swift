@@ -2,7 +2,8 @@ import Foundation
 import Testing
 
 enum ScriptFile {
-    /// Written by a program of its own: what other tests start meanwhile may have a file of this one open, and that cannot be run.
+    /// A child process writes the file. Otherwise processes that other tests start meanwhile could inherit the open
+    /// descriptor, and the file could not be executed.
     static func write(_ text: String, to path: String) throws {
         let writer = Process()
         writer.executableURL = URL(fileURLWithPath: "/bin/sh")

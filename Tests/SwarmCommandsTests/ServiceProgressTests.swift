@@ -40,7 +40,7 @@ import Testing
         #expect(outdated.summary == "2 running, 1 of 2 updated")
     }
 
-    /// Old tasks serve until their successors do.
+    /// Old tasks keep serving until their replacements do.
     @Test(arguments: [
         ("a- b-", nil, "2 running, 0 of 2 updated"), ("a- b-", "updating", "2 running, 0 of 2 updated"),
         ("b-", "updating", "1 running, 0 of 2 updated"), ("b- c+", "updating", "2 running, 1 of 2 updated"),
@@ -79,7 +79,7 @@ import Testing
         #expect(progress.problems == ["web.2: no such image"])
     }
 
-    /// As `ContainerPlan` says it. Other refusals may be over with the next attempt.
+    /// The message is `ContainerPlan`'s. Other rejections may resolve with the next attempt.
     @Test func aServiceWithoutACommandFailsAtOnce() throws {
         func verdict(_ error: String, other state: String = "pending") throws -> ServiceProgress.Verdict {
             let tasks = [
@@ -92,11 +92,11 @@ import Testing
         let error = "no command: neither the service nor the image box:1 says what to run"
         #expect(try verdict(error) == .failed(error))
         #expect(try verdict("no such image: box:1") == .working)
-        // Some node has another image by that name.
+        // One node has a different image under that name.
         #expect(try verdict(error, other: "running") == .working)
     }
 
-    /// Nothing takes the place of a task that has done its work, so it stays wanted.
+    /// A completed task is not replaced, so its desired state stays running.
     @Test(arguments: [#"{"Replicated":{"Replicas":2}}"#, #"{"Global":{}}"#])
     func whatIsNotStartedAgainConvergesByEnding(mode: String) throws {
         func progress(_ condition: String, _ states: String...) throws -> ServiceProgress {
@@ -128,7 +128,7 @@ import Testing
             try verdict([ancient, failed, stopped])
                 == .failed("the update was rolled back: web.2: non-zero exit (1)"))
         #expect(try verdict([ancient, stopped]) == .failed("the update was rolled back: why"))
-        // Somebody else asked for it.
+        // Another client requested the rollback.
         #expect(try verdict([failed], isAsked: true) == .failed("the update was rolled back: why"))
     }
 
@@ -196,7 +196,7 @@ import Testing
         #expect(try job([(1, "complete", 7), (2, "complete", 7)], mode: mode).verdict == .converged)
     }
 
-    /// What became of its last run is nothing to those who did not ask for one.
+    /// The result of the last run matters only to a command that requested a run.
     @Test func aJobThatWaitsForItsScheduleIsAsItShouldBe() throws {
         func waiting(_ state: String, expectsRun: Bool) throws -> ServiceProgress {
             try job(

@@ -3,7 +3,7 @@ import ClusterState
 import EngineFakes
 import Testing
 
-/// What a deployment makes of a stack that is not as its files left it, or that they say nothing of.
+/// Deployments of a stack that has drifted from its files, or that the files do not describe.
 @Suite struct StackDriftTests {
     /// An empty file, a misspelt key or a forgotten profile.
     @Test(arguments: [
@@ -25,7 +25,7 @@ import Testing
         }
     }
 
-    /// Docker's client leaves it, since the service's label still has the file's image.
+    /// Docker's client would keep the changed image, since the service's label still has the file's image.
     @Test func anImageThatSomebodyGaveAServiceGivesWayToTheFiles() async throws {
         let text = "services: {web: {image: \"web:1\"}}"
         try await FakeEngine.serve { engine in
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    /// As those that Docker's client has deployed: what knows its virtual IP goes on with it.
+    /// Services deployed by Docker's client have a virtual IP, and clients that know it keep using it.
     @Test func aServiceKeepsItsVirtualIPUnlessTheFileSaysOtherwise() async throws {
         @Sendable func text(_ deploy: String) -> String { "services: {web: {image: web, deploy: {\(deploy)}}}" }
         try await FakeEngine.serve { engine in
@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    /// Versions before wrote `dnsrr` where a file said nothing.
+    /// Earlier versions stored `dnsrr` if a file specified no mode.
     @Test func aServiceKeepsItsTasksAddressesUnlessTheFileSaysOtherwise() async throws {
         @Sendable func text(_ deploy: String) -> String { "services: {web: {image: web, deploy: {\(deploy)}}}" }
         try await FakeEngine.serve { engine in
@@ -71,7 +71,7 @@ import Testing
             #expect(again.stdout == "Unchanged service app_web\n", "\(again)")
             _ = try await folder.stack("deploy", text("endpoint_mode: stable"), "-d", on: engine)
             #expect(try await service().hasStableNames)
-            // It stays so, for Docker's client, too, which names no mode.
+            // The mode persists, also with Docker's client, which sends no mode.
             _ = try await folder.stack("deploy", text("replicas: 2"), "-d", on: engine)
             #expect(try await service().hasStableNames)
             _ = try await CommandLineTool.swarmctl(
@@ -81,7 +81,7 @@ import Testing
         }
     }
 
-    /// Whoever takes over a stack that Docker's client has deployed does not replace its tasks for slashes and their order.
+    /// Taking over a stack from Docker's client must not replace tasks because of trailing slashes or mount order.
     @Test func `Mounts may be spelt otherwise`() async throws {
         let volumes = #"volumes: ["/b/:/b/", "data:/a/", "/c:/c"]"#
         @Sendable func text(_ count: Int) -> String {

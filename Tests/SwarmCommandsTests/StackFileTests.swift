@@ -4,11 +4,11 @@ import EngineFakes
 import Foundation
 import Testing
 
-/// What `stack config` and `stack deploy` make of a compose file alike.
+/// Compose file handling that `stack config` and `stack deploy` share.
 @Suite struct StackFileTests {
     private let swarmctl = CommandLineTool.swarmctl
 
-    /// A folder with a compose file, removed afterwards.
+    /// Runs `body` with a compose file in a temporary directory.
     private func withFile(_ text: String, _ body: (_ file: String, _ folder: URL) async throws -> Void) async throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("stack-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
@@ -18,7 +18,7 @@ import Testing
         try await body(file.path, folder)
     }
 
-    /// Variables come from the file `.env` beside the compose file, services from profiles.
+    /// Variables come from the `.env` next to the compose file, and profiles select services.
     @Test func configWarnsAsADeploymentDoes() async throws {
         let text = """
             services:

@@ -8,7 +8,7 @@ import Testing
 
 @testable import SwarmCommands
 
-/// What a deployment would do: `stack diff` and `stack deploy --dry-run`.
+/// Deployment previews: `stack diff` and `stack deploy --dry-run`.
 @Suite struct StackPreviewTests {
     private static let first = """
         services:
@@ -113,7 +113,7 @@ import Testing
         }
     }
 
-    /// Deploying would fail there; all before it would be done.
+    /// A real deployment would fail at that service, after applying everything before it.
     @Test func whatWouldBeRefusedIsTold() async throws {
         let check: ServiceCheck = { spec, _ in
             if spec.task.container.image.hasPrefix("bad:1") { throw Failure(.invalidArgument, "not this image") }

@@ -5,7 +5,7 @@ import EngineFakes
 import Primitives
 import Testing
 
-/// What stacks and services were, and the way back.
+/// History and rollback of stacks and services.
 @Suite struct StackRevisionTests {
     private let swarmctl = CommandLineTool.swarmctl
 
@@ -66,7 +66,7 @@ import Testing
             #expect(try await swarmctl("service", "rollback", "--to", "1", "web", on: engine).status == 0)
             let web = try #require(try await engine.cluster.tables().service(named: "web"))
             #expect(web.spec.mode == .replicated(1) && web.spec.task.container.image.hasPrefix("web:1"))
-            // Twice leads forward again.
+            // A second rollback undoes the first.
             for image in ["web:2", "web:1"] {
                 #expect(try await swarmctl("service", "rollback", "-d", "web", on: engine).status == 0)
                 let spec = try await engine.cluster.tables().service(named: "web")?.spec
@@ -95,7 +95,7 @@ import Testing
             #expect(try await images(engine) == ["app_old a", "app_web web:1"])
             let tables = try await engine.cluster.tables()
             #expect(tables.network(named: "app_back") == nil && tables.network(named: "app_default") != nil)
-            // What has failed is nothing to go back to.
+            // The failed deployment is not kept as a revision.
             #expect(try await history(engine) == "1 2 \n")
             #expect(try await swarmctl("service", "rollback", "app_web", on: engine).status == 1)
         }
@@ -122,7 +122,7 @@ import Testing
         }
     }
 
-    /// It goes on without a way back, unless that was asked for.
+    /// The deployment proceeds without a way to roll back, unless `--on-failure rollback` requires one.
     @Test func whereAnOldManagerKeepsNoRevisionsThatIsSaid() async throws {
         try await FakeEngine.serve { engine in
             let old = Node(

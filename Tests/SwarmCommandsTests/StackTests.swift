@@ -42,7 +42,7 @@ import Testing
           fixed: {name: fixed, content: "two"}
         """
 
-    /// A folder with a compose file, removed afterwards.
+    /// Runs `body` with a compose file in a temporary directory.
     private func withFile<Result>(
         _ text: String = file, _ body: (_ file: String, _ folder: URL) async throws -> Result
     ) async throws -> Result {
@@ -73,7 +73,7 @@ import Testing
             return "services:\n" + services.joined()
         }
         try await FakeEngine.serve(check: check) { engine in
-            // Moved to a service that is deployed before its owner, and behind it, then swapped.
+            // Move the port to a service deployed before its owner, then to one deployed after it, then swap two ports.
             for ports in [["", "80"], ["80", ""], ["", "80"], ["81", "80"], ["80", "81"]] {
                 let (text, folder) = (file(ports), try ComposeFolder())
                 let preview = try await folder.stack("deploy", text, "--dry-run", on: engine)
@@ -175,7 +175,7 @@ import Testing
         }
     }
 
-    /// As it was while addresses were ignored.
+    /// Compatible with versions that ignored addresses.
     @Test func anAddressThatIsRefusedIsNamedAndIgnored() async throws {
         let text = """
             services:
@@ -197,7 +197,7 @@ import Testing
                     #expect(
                         deployed.stderr.hasSuffix("compose.yml:2: ipv4_address is ignored: Address already in use\n"))
                 }
-                // One that it has got is given up where the file says so, and not because of another one.
+                // An assigned address is released only if the file drops it, not because a different one is rejected.
                 let other = text.replacing("0.9", with: "0.8")
                 try Data(other.utf8).write(to: URL(fileURLWithPath: file))
                 #expect(try await swarmctl("stack", "deploy", "-c", file, "app", on: engine).status == 0)
@@ -240,7 +240,7 @@ import Testing
                 #expect(changed.stdout.contains("Unchanged service app_db\nUpdating service app_web\n"))
                 var names = try await engine.cluster.tables().secrets.sorted.map(\.name).sorted()
                 #expect(names == ["app_key-2bb80d53", "app_key-d9298a10"])
-                // The old one stays as long as people can go back to what needs it.
+                // The old secret stays as long as a revision needs it.
                 for tag in ["1", "2", "3"] {
                     _ = try await swarmctl(
                         "stack", "deploy", "-d", "-c", file, "--prune", "app", on: engine, environment: ["TAG": tag])
@@ -290,7 +290,7 @@ import Testing
                 #expect(pruned.status == 0, "\(pruned)")
                 var tables = try await engine.cluster.tables()
                 #expect(tables.services.sorted.map(\.spec.name) == ["app_db"])
-                // What people can go back to needs the others.
+                // The other objects stay because earlier revisions need them.
                 #expect(tables.configs.sorted.map(\.name) == ["app_conf-7692c3ad"] && tables.secrets.count == 1)
                 try await forgetEarlierRevisions(engine)
                 _ = try await swarmctl("stack", "deploy", "--prune", "-c", small, "app", on: engine)
@@ -357,7 +357,7 @@ import Testing
         }
     }
 
-    /// The service was deployed by a version that took any log driver.
+    /// The service was deployed by a version that accepted any log driver.
     @Test func aLogDriverThatIsStoredIsDeployedAgainAndANewOneIsRefused() async throws {
         let old = "  web: {image: \"web:1\", logging: {driver: splunk}}\n"
         let new = "  api: {image: \"api:1\", logging: {driver: awslogs}}\nnetworks: {default: {internal: true}}\n"
@@ -403,7 +403,8 @@ import Testing
                 #expect(
                     refused.stderr.contains("Otherwise, stop the services that use it: swarmctl service rm app_db\n"))
                 #expect(try await state(engine) == before)
-                // Nobody else's folder stands in the way, and once it is stored it stays.
+                // Another stack's volume directory does not block this one, and the stored definition deploys again
+                // unchanged.
                 for made in ["Creating", "Unchanged"] {
                     let deployed = try await swarmctl("stack", "deploy", "-c", file, "other", on: engine)
                     #expect(deployed.status == 0 && deployed.stdout.contains("\(made) service other_db"), "\(deployed)")

@@ -15,7 +15,7 @@ import Testing
 
     /// - Parameters:
     ///   - name: empty for the machine.
-    ///   - busy: of 4 processors, per cent since the second before.
+    ///   - busy: CPU usage in per cent of one processor, on a machine with 4.
     private func sample(
         _ name: String, second: Int, busy: UInt64, memory: UInt64 = 0, received: UInt64 = 0
     ) -> Docker.ContainerStats {
@@ -30,7 +30,7 @@ import Testing
         return sample
     }
 
-    /// Two looks, two seconds apart.
+    /// Two samples, two seconds apart.
     private func usage() throws -> ClusterUsage {
         var usage = ClusterUsage()
         usage.update(try nodes("n1", "n2"), only: nil)

@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    /// It may be the only manager, which nobody else could unlock.
+    /// It may be the only manager, and could not be unlocked without the key.
     @Test func whoLocksAManagerThatDiesMeanwhileHasTheKey() async throws {
         for command in [["update", "--autolock", "true"], ["unlock-key", "--rotate"]] {
             try await FakeEngine.serve { engine in

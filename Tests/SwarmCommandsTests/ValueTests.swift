@@ -99,7 +99,7 @@ import Testing
             ])
     }
 
-    /// Scripts take them apart.
+    /// Scripts parse the individual ports.
     @Test func portsOfTasksAreJoinedInTablesOnly() throws {
         let json = """
             {"ID":"t","Version":{"Index":1},"CreatedAt":"","UpdatedAt":"","Spec":{},"DesiredState":"running",

@@ -16,13 +16,13 @@ extension FakeContainers {
         entries[try index(name)].streams.terminal?.resize(columns: columns, rows: rows)
     }
 
-    /// Its programs are the machine's own: so are their ports.
+    /// Container programs run on this machine, so their ports are local.
     public func connect(to name: String, port: UInt16) throws -> SharedDescriptor {
         _ = try index(name)
         return SharedDescriptor(try InternetSocket.connectTCP("127.0.0.1", port: port))
     }
 
-    // MARK: Programs beside the container's own
+    // MARK: Execs
 
     public func createExec(in name: String, _ request: APIExecRequest) throws -> String {
         let entry = entries[try index(name)]
@@ -78,7 +78,7 @@ extension FakeContainers {
 
     private func run(_ id: String, _ request: APIExecRequest, _ streams: [SharedDescriptor]) throws {
         let process = try FakeProcess(request.arguments, streams)
-        // These are the program's alone now.
+        // The program has its own copies now.
         for stream in streams { stream.descriptor.end() }
         execs[id]?.details.isRunning = true
         execs[id]?.details.pid = process.pid
@@ -93,7 +93,7 @@ extension FakeContainers {
         execs[id]?.details.exitCode = code
     }
 
-    // MARK: What it says of itself
+    // MARK: Logs, usage and processes
 
     public func logs(
         of name: String, _ options: LogOptions
@@ -103,7 +103,7 @@ extension FakeContainers {
         return AsyncThrowingStream { continuation in
             Thread.detachNewThread {
                 var sent = 0
-                // A follower looks again until the program has ended; a thread of a test may.
+                // A followed log is polled until the program has exited. Blocking a thread is acceptable in tests.
                 while true {
                     let hasEnded = entry.streams.hasEnded
                     let log = entry.streams.log

@@ -12,7 +12,7 @@ public actor FakeContainers: ContainerPort {
         var streams: FakeStreams
         var process: FakeProcess?
         var starts = 0
-        /// How often it was asked for what it uses.
+        /// The number of usage samples taken.
         var samples = 0
     }
 
@@ -30,12 +30,12 @@ public actor FakeContainers: ContainerPort {
     /// The newest first.
     var entries: [Entry] = []
     var execs: [String: Exec] = [:]
-    /// What clients have left by their keys: containers and programs beside them.
+    /// The ids of containers and execs from which clients have detached with the detach keys.
     public internal(set) var detached: [String] = []
     private var waiters: [Waiter] = []
     private var followers: [AsyncStream<NodeEvent>.Continuation] = []
     private let images: FakeImages
-    /// The same at each look, and three minutes before the cluster's clock.
+    /// A fixed time, three minutes before the cluster's clock.
     nonisolated let clock = Timestamp(nanoseconds: 1_790_000_000_000_000_000) - .seconds(180)
     private let ids = IDSource()
 
@@ -58,7 +58,7 @@ public actor FakeContainers: ContainerPort {
         return String((digits + String(repeating: "0", count: 64)).prefix(64))
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     public func create(_ request: ContainerRequest) async throws -> (id: String, warnings: [String]) {
         let config = request.definition.config
@@ -110,7 +110,7 @@ public actor FakeContainers: ContainerPort {
                         let code = try streams.run(command) { continuation.resume(returning: $0) }
                         Task { await self.ended(id, code) }
                     } catch {
-                        // It is thrown before the program runs.
+                        // `run` throws only before the program starts.
                         continuation.resume(throwing: error)
                     }
                 }
@@ -120,7 +120,7 @@ public actor FakeContainers: ContainerPort {
             throw error
         }
         guard let index = entries.firstIndex(where: { $0.details.id == id }) else { return true }
-        // A short program may have ended meanwhile.
+        // A short program may have exited meanwhile.
         if entries[index].details.state.phase == .running {
             entries[index].process = process
             entries[index].details.state.pid = process.pid
@@ -159,7 +159,7 @@ public actor FakeContainers: ContainerPort {
     public func stop(_ name: String, signal: String?, timeoutSeconds: Int?) async throws -> Bool {
         let index = try index(name)
         guard isActive(entries[index]), let process = entries[index].process else { return false }
-        // A shell that is pid 1 would not heed SIGTERM either.
+        // A shell running as pid 1 would ignore SIGTERM too.
         Glibc.kill(process.pid, SIGKILL)
         _ = try await wait(for: entries[index].details.id, .notRunning) {}
         return true

@@ -2,12 +2,12 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A container's program: a process of this machine, in its place and with all its rights.
+/// A container's program, run as an ordinary process of this machine without isolation.
 struct FakeProcess: Sendable {
     let pid: pid_t
 
     /// - Parameter streams: its standard input, output and errors.
-    /// - Throws: ``Failure`` with Docker's text where there is no such program.
+    /// - Throws: ``Failure`` with Docker's message if the program does not exist.
     init(_ arguments: [String], _ streams: [SharedDescriptor]) throws {
         let name = arguments.first ?? ""
         guard let folder = ["/usr/bin/", "/bin/"].first(where: { access($0 + name, X_OK) == 0 }), !name.isEmpty else {
@@ -22,17 +22,17 @@ struct FakeProcess: Sendable {
             descriptors: streams.map { $0.descriptor.number }, isSessionLeader: true)
     }
 
-    /// Blocks.
+    /// Blocks until the process exits, and returns its exit code.
     func awaitEnd() -> Int32 { (try? ChildProcess.wait(pid).exitCode) ?? 255 }
 }
 
 /// Both ends of a terminal.
 struct FakeTerminal: Sendable {
     let own: SharedDescriptor
-    /// The program's.
+    /// The program's end.
     let other: SharedDescriptor
 
-    // Of linux/tty: TIOCSPTLCK and TIOCGPTPEER.
+    // TIOCSPTLCK and TIOCGPTPEER from linux/tty.
     private static let unlock: UInt = 0x4004_5431
     private static let openPeer: UInt = 0x5441
 
@@ -50,7 +50,7 @@ struct FakeTerminal: Sendable {
     }
 }
 
-/// The ends of a pipe that several may hold.
+/// A pipe whose ends can have several owners.
 struct SharedPipe {
     let reading: SharedDescriptor
     let writing: SharedDescriptor
@@ -63,7 +63,8 @@ struct SharedPipe {
 }
 
 extension OwnedDescriptor {
-    /// Ends what goes through it now, whoever else holds it: the number stays taken, by /dev/null.
+    /// Closes the stream now, even if it has other owners. The descriptor number stays allocated and refers to
+    /// /dev/null.
     func end() {
         shutdown(number, Int32(SHUT_RDWR))
         if let nothing = try? File.open("/dev/null", O_RDWR) { try? nothing.duplicate(onto: number) }

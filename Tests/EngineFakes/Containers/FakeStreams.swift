@@ -5,7 +5,7 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// The streams of a container's own program, with all who look at them. Each stream has a thread that blocks.
+/// The streams of a container's main program, and their attached clients. Each stream has a blocking thread.
 final class FakeStreams: Sendable {
     private struct Viewer {
         var socket: SharedDescriptor
@@ -21,10 +21,10 @@ final class FakeStreams: Sendable {
 
     let terminal: FakeTerminal?
     private let state = Mutex(State())
-    /// Held while a frame is written: those of the two streams must not mix.
+    /// Held while a frame is written, so that frames of the two streams do not interleave.
     private let sending = Mutex(())
     private let endsInputWithClient: Bool
-    /// The program's own ends, until it has them.
+    /// The pipes of the program's standard streams. The program's ends are closed here once it has started.
     private let inputs: SharedPipe?
     private let outputs: [SharedPipe]
 
@@ -40,7 +40,7 @@ final class FakeStreams: Sendable {
     var hasEnded: Bool { state.withLock { $0.hasEnded } }
     var log: [(isError: Bool, bytes: [UInt8])] { state.withLock { $0.log } }
 
-    /// Runs the program until it has ended and all that it wrote was passed on.
+    /// Runs the program until it has exited and all its output has been forwarded.
     func run(_ arguments: [String], _ started: (FakeProcess) -> Void) throws -> Int32 {
         let own: [SharedDescriptor]
         if let terminal {
@@ -50,7 +50,7 @@ final class FakeStreams: Sendable {
             own = [input] + outputs.map(\.writing)
         }
         let process = try FakeProcess(arguments, own)
-        // These are the program's alone now: its end is noticed at the others.
+        // Close these copies, so that the other ends see EOF when the program exits.
         for descriptor in own { descriptor.descriptor.end() }
         started(process)
         let pumps = DispatchGroup()
@@ -117,11 +117,11 @@ final class FakeStreams: Sendable {
     private func takeInput(from socket: SharedDescriptor) {
         while let bytes = try? socket.descriptor.read(upTo: 65_536), !bytes.isEmpty {
             guard let input = state.withLock({ $0.input }) else { return }
-            // A program that reads no more is no error here.
+            // It is not an error if the program has stopped reading.
             try? input.descriptor.write(all: bytes)
         }
         guard endsInputWithClient, terminal == nil else {
-            // Who has written to a program that goes on reading does not wait for its end.
+            // The program's input stays open, so the client is disconnected instead of waiting for the exit.
             state.withLock { $0.viewers.removeAll { $0.socket === socket } }
             return socket.descriptor.end()
         }

@@ -20,14 +20,14 @@ import Testing
         #expect(throws: CommandFailure.self) { try spelling.arranged(["--rm=maybe", "a"]) }
     }
 
-    /// A switch that is missing there would take the next word for its value.
+    /// A switch missing from the hard-coded list would consume the next word as its value.
     @Test(arguments: [CreateCommand.self, RunCommand.self] as [any ProgramCommand.Type])
     func whatIsWrittenDownIsWhatOurParserSays(command: any ProgramCommand.Type) throws {
         let said = try OptionSpelling(of: command)
         #expect(Set(command.spelling?.switches ?? []) == Set(said.switches) && command.spelling?.endAtWord == true)
     }
 
-    /// Of all commands, wherever the switch stands; the words of a program stay as they are.
+    /// This holds for all commands and any position of the switch. The container program's arguments stay unchanged.
     @Test(arguments: [
         ("service create --detach=false --name a b --x=true -d=0", "service create --name a b --x=true -d=0"),
         ("service create --tty=false -d=1 a", "service create --no-tty --detach a"),

@@ -49,7 +49,8 @@ import Testing
         }
     }
 
-    /// Programs of a release are compiled otherwise than these: `deploy/demo.sh` counts the tasks with them.
+    /// Optimized builds can behave differently from the one tested here; `deploy/demo.sh` counts the listed tasks with
+    /// them.
     @Test func theProcessesOfEachTaskOfAServiceAreListed() async throws {
         try await FakeEngine.serve { engine in
             let made = try await swarmctl(
@@ -70,7 +71,7 @@ import Testing
         }
     }
 
-    /// `docker -H ssh://` runs a program of that name.
+    /// `docker -H ssh://` runs `docker system dial-stdio` on the remote host.
     @Test func theSocketIsJoinedWithStandardStreams() async throws {
         try await FakeEngine.serve { engine in
             let request = "GET /_ping HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n"
@@ -79,7 +80,7 @@ import Testing
         }
     }
 
-    /// What stands in for `ssh` runs the command here, where `docker` is a link to `swarmctl`.
+    /// A fake `ssh` runs the command locally, where `docker` is a symlink to `swarmctl`.
     @Test(.enabled(if: CommandLineTool.docker.isInstalled))
     func dockersClientReachesANodeThroughSSH() async throws {
         try await FakeEngine.serve { engine in
@@ -102,7 +103,7 @@ import Testing
         }
     }
 
-    /// Whatever `docker` asks the engine for, so does `swarmctl`.
+    /// `swarmctl` sends the engine the same request as `docker`.
     @Test(
         .enabled(if: CommandLineTool.docker.isInstalled),
         arguments: [
@@ -116,7 +117,7 @@ import Testing
             let arguments = ["create"] + line.split(separator: " ").map(String.init)
             for client in [CommandLineTool.docker, swarmctl] {
                 var output = try await client.run(arguments, on: engine)
-                // `docker` waits for the answer to its ping for 2 s, which other tests can take.
+                // `docker` times out its ping after 2 s, and parallel tests can delay the response that long.
                 for _ in 0..<5 where output.stderr.contains("unknown server OS") {
                     output = try await client.run(arguments, on: engine)
                 }
@@ -124,7 +125,7 @@ import Testing
             }
             let asked = try await engine.containers.containers().map { container in
                 var definition = container.definition
-                // What says nothing.
+                // Drop values that equal the default.
                 if definition.HostConfig?.NetworkMode == "default" { definition.HostConfig?.NetworkMode = nil }
                 if definition.HostConfig?.RestartPolicy?.Name == "no" { definition.HostConfig?.RestartPolicy = nil }
                 if definition.HostConfig?.MemorySwappiness == -1 { definition.HostConfig?.MemorySwappiness = nil }
@@ -135,7 +136,7 @@ import Testing
         }
     }
 
-    /// Go's client sends all fields; what is nothing there is not sent by ours.
+    /// Drops zero values: Go's client sends all fields, while ours omits the empty ones.
     private static func said(_ value: JSONValue, _ name: String) -> JSONValue? {
         // A literal nil would be JSON's null.
         let nothing: JSONValue? = Optional.none

@@ -59,7 +59,7 @@ import Testing
             var reader = TarReader()
             var parts: [TarReader.Part] = []
             for try await piece in LocalArchive(path: "\(folder)/in", name: "in") {
-                // Cut where no block ends.
+                // Split the stream at positions that are not block boundaries.
                 var piece = piece
                 while let part = piece.readSlice(length: min(333, piece.readableBytes)), part.readableBytes > 0 {
                     parts += try reader.add(part)
@@ -79,7 +79,7 @@ import Testing
         }
     }
 
-    /// `ping` in an image needs them, and nothing says that they are missing.
+    /// `ping` in an image needs file capabilities, and their loss would be silent.
     @Test(.enabled(if: geteuid() == 0, "file capabilities are root's to give"))
     func aProgramKeepsItsCapabilities() async throws {
         // cap_net_raw=ep, as setcap writes it.
@@ -108,7 +108,7 @@ import Testing
         }
     }
 
-    /// A container's files are a stranger's.
+    /// A container's files are untrusted.
     @Test func noEntryLeadsOutOfItsFolder() async throws {
         try await withFolder { folder in
             try FileManager.default.createDirectory(atPath: "\(folder)/to", withIntermediateDirectories: true)

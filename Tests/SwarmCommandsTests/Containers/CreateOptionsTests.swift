@@ -6,7 +6,7 @@ import Testing
 
 @testable import SwarmCommands
 
-/// Text in, the engine's request out.
+/// Conversion of command line options to the engine's request.
 @Suite struct CreateOptionsTests {
     private static let surroundings = Surroundings(
         environment: ["HOME": "/root"], folder: "/srv/shop",
@@ -31,7 +31,7 @@ import Testing
         return try #require(command.options.definition(image: "web:1", arguments: [], Self.surroundings).HostConfig)
     }
 
-    /// As Windows' editors and shells write them.
+    /// Windows editors and shells write such files.
     @Test func filesMayBeUTF16() throws {
         let file = FileManager.default.temporaryDirectory.appendingPathComponent(UUID().uuidString)
         defer { try? FileManager.default.removeItem(at: file) }

@@ -35,7 +35,7 @@ import Testing
         #expect(streams == [1: Array("abc".utf8), 2: Array("!".utf8)])
     }
 
-    /// `swarmctl build --output - . | head` has a container to remove then.
+    /// `swarmctl build --output - . | head` still has to remove a container after the pipe closes.
     @Test func aReaderThatGoesAwayNeedNotEndTheProcess() async throws {
         signal(SIGPIPE, SIG_IGN)
         var ends: [Int32] = [0, 0]

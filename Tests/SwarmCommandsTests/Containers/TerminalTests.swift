@@ -2,7 +2,7 @@ import EngineAPI
 import EngineFakes
 import Testing
 
-/// `swarmctl` on a terminal, started by a shell that has it again afterwards.
+/// `swarmctl` on a terminal, started by a shell that uses the terminal again afterwards.
 @Suite struct TerminalTests {
     private func session(_ command: String, on engine: FakeEngine) throws -> TerminalSession {
         let line = "stty rows 30 cols 100; \(CommandLineTool.swarmctl.path) \(command); echo code=$?; stty -a"
@@ -15,7 +15,7 @@ import Testing
 
     @Test(.timeLimit(.minutes(5))) func aProgramHasOurTerminalAndWeGetItBack() async throws {
         try await FakeEngine.serve { engine in
-            // Clients tell the size once a program runs.
+            // Clients send the terminal size only after the program has started.
             let program = "'until stty size | grep 100; do sleep 0.1; done; read word; echo got $word; exit 5'"
             let session = try session("run --rm -it web:1 sh -c \(program)", on: engine)
             try await wait(for: "30 100", in: session)

@@ -7,7 +7,7 @@ import Testing
 
     private func fresh() -> DashboardGuard { DashboardGuard(name: "a", token: "token", session: "session") }
 
-    /// One whose browser is in.
+    /// A guard that has already admitted its browser.
     private func opened() -> DashboardGuard {
         var access = fresh()
         _ = access.judge(DashboardCaller(isChange: false, host: "127.0.0.1:8000", token: "token"))
@@ -34,7 +34,8 @@ import Testing
         #expect(isRefused(access.judge(caller)))
     }
 
-    /// A page of somebody else's may give a name of its own this machine's address, and ask as if it were the dashboard's.
+    /// DNS rebinding: a foreign page can point its own name at this machine, and send requests as if it were the
+    /// dashboard.
     @Test(arguments: [
         ("127.0.0.1:8000", true), ("localhost:8000", true), ("localhost", true), ("[::1]:8000", true),
         ("192.0.2.7:8000", true), ("dashboard.example:8000", false), ("127.0.0.1.example", false),
@@ -58,7 +59,7 @@ import Testing
         #expect(access.judge(caller(true, own, "same-origin")) == .admitted)
         #expect(access.judge(caller(true, own, nil)) == .admitted)
         #expect(access.judge(caller(false, nil, "none")) == .admitted)
-        // Another port of this machine has the same cookies.
+        // Pages on other ports of this machine share the cookies.
         for other in [
             caller(true, nil, nil), caller(true, "http://127.0.0.1:3000", nil), caller(true, "null", nil),
             caller(true, "https://127.0.0.1:8000", nil), caller(false, nil, "same-site"),

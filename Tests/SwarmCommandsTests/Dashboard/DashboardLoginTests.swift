@@ -5,7 +5,7 @@ import Testing
 
 @testable import SwarmCommands
 
-/// Who gets in by a password.
+/// Password login.
 @Suite struct DashboardLoginTests {
     private static let password = "correct horse battery"
 
@@ -40,7 +40,7 @@ import Testing
         #expect(access.judge(caller(session: "one")) == .admitted && access.judge(caller(session: "two")) == .admitted)
         access.logOut(caller(session: "one"))
         #expect(access.judge(caller(session: "one")) == .isOut && access.judge(caller(session: "two")) == .admitted)
-        // Whoever logs in again leaves no session behind.
+        // Logging in again ends the previous session.
         _ = access.logIn(Self.password, caller(.login, session: "two"), session: "three", at: .zero)
         #expect(access.judge(caller(session: "two")) == .isOut)
     }
@@ -59,7 +59,7 @@ import Testing
     @Test func `Wrong passwords cost their client time, and many cost all of them time`() throws {
         var access = try fresh()
         for _ in 0..<CommandLimits.dashboardGuesses { #expect(logIn(&access, "x", "wrong") == .isWrong) }
-        // Not even the right one tells anything then.
+        // While rate-limited, even the correct password gets the same response.
         #expect(logIn(&access, "x") == .wait(seconds: 10))
         guard case .enters = logIn(&access, "x", from: "192.0.2.10") else { throw CommandFailure("others wait, too") }
         guard case .enters = logIn(&access, "x", at: .seconds(10)) else { throw CommandFailure("it waits for ever") }
@@ -76,7 +76,7 @@ import Testing
         #expect(client("192.0.2.1") != client("192.0.2.2") && client("::ffff:192.0.2.1") != client("::ffff:192.0.2.2"))
     }
 
-    /// A page of somebody else's could log a browser in where its owner sees what is typed.
+    /// Login CSRF: a foreign page could log a browser in to a session where the page's owner sees what is typed.
     @Test func `Other pages cannot log in, but lead there`() throws {
         var access = try fresh()
         func isRefused(_ caller: DashboardCaller) -> Bool {
@@ -100,7 +100,7 @@ import Testing
         }
         #expect(verdict("swarm.example", "https://swarm.example") == .admitted)
         #expect(verdict("swarm.example:8443", "https://swarm.example:8443") == .admitted)
-        // A proxy that does not pass on what browsers call it.
+        // A proxy that does not forward the original Host header.
         #expect(verdict("127.0.0.1:8000", "https://swarm.example") == .admitted)
         for (host, origin) in [
             ("other.example", "https://other.example"), ("swarm.example", "https://other.example"),
@@ -163,7 +163,7 @@ import Testing
 @Suite struct DashboardServiceTests {
     private let curl = CommandLineTool(path: "/usr/bin/curl")
 
-    /// A key, and a certificate for it, in a folder.
+    /// Creates a key and its certificate in a directory.
     private func makeCertificate(_ name: String, in folder: String, on engine: FakeEngine) async throws {
         let made = try await CommandLineTool(path: "/usr/bin/openssl")(
             "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
@@ -179,7 +179,7 @@ import Testing
             try Data("correct horse battery\n".utf8).write(to: URL(fileURLWithPath: password))
             chmod(password, 0o600)
             try await makeCertificate("first", in: folder, on: engine)
-            // Until somebody presses Enter.
+            // The dashboard runs until the test types Enter.
             let line = """
                 \(CommandLineTool.swarmctl.path) dashboard --listen 127.0.0.1:0 --password-file \(password) \
                 --tls-cert \(folder)/cert.pem --tls-key \(folder)/key.pem & read word; kill $!
@@ -244,7 +244,7 @@ import Testing
             let former = try Data(contentsOf: URL(fileURLWithPath: files[1]))
             try await makeCertificate("second", in: folder, on: engine)
             let renewed = try Data(contentsOf: URL(fileURLWithPath: files[1]))
-            // The certificate was written first.
+            // Simulate a renewal that has written the certificate but not yet the key.
             try former.write(to: URL(fileURLWithPath: files[1]))
             #expect(throws: CommandFailure.self) { try certificate.readAgain() }
             #expect(try !certificate.readAgain() && certificate.context === first)

@@ -10,9 +10,9 @@ import Testing
 
 @testable import SwarmCommands
 
-/// What the page gets of a cluster, and does to it.
+/// The cluster data that the page receives, and the changes that it makes.
 @Suite struct DashboardTests {
-    /// A browser that is in.
+    /// A browser with a valid session.
     private struct Browser {
         let server: DashboardServer
         private let cookie: String
@@ -78,13 +78,13 @@ import Testing
             let drained = await browser("POST", "/nodes/\(node)/availability", #"{"availability": "drain"}"#)
             #expect(drained.status == .ok)
             #expect(try await engine.cluster.tables().nodes.sorted.first?.spec.availability == .drain)
-            // The daemon's own words reach the page.
+            // The daemon's error reaches the page.
             let unknown = await browser("GET", "/services/nobody")
             #expect(unknown.status == .notFound)
         }
     }
 
-    /// As swarmctl(1) does.
+    /// The dashboard retries as swarmctl(1) does.
     @Test func `A change is made again where another one comes between`() async throws {
         try await FakeEngine.serve { engine in
             _ = try await CommandLineTool.swarmctl(
@@ -173,17 +173,17 @@ import Testing
         let head = String(buffer: DashboardAnswer.text("no", .forbidden).head)
         #expect(head.hasPrefix("HTTP/1.1 403 Forbidden\r\n") && head.hasSuffix("\r\n\r\n"))
         #expect(head.contains("\r\nContent-Security-Policy: default-src 'none'; script-src 'self';"))
-        // Markup is never made of what comes from the cluster.
+        // Data from the cluster is never interpreted as markup.
         for word in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval("] {
             #expect(!DashboardFile.script.text.contains(word))
         }
         #expect(!DashboardFile.page.text.contains("://") && !DashboardFile.style.text.contains("url("))
     }
 
-    /// With a browser's place taken by curl(1).
+    /// Uses curl(1) in place of a browser.
     @Test(.timeLimit(.minutes(5))) func `The command prints a link that works once`() async throws {
         try await FakeEngine.serve { engine in
-            // Until somebody presses Enter.
+            // The dashboard runs until the test types Enter.
             let line = "\(CommandLineTool.swarmctl.path) dashboard & read word; kill $!"
             let session = try TerminalSession(CommandLineTool(path: "/bin/sh"), ["-c", line], on: engine)
             while !session.text.contains("\n") { try await Task.sleep(for: .milliseconds(5)) }
@@ -191,13 +191,13 @@ import Testing
             #expect(link.hasPrefix("http://127.0.0.1:"), "\(link)")
             let curl = CommandLineTool(path: "/usr/bin/curl")
             let jar = engine.socketPath + ".cookies"
-            // Whoever only asks for the head does not use the link up.
+            // A HEAD request does not consume the link.
             let refused = try await curl("-sS", "-I", link, on: engine)
             #expect(refused.stdout.hasPrefix("HTTP/1.1 403 "), "\(refused)")
             let page = try await curl("-sS", "-L", "-c", jar, "-b", jar, link, on: engine)
             #expect(page.stdout == DashboardFile.page.text, "\(page)")
             let address = String(link.prefix { $0 != "?" })
-            // curl(1) would show a body here.
+            // With these options, curl(1) would show a body if the server sent one.
             let head = try await curl(
                 "-sS", "-i", "-X", "HEAD", "--ignore-content-length", "-b", jar, address, on: engine)
             #expect(head.stdout.hasPrefix("HTTP/1.1 200 ") && head.stdout.hasSuffix("\r\n\r\n"), "\(head)")
