@@ -5,7 +5,9 @@ import Testing
     private let managers = ["a:1", "b:1", "c:1"]
 
     /// Returns, after each manager's rejection of the certificate, whether the managers count as unanimous.
-    private func verdicts(of speakers: [String], after verdicts: CertificateRejections = CertificateRejections()) -> [Bool] {
+    private func verdicts(of speakers: [String], after verdicts: CertificateRejections = CertificateRejections())
+        -> [Bool]
+    {
         var verdicts = verdicts
         return speakers.map { verdicts.onLapse(at: $0, known: managers) }
     }

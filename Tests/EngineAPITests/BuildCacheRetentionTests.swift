@@ -12,8 +12,10 @@ import Testing
 
     @Test(arguments: [
         (BuildCacheRetention(), 0), (BuildCacheRetention(reserved: 20), 2), (BuildCacheRetention(maximum: 35), 3),
-        (BuildCacheRetention(maximum: 1_000), 5), (BuildCacheRetention(free: 100), 5), (BuildCacheRetention(free: 115), 3),
-        (BuildCacheRetention(reserved: 40, free: 1_000), 4), (BuildCacheRetention(reserved: 10, maximum: 20, free: 101), 2),
+        (BuildCacheRetention(maximum: 1_000), 5), (BuildCacheRetention(free: 100), 5),
+        (BuildCacheRetention(free: 115), 3),
+        (BuildCacheRetention(reserved: 40, free: 1_000), 4),
+        (BuildCacheRetention(reserved: 10, maximum: 20, free: 101), 2),
     ])
     func keepsWhatWasUsedLast(_ room: BuildCacheRetention, _ count: Int) {
         let kept = room.kept(of: Self.records, diskFree: 100)

@@ -176,7 +176,8 @@ import Testing
         var bytes = CodingTests.state.versionedBytes
         bytes[1] = 9
         let error = #expect(throws: DecodeError.self) { try StateRecord(versionedBytes: bytes) }
-        #expect(error?.what == "launch protocol version 9, this program speaks \(LaunchLimits.protocolVersions.upperBound)")
+        #expect(
+            error?.what == "launch protocol version 9, this program speaks \(LaunchLimits.protocolVersions.upperBound)")
     }
 
     @Test func aFailureReadsAsOneLine() {

@@ -1,6 +1,6 @@
-import ClusterWire
 import ClusterModel
 import ClusterState
+import ClusterWire
 import Primitives
 import Testing
 

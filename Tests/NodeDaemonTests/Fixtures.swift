@@ -1,5 +1,5 @@
-import ClusterWire
 import ClusterModel
+import ClusterWire
 import Glibc
 import LinuxSystem
 import Logging

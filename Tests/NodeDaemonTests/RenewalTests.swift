@@ -1,6 +1,6 @@
-import ClusterWire
 import ClusterMessages
 import ClusterModel
+import ClusterWire
 import Primitives
 import Testing
 

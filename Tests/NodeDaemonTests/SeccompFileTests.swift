@@ -1,5 +1,5 @@
-import Primitives
 import ContainerRuntime
+import Primitives
 import Testing
 import WorkerNode
 

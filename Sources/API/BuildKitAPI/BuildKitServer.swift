@@ -27,7 +27,8 @@ public final class BuildKitServer: BuildKitPort {
     let cancellable = Mutex<[String: Task<String?, any Error>]>([:])
 
     /// Pushes an image to the destination in its name, as `docker push` does.
-    public typealias Push = @Sendable (ImageTransfer, @escaping @Sendable (APIImageProgress) -> Void) async throws -> Void
+    public typealias Push =
+        @Sendable (ImageTransfer, @escaping @Sendable (APIImageProgress) -> Void) async throws -> Void
 
     /// - Parameter folder: a directory that only this server writes to and only root can enter.
     public init(

@@ -1,7 +1,6 @@
 public import ClusterModel
-public import Primitives
-
 internal import HashTreeCollections
+public import Primitives
 
 /// The whole replicated state at one raft index: a value, so a snapshot for a reader costs O(1) and needs no lock.
 public struct ClusterTables: Sendable {

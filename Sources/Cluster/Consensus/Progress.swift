@@ -92,7 +92,8 @@ struct Progress: Hashable {
 
     /// Handles a failed transfer: probes again from `match`, and backs off exponentially because snapshots are large.
     mutating func abandonSnapshot() {
-        snapshotBackoffTicks = RaftLimits.snapshotBackoffTicks << min(failedSnapshots, RaftLimits.snapshotBackoffDoublings)
+        snapshotBackoffTicks =
+            RaftLimits.snapshotBackoffTicks << min(failedSnapshots, RaftLimits.snapshotBackoffDoublings)
         failedSnapshots += 1
         next = match + 1
         enter(.probe)

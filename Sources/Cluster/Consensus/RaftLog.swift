@@ -246,7 +246,9 @@ extension RaftLog {
         assert(!isInspected || contradiction == nil, "the log contradicts itself: \(contradiction ?? "")")
     }
 
-    private var isInspected: Bool { lastIndex.isMultiple(of: LogIndex(entries.count / RaftLimits.inspectedEntries + 1)) }
+    private var isInspected: Bool {
+        lastIndex.isMultiple(of: LogIndex(entries.count / RaftLimits.inspectedEntries + 1))
+    }
 
     /// Describes an inconsistency in the log; nil if there is none.
     var contradiction: String? {

@@ -53,7 +53,8 @@ struct SnapshotFileHeader: Hashable {
         if bytes.count >= 10, bytes.starts(with: SnapshotFileHeader.magic) {
             try requireVersion(UInt16(bytes[8]) << 8 | UInt16(bytes[9]), path: path)
         }
-        guard bytes.count == SnapshotFileHeader.bytes, bytes.starts(with: SnapshotFileHeader.magic), hasOwnChecksum(bytes)
+        guard bytes.count == SnapshotFileHeader.bytes, bytes.starts(with: SnapshotFileHeader.magic),
+            hasOwnChecksum(bytes)
         else {
             throw damage(path, 0)
         }

@@ -224,7 +224,9 @@ public final class Manager: Sendable {
         let deadline = Clock.now + ManagerLimits.endWait
         // A separate task, since the caller may be cancelled. It polls because this is too rare to justify a signal.
         let hasEnded = await Task { [raft] in
-            while !raft.hasEnded, Clock.now < deadline { try? await Task.sleep(for: ManagerLimits.shutdownPollInterval) }
+            while !raft.hasEnded, Clock.now < deadline {
+                try? await Task.sleep(for: ManagerLimits.shutdownPollInterval)
+            }
             return raft.hasEnded
         }.value
         guard hasEnded else {

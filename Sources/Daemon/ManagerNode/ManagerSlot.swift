@@ -1,5 +1,5 @@
-public import ClusterWire
 public import ClusterModel
+public import ClusterWire
 public import GRPCCore
 import Synchronization
 

@@ -1,6 +1,6 @@
-import ClusterWire
 import ClusterModel
 import ClusterState
+import ClusterWire
 import Consensus
 import DurableLog
 import GRPCCore

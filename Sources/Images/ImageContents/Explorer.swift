@@ -93,7 +93,8 @@ public struct Explorer: Sendable {
             setFilter("")
         case .enter, .tab, .up, .down: isTyping = false
         case .backspace: setFilter(String(filter.dropLast()))
-        case .character(let letter): if filter.count < ImageContentsLimits.filterCharacters { setFilter(filter + String(letter)) }
+        case .character(let letter):
+            if filter.count < ImageContentsLimits.filterCharacters { setFilter(filter + String(letter)) }
         default: break
         }
         return true

@@ -6,7 +6,8 @@ final class ArchiveInput {
     typealias Source = (UnsafeMutableRawBufferPointer) throws -> Int
 
     private let source: Source
-    private let block = UnsafeMutableRawBufferPointer.allocate(byteCount: ImageStoreLimits.archiveBlockBytes, alignment: 64)
+    private let block = UnsafeMutableRawBufferPointer.allocate(
+        byteCount: ImageStoreLimits.archiveBlockBytes, alignment: 64)
     private var unread = 0..<0
     private var isAtEnd = false
 

@@ -162,7 +162,8 @@ package final class LayerReader {
             guard let name else { continue }
             guard size <= ImageStoreLimits.maximumXattrBytes else {
                 throw Failure(
-                    .resourceExhausted, "an extended attribute is longer than \(ImageStoreLimits.maximumXattrBytes) bytes")
+                    .resourceExhausted,
+                    "an extended attribute is longer than \(ImageStoreLimits.maximumXattrBytes) bytes")
             }
             result.append((nullTerminated(bytes(name)), [UInt8](UnsafeRawBufferPointer(start: value, count: size))))
         }

@@ -87,7 +87,8 @@ package final class DecompressedBytes {
     /// - Parameter source: see ``ArchiveInput``. It is read to its end before ``finish()`` returns.
     init(_ source: @escaping @Sendable (UnsafeMutableRawBufferPointer) throws -> Int) throws {
         do throws(Errno) {
-            let pipe = try BlockPipe(blocks: ImageStoreLimits.archiveBlocksAhead, ofBytes: ImageStoreLimits.archiveBlockBytes)
+            let pipe = try BlockPipe(
+                blocks: ImageStoreLimits.archiveBlocksAhead, ofBytes: ImageStoreLimits.archiveBlockBytes)
             let digest = Digest()
             try SystemThread.start(name: "layer") { DecompressedBytes.decompress(source, into: pipe, digest) }
             way = .ahead(pipe, digest)

@@ -15,7 +15,8 @@ enum GzipWriter {
             }
             try check(archive_write_add_filter_gzip(archive))
             // Higher levels save too little for the time they take, and Docker's own pushes make the same tradeoff.
-            try check(archive_write_set_filter_option(archive, "gzip", "compression-level", "\(ImageStoreLimits.gzipLevel)"))
+            try check(
+                archive_write_set_filter_option(archive, "gzip", "compression-level", "\(ImageStoreLimits.gzipLevel)"))
             try check(archive_write_set_filter_option(archive, "gzip", "timestamp", nil))
             try check(archive_write_set_format_raw(archive))
             try check(archive_write_set_bytes_in_last_block(archive, 1))
@@ -30,7 +31,8 @@ enum GzipWriter {
             defer { archive_entry_free(entry) }
             archive_entry_set_filetype(entry, S_IFREG)
             try check(archive_write_header(archive, entry))
-            while case let piece = try file.readChunk(ImageStoreLimits.fileChunkBytes, path: "a layer"), !piece.isEmpty {
+            while case let piece = try file.readChunk(ImageStoreLimits.fileChunkBytes, path: "a layer"), !piece.isEmpty
+            {
                 guard archive_write_data(archive, piece, piece.count) == piece.count else {
                     throw output.error ?? ArchiveProblem(archive)
                 }

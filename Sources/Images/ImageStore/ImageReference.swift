@@ -48,7 +48,8 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
                 text, "a repository name is lower-case letters and digits, separated by '/', '.', '_', '__' or '-'")
         }
         guard registry.utf8.count + 1 + repository.utf8.count <= ImageStoreLimits.maximumNameCharacters else {
-            throw ImageReference.invalid(text, "the name is longer than \(ImageStoreLimits.maximumNameCharacters) characters")
+            throw ImageReference.invalid(
+                text, "the name is longer than \(ImageStoreLimits.maximumNameCharacters) characters")
         }
         if registry == "docker.io", name.utf8.count == 64, ContentDigest(hex: String(name)) != nil {
             throw ImageReference.invalid(text, "64 hexadecimal digits are an image id, not a name")

@@ -144,7 +144,8 @@ struct LayerStore: Sendable {
         let path = "\(folder)/\(diffID.hex)/\(Self.impliedName)"
         guard Files.exists(path) else { return ImpliedFolders(decoding: [], bytesMax: 0) }
         // The limit allows for the terminator after each path.
-        let bytes = try OpenFile(path, O_RDONLY).readAll(limit: 2 * ImageStoreLimits.maximumFolderTimesBytes, path: path)
+        let bytes = try OpenFile(path, O_RDONLY).readAll(
+            limit: 2 * ImageStoreLimits.maximumFolderTimesBytes, path: path)
         return ImpliedFolders(decoding: bytes, bytesMax: ImageStoreLimits.maximumFolderTimesBytes)
     }
 

@@ -55,7 +55,8 @@ struct LayerUnpacker {
     private mutating func add(_ entry: LayerEntry, from tar: LayerReader) throws {
         totals.entries += 1
         guard totals.entries <= ImageStoreLimits.maximumLayerEntries else {
-            throw Failure(.resourceExhausted, "the archive has more than \(ImageStoreLimits.maximumLayerEntries) members")
+            throw Failure(
+                .resourceExhausted, "the archive has more than \(ImageStoreLimits.maximumLayerEntries) members")
         }
         // Every entry takes at least one block.
         try space.take(ImageStoreLimits.smallestFileBytes, for: tree.root, path: TreeWriter.name(entry.path))
@@ -74,7 +75,9 @@ struct LayerUnpacker {
         }
     }
 
-    private mutating func addMember(_ entry: LayerEntry, _ path: [[UInt8]], _ last: [UInt8], from tar: LayerReader) throws {
+    private mutating func addMember(_ entry: LayerEntry, _ path: [[UInt8]], _ last: [UInt8], from tar: LayerReader)
+        throws
+    {
         let name = nullTerminated(last)
         switch entry.kind {
         case .directory:
@@ -155,7 +158,8 @@ struct LayerUnpacker {
         }
     }
 
-    private mutating func addHardLink(_ entry: LayerEntry, _ target: [UInt8], _ path: [[UInt8]], _ name: [CChar]) throws {
+    private mutating func addHardLink(_ entry: LayerEntry, _ target: [UInt8], _ path: [[UInt8]], _ name: [CChar]) throws
+    {
         let targetPath = try TreeWriter.components(of: target)
         guard let targetLast = targetPath.last, targetPath != path else { return }
         let source = try tree.folder(targetPath.dropLast(), creating: false)
@@ -166,7 +170,8 @@ struct LayerUnpacker {
         }
     }
 
-    private func addNode(_ entry: LayerEntry, type: mode_t, device: dev_t, in parent: OpenFile, _ name: [CChar]) throws {
+    private func addNode(_ entry: LayerEntry, type: mode_t, device: dev_t, in parent: OpenFile, _ name: [CChar]) throws
+    {
         guard mknodat(parent.descriptor, name, type | 0o600, device) == 0 else { throw FileError("mknod", text(name)) }
         try setOwnerAndTime(entry, in: parent, name)
         // This process has just created the node in a private directory, so it cannot have been replaced by a symlink.

@@ -75,7 +75,8 @@ extension LocalImages {
         for try await buffer in sequence {
             try await pool.runIfActive { try writer.write([buffer]) }
             guard writer.count <= ImageStoreLimits.maximumBlobBytes else {
-                throw Failure(.resourceExhausted, "the archive has more than \(ImageStoreLimits.maximumBlobBytes) bytes")
+                throw Failure(
+                    .resourceExhausted, "the archive has more than \(ImageStoreLimits.maximumBlobBytes) bytes")
             }
         }
     }

@@ -106,7 +106,9 @@ extension LocalImages {
     public func removeUnneeded() async throws { try await collectGarbage() }
 
     /// Runs `body` with garbage collection blocked, so that it can use content that belongs to no image.
-    public func withoutGarbageCollection<Value: Sendable>(_ body: @Sendable () async throws -> Value) async throws -> Value {
+    public func withoutGarbageCollection<Value: Sendable>(_ body: @Sendable () async throws -> Value) async throws
+        -> Value
+    {
         try await storing(body)
     }
 

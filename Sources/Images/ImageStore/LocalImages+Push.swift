@@ -50,7 +50,9 @@ extension LocalImages {
             }
             try await group.waitForAll()
         }
-        let bytes = try await blocking { try blobs.read(image.manifest.digest, limit: ImageStoreLimits.maximumManifestBytes) }
+        let bytes = try await blocking {
+            try blobs.read(image.manifest.digest, limit: ImageStoreLimits.maximumManifestBytes)
+        }
         let name = reference.tag ?? image.manifest.digest.description
         try await registry.putManifest(bytes, mediaType: image.manifest.mediaType, name: name, to: target)
         index.set(

@@ -19,7 +19,8 @@ public struct SavedImages: AsyncSequence, Sendable {
 
         mutating func next() throws -> ByteBuffer? {
             if let (file, left, padding) = open {
-                let bytes = try file.readChunk(Int(Swift.min(left, Int64(ImageStoreLimits.fileChunkBytes))), path: "a blob")
+                let bytes = try file.readChunk(
+                    Int(Swift.min(left, Int64(ImageStoreLimits.fileChunkBytes))), path: "a blob")
                 guard !bytes.isEmpty else { throw Primitives.Failure(.dataLoss, "a blob is shorter than it was") }
                 open = left > bytes.count ? (file, left - Int64(bytes.count), padding) : nil
                 return ByteBuffer(bytes: open == nil ? bytes + [UInt8](repeating: 0, count: padding) : bytes)

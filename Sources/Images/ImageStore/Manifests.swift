@@ -126,7 +126,8 @@ struct ManifestList: Codable, Hashable, Sendable {
     ) async throws -> Result? {
         guard depth <= ImageStoreLimits.maximumIndexDepth else {
             throw Failure(
-                .resourceExhausted, "its index has more than \(ImageStoreLimits.maximumIndexDepth) others in each other")
+                .resourceExhausted, "its index has more than \(ImageStoreLimits.maximumIndexDepth) others in each other"
+            )
         }
         for candidate in candidates(for: platform) {
             let (document, result) = try await read(candidate)
@@ -176,7 +177,8 @@ enum ManifestDocument: Hashable, Sendable {
                 let list = try decoder.decode(ManifestList.self, from: data)
                 guard list.manifests.count <= ImageStoreLimits.maximumManifestsPerIndex else {
                     throw Failure(
-                        .resourceExhausted, "the index lists more than \(ImageStoreLimits.maximumManifestsPerIndex) manifests")
+                        .resourceExhausted,
+                        "the index lists more than \(ImageStoreLimits.maximumManifestsPerIndex) manifests")
                 }
                 return .list(list, mediaType: declared ?? MediaType.ociIndex)
             }

@@ -165,7 +165,9 @@ final class RegistryClient: Sendable {
     }
 
     func errorBody(_ response: HTTPClientResponse) async -> [UInt8] {
-        guard let buffer = try? await response.body.collect(upTo: ImageStoreLimits.maximumErrorBodyBytes) else { return [] }
+        guard let buffer = try? await response.body.collect(upTo: ImageStoreLimits.maximumErrorBodyBytes) else {
+            return []
+        }
         return [UInt8](buffer.readableBytesView)
     }
 
@@ -205,7 +207,8 @@ final class RegistryClient: Sendable {
     private func answers(_ base: String) async throws -> Bool {
         let request = HTTPClientRequest(url: base + "/v2/")
         do {
-            let response = try await transport.execute(request, timeout: .seconds(ImageStoreLimits.responseHeadTimeoutSeconds))
+            let response = try await transport.execute(
+                request, timeout: .seconds(ImageStoreLimits.responseHeadTimeoutSeconds))
             _ = await errorBody(response)
             return true
         } catch {
@@ -265,7 +268,8 @@ final class RegistryClient: Sendable {
             }
         }
         let request = Self.tokenRequest(realm, service: service, scope: scope, credentials)
-        let response = try await transport.execute(request, timeout: .seconds(ImageStoreLimits.responseHeadTimeoutSeconds))
+        let response = try await transport.execute(
+            request, timeout: .seconds(ImageStoreLimits.responseHeadTimeoutSeconds))
         let body = await errorBody(response)
         guard response.status.code == 200 else {
             var error = RegistryError(

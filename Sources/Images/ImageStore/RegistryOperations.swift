@@ -91,7 +91,8 @@ extension RegistryClient {
             do {
                 buffer = try await response.body.collect(upTo: ImageStoreLimits.maximumConfigBytes)
             } catch is NIOTooManyBytesError {
-                throw Failure(.resourceExhausted, "the configuration has more than \(ImageStoreLimits.maximumConfigBytes) bytes")
+                throw Failure(
+                    .resourceExhausted, "the configuration has more than \(ImageStoreLimits.maximumConfigBytes) bytes")
             }
             let bytes = [UInt8](buffer.readableBytesView)
             guard ContentDigest(hashing: bytes) == descriptor.digest else {
@@ -138,7 +139,8 @@ extension RegistryClient {
             guard tags.count <= ImageStoreLimits.maximumTagsPerRepository else {
                 throw Failure(
                     .resourceExhausted,
-                    "the repository has more than \(ImageStoreLimits.maximumTagsPerRepository) tags: name those that you want")
+                    "the repository has more than \(ImageStoreLimits.maximumTagsPerRepository) tags: name those that you want"
+                )
             }
             next = names.isEmpty ? nil : rest
         }
@@ -179,7 +181,8 @@ extension RegistryClient {
             do {
                 buffer = try await response.body.collect(upTo: ImageStoreLimits.maximumManifestBytes)
             } catch is NIOTooManyBytesError {
-                throw Failure(.resourceExhausted, "the manifest has more than \(ImageStoreLimits.maximumManifestBytes) bytes")
+                throw Failure(
+                    .resourceExhausted, "the manifest has more than \(ImageStoreLimits.maximumManifestBytes) bytes")
             }
             let bytes = [UInt8](buffer.readableBytesView)
             let digest = ContentDigest(hashing: bytes)

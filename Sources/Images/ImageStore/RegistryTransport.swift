@@ -49,7 +49,8 @@ final class RegistryTransport: Sendable {
             tlsConfiguration: tls,
             redirectConfiguration: follows ? .follow(max: ImageStoreLimits.redirects, allowCycles: false) : .disallow,
             timeout: .init(
-                connect: .seconds(ImageStoreLimits.connectTimeoutSeconds), read: .seconds(ImageStoreLimits.idleTimeoutSeconds)))
+                connect: .seconds(ImageStoreLimits.connectTimeoutSeconds),
+                read: .seconds(ImageStoreLimits.idleTimeoutSeconds)))
         configuration.proxy = proxy.map { proxy in
             .server(
                 host: proxy.host, port: proxy.port,

@@ -28,7 +28,8 @@ struct TreeWriter {
     /// Splits a path from an archive. Drops leading slashes and `.`, and rejects `..`.
     static func components(of path: [UInt8]) throws -> [[UInt8]] {
         guard path.count <= ImageStoreLimits.maximumPathBytes else {
-            throw Failure(.invalidArgument, "a path in the archive is longer than \(ImageStoreLimits.maximumPathBytes) bytes")
+            throw Failure(
+                .invalidArgument, "a path in the archive is longer than \(ImageStoreLimits.maximumPathBytes) bytes")
         }
         let parts = path.split(separator: UInt8(ascii: "/")).map(Array.init).filter { $0 != Array(".".utf8) }
         guard !parts.contains(Array("..".utf8)) else {
@@ -37,7 +38,8 @@ struct TreeWriter {
         }
         guard parts.count <= ImageStoreLimits.maximumPathDepthComponents else {
             throw Failure(
-                .invalidArgument, "a path in the archive has over \(ImageStoreLimits.maximumPathDepthComponents) components")
+                .invalidArgument,
+                "a path in the archive has over \(ImageStoreLimits.maximumPathDepthComponents) components")
         }
         return parts
     }

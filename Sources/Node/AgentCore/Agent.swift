@@ -238,7 +238,9 @@ public struct Agent: Sendable {
             records[id]?.healthcheck = (record.healthcheck ?? Healthcheck(test: [])).completed(by: imageHealthcheck)
         }
         if let logDriver { records[id]?.logDriver = logDriver }
-        if hasEmptyStorage, let check = records[id]?.healthcheck { records[id]?.healthcheck = check.withDockerProbeInterval }
+        if hasEmptyStorage, let check = records[id]?.healthcheck {
+            records[id]?.healthcheck = check.withDockerProbeInterval
+        }
         switch result {
         case .success(let container):
             let status = TaskStatus(state: .ready, timestamp: wallClock, message: "prepared", container: container)

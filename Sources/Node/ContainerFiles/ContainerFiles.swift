@@ -150,7 +150,8 @@ public final class ContainerFiles: Sendable {
         }
         guard isAllowed else {
             throw Failure(
-                .unavailable, "\(ContainerFileLimits.uploadsAtOnce) archives are being copied into containers: try again later")
+                .unavailable,
+                "\(ContainerFileLimits.uploadsAtOnce) archives are being copied into containers: try again later")
         }
         defer { uploads.withLock { $0 -= 1 } }
         try await body()
@@ -196,7 +197,8 @@ public final class ContainerFiles: Sendable {
 
     static func numbers(of user: String, in view: TreeView) throws -> (user: UInt32, group: UInt32) {
         func text(_ path: String) -> String {
-            let bytes = try? view.root.open(path, O_RDONLY | O_NONBLOCK).readAll(maximumBytes: ContainerFileLimits.userDatabaseBytes)
+            let bytes = try? view.root.open(path, O_RDONLY | O_NONBLOCK).readAll(
+                maximumBytes: ContainerFileLimits.userDatabaseBytes)
             return String(decoding: bytes ?? [], as: UTF8.self)
         }
         let resolved = try UserDatabase(passwd: text("/etc/passwd"), group: text("/etc/group"))

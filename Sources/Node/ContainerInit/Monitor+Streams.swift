@@ -28,7 +28,9 @@ extension Monitor {
     /// Docker's stream frame header: the stream number, three zeros, the length (big-endian).
     private static let headerBytes = 8
 
-    static func makeReadBuffer() -> [UInt8] { [UInt8](repeating: 0, count: headerBytes + SupervisorLimits.pipeReadBytes) }
+    static func makeReadBuffer() -> [UInt8] {
+        [UInt8](repeating: 0, count: headerBytes + SupervisorLimits.pipeReadBytes)
+    }
 
     var hasTerminal: Bool {
         if case .terminal = configuration.streams { true } else { false }

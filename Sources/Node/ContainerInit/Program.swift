@@ -33,7 +33,9 @@ final class Program {
 
         /// Returns false if no data is available, or at EOF.
         func read() -> Bool {
-            guard let pipe, let read = try? pipe.descriptor.read(upTo: SupervisorLimits.pipeReadBytes) else { return false }
+            guard let pipe, let read = try? pipe.descriptor.read(upTo: SupervisorLimits.pipeReadBytes) else {
+                return false
+            }
             if read.isEmpty {
                 // Close the pipe, or epoll would report it as readable endlessly.
                 self.pipe = nil

@@ -62,7 +62,8 @@ final class SupervisorConnection: Sendable {
 
     /// Sends a request and waits for its answer; a refusal is thrown.
     func request(
-        _ body: ControlRequest, what: String, descriptors: [Int32] = [], timeout: Duration = RuntimeLimits.requestTimeout
+        _ body: ControlRequest, what: String, descriptors: [Int32] = [],
+        timeout: Duration = RuntimeLimits.requestTimeout
     ) async throws -> Answer {
         let answer = try await withCheckedThrowingContinuation { continuation in
             submit(body, what, descriptors, timeout, continuation)

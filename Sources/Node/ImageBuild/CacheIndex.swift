@@ -103,7 +103,8 @@ struct CacheIndex: Sendable {
             if links[other] != record.key { unlink(other) }
             links[other] = record.key
         }
-        guard records.count > ImageBuildLimits.cacheRecords, let oldest = records.values.min(by: CacheIndex.isOlder) else {
+        guard records.count > ImageBuildLimits.cacheRecords, let oldest = records.values.min(by: CacheIndex.isOlder)
+        else {
             return
         }
         remove([oldest.key])
@@ -119,7 +120,9 @@ struct CacheIndex: Sendable {
             others.removeAll { $0 == other }
             others.append(other)
         }
-        for forgotten in others.dropLast(ImageBuildLimits.aliasesPerRecord) where links[forgotten] == key { links[forgotten] = nil }
+        for forgotten in others.dropLast(ImageBuildLimits.aliasesPerRecord) where links[forgotten] == key {
+            links[forgotten] = nil
+        }
         others = others.suffix(ImageBuildLimits.aliasesPerRecord)
         records[key]?.others = others.isEmpty ? nil : others
     }

@@ -25,7 +25,8 @@ public final class ImageBuilder: Sendable {
     public static func open(
         folder: String, images: LocalImages, files: ContainerFiles, log: Logger
     ) async throws -> ImageBuilder {
-        let pool = try attempt("start threads") { () throws(Errno) in try BlockingPool(threads: ImageBuildLimits.blockingThreads)
+        let pool = try attempt("start threads") { () throws(Errno) in
+            try BlockingPool(threads: ImageBuildLimits.blockingThreads)
         }
         let afterwork = BackgroundWork()
         let places = try await pool.run {

@@ -28,7 +28,9 @@ final class StepProgress: Sendable {
     }
 
     func say(_ text: String, _ step: Int) {
-        let line = text.utf8.count <= ImageBuildLimits.outputLineBytes ? text : String(text.prefix(ImageBuildLimits.outputLineBytes)) + "…"
+        let line =
+            text.utf8.count <= ImageBuildLimits.outputLineBytes
+            ? text : String(text.prefix(ImageBuildLimits.outputLineBytes)) + "…"
         state.withLock { state in
             state.lastLines[step, default: []].append(line)
             if state.lastLines[step, default: []].count > ImageBuildLimits.lastOutputLines {

@@ -78,7 +78,9 @@ extension ByteReader {
 
     mutating func readInt32() throws(DecodeError) -> Int32 { Int32(bitPattern: try readUInt32()) }
     mutating func readInt64() throws(DecodeError) -> Int64 { Int64(bitPattern: try readUInt64()) }
-    mutating func readText() throws(DecodeError) -> String { try readPrefixedString(maximum: LaunchLimits.textBytesMax) }
+    mutating func readText() throws(DecodeError) -> String {
+        try readPrefixedString(maximum: LaunchLimits.textBytesMax)
+    }
     mutating func readOptionalText() throws(DecodeError) -> String? { try readBool() ? try readText() : nil }
 
     mutating func readOptional<Value: LaunchCodable>(_: Value.Type = Value.self) throws(DecodeError) -> Value? {

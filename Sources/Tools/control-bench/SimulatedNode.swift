@@ -1,7 +1,7 @@
 import AgentCore
-import ClusterWire
 import ClusterMessages
 import ClusterModel
+import ClusterWire
 import GRPCCore
 import LinuxSystem
 import Primitives

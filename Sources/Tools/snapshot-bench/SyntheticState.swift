@@ -60,7 +60,8 @@ struct SyntheticState {
         let slot = number % SyntheticState.tasksPerService + 1
         let id: TaskID = SyntheticState.id(number, 2)
         return ClusterTask(
-            id: id, meta: Meta(version: 1, specVersion: 1, createdAt: SyntheticState.time, updatedAt: SyntheticState.time),
+            id: id,
+            meta: Meta(version: 1, specVersion: 1, createdAt: SyntheticState.time, updatedAt: SyntheticState.time),
             serviceID: SyntheticState.id(service, 1), slot: UInt64(slot),
             nodeID: NodeID(value: UInt128(number) % SyntheticState.nodes + 1), name: "web-\(service).\(slot).\(id)",
             serviceName: "web-\(service)", serviceVersion: 1, spec: spec,

@@ -13,7 +13,8 @@ private let codes: [(failure: Failure.Code, rpc: RPCError.Code)] = [
 extension Failure {
     /// The gRPC error with the same code and message, for a caller on another node.
     public var rpc: RPCError {
-        RPCError(code: codes.first { $0.failure == code }?.rpc ?? .internalError, message: ErrorText.fitting(description))
+        RPCError(
+            code: codes.first { $0.failure == code }?.rpc ?? .internalError, message: ErrorText.fitting(description))
     }
 }
 

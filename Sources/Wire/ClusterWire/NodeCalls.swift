@@ -141,7 +141,8 @@ extension RPCRouter {
         register(call) { request, caller in
             let request = try await ServerRequest(stream: request)
             return StreamingServerResponse(
-                single: ServerResponse(message: try await mappingFailuresToRPC { try await body(request.message, caller) }))
+                single: ServerResponse(
+                    message: try await mappingFailuresToRPC { try await body(request.message, caller) }))
         }
     }
 

@@ -1,5 +1,5 @@
-import ClusterWire
 import ClusterModel
+import ClusterWire
 import Primitives
 import Testing
 

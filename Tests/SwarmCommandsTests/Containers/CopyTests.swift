@@ -30,7 +30,8 @@ import Testing
         #expect(throws: CommandFailure.self) {
             try CopyPlan(source: "a", isFolder: true, destination: "file", existing: .file)
         }
-        #expect(CopyEndpoint("./a:b") == .here("./a:b") && CopyEndpoint("web:/a") == .container(ContainerName("web"), "/a"))
+        #expect(
+            CopyEndpoint("./a:b") == .here("./a:b") && CopyEndpoint("web:/a") == .container(ContainerName("web"), "/a"))
     }
 
     private func withFolder(_ body: (String) async throws -> Void) async throws {

@@ -119,8 +119,11 @@ import Testing
     }
 
     @Test func `A name, or an address without a port, is none`() {
-        for text in ["localhost:80", "127.0.0.1", "127.0.0.1:x", ":80", "::1"] { #expect(DashboardAddress(text) == nil) }
+        for text in ["localhost:80", "127.0.0.1", "127.0.0.1:x", ":80", "::1"] {
+            #expect(DashboardAddress(text) == nil)
+        }
         #expect(DashboardAddress("127.9.0.1:1")?.isLocal == true && DashboardAddress("0.0.0.0:1")?.isLocal == false)
-        #expect(DashboardAddress("0.0.0.0:1")?.shownHost == "127.0.0.1" && DashboardAddress("[::]:1")?.shownHost == "::1")
+        #expect(
+            DashboardAddress("0.0.0.0:1")?.shownHost == "127.0.0.1" && DashboardAddress("[::]:1")?.shownHost == "::1")
     }
 }

@@ -37,7 +37,8 @@ import Testing
         let volumes = try fixture.start()
         try fixture.write("precious", to: "\(fixture.folder)/device/file")
         let bind = VolumeDefinition(options: ["type": "none", "o": "bind,ro", "device": "\(fixture.folder)/device"])
-        _ = try await volumes.claim([VolumeRequest(name: "bound", target: "/b", definition: bind)], for: .container("c"))
+        _ = try await volumes.claim(
+            [VolumeRequest(name: "bound", target: "/b", definition: bind)], for: .container("c"))
         let folder = try #require(try await volumes.mount(for: "id-of-c")["/b"])
         #expect(try File.readText(folder + "/file") == "precious")
         #expect(throws: (any Error).self) { try fixture.write("no", to: folder + "/other") }
@@ -54,14 +55,16 @@ import Testing
         let volumes = try fixture.start()
         let options = ["type": "none", "o": "bind", "device": "/no/such"]
         _ = try await volumes.claim(
-            [VolumeRequest(name: "lost", target: "/l", definition: VolumeDefinition(options: options))], for: .task("t"))
+            [VolumeRequest(name: "lost", target: "/l", definition: VolumeDefinition(options: options))], for: .task("t")
+        )
         let failure = await refusal { _ = try await volumes.mount(for: "id-of-t") }
         #expect(
             failure?.message
                 == "cannot mount the volume lost: mount -o bind /no/such: no such file or directory: make it on this node first"
         )
         // The next task may use a different definition, because no data would be lost.
-        _ = try await volumes.claim([VolumeRequest(name: "lost", target: "/l", definition: Self.memory)], for: .task("t2"))
+        _ = try await volumes.claim(
+            [VolumeRequest(name: "lost", target: "/l", definition: Self.memory)], for: .task("t2"))
         #expect(try await volumes.mount(for: "id-of-t2") == ["/l": fixture.data("lost")])
         await volumes.unmount(for: "id-of-t2")
     }

@@ -19,7 +19,8 @@ struct BuildKitCallMetadata: Sendable {
 extension RPCRouter {
     /// Registers the handler of a unary call. The handler is cancelled if the client disconnects.
     mutating func answer<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
-        _ service: String, _ method: String, _ body: @escaping @Sendable (Input, BuildKitCallMetadata) async throws -> Output
+        _ service: String, _ method: String,
+        _ body: @escaping @Sendable (Input, BuildKitCallMetadata) async throws -> Output
     ) {
         registerHandler(
             forMethod: .init(service, method, .unary), deserializer: ProtobufDeserializer<Input>(),
@@ -36,7 +37,8 @@ extension RPCRouter {
     mutating func exchange<Input: SwiftProtobuf.Message & Sendable, Output: SwiftProtobuf.Message & Sendable>(
         _ service: String, _ method: String,
         _ body:
-            @escaping @Sendable (RPCAsyncSequence<Input, any Error>, BuildKitCallMetadata, RPCWriter<Output>) async throws -> Void
+            @escaping @Sendable (RPCAsyncSequence<Input, any Error>, BuildKitCallMetadata, RPCWriter<Output>)
+            async throws -> Void
     ) {
         registerHandler(
             forMethod: .init(service, method, .bidirectionalStreaming), deserializer: ProtobufDeserializer<Input>(),

@@ -89,7 +89,9 @@ extension EngineAPI {
         let given = try exchange.credentials()
         if let given, !given.isAnonymous { return given }
         let member = await cluster.membership()
-        guard member.state == .active, member.isManager, let tables = try? await tablesWithTimeout() else { return given }
+        guard member.state == .active, member.isManager, let tables = try? await tablesWithTimeout() else {
+            return given
+        }
         if let service, let found = try? Lookup.service(service, in: tables),
             let own = found.spec.task.container.account(for: image, among: [])
         {

@@ -53,7 +53,9 @@ struct RepositoryName: Hashable, Sendable, CustomStringConvertible {
     let description: String
 
     init(_ text: String) throws(RegistryErrorResponse) {
-        func refusal(_ why: String) -> RegistryErrorResponse { RegistryErrorResponse(.nameInvalid, "\"\(text)\": \(why)") }
+        func refusal(_ why: String) -> RegistryErrorResponse {
+            RegistryErrorResponse(.nameInvalid, "\"\(text)\": \(why)")
+        }
         guard text.utf8.count <= EngineLimits.repositoryNameCharacters else {
             throw refusal("a name has at most \(EngineLimits.repositoryNameCharacters) characters")
         }

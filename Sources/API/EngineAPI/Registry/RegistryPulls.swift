@@ -92,7 +92,9 @@ extension EngineAPI {
             var tags: [String]
         }
         let tags = try await images(of: name).map(\.tag)
-        guard !tags.isEmpty else { throw RegistryErrorResponse(.nameUnknown, "nothing was pushed to the cluster as \(name)") }
+        guard !tags.isEmpty else {
+            throw RegistryErrorResponse(.nameUnknown, "nothing was pushed to the cluster as \(name)")
+        }
         let page = try RegistryPage(of: tags, exchange.query)
         var response = try Reply.json(Answer(name: name.description, tags: page.items))
         response.headers[.link] = page.link(RegistryCall.tags(name).path)

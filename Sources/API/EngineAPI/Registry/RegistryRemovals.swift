@@ -65,7 +65,8 @@ extension EngineAPI {
             throw RegistryErrorResponse(.blobUnknown, "this manager has no blob \(digest)")
         }
         guard try await registry.removeBlob(digest.description) else {
-            throw RegistryErrorResponse(.unsupported, "an image has \(digest): delete its manifest, and the blob goes with it")
+            throw RegistryErrorResponse(
+                .unsupported, "an image has \(digest): delete its manifest, and the blob goes with it")
         }
         return Response(status: .accepted)
     }

@@ -32,7 +32,9 @@ actor RegistryUploads {
     ) async throws -> UploadTable.Upload {
         try table.claim(id, in: repository, part.range, at: Clock.now)
         defer { table.release(id, at: Clock.now) }
-        guard let receiver = receivers[id] else { throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended") }
+        guard let receiver = receivers[id] else {
+            throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended")
+        }
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { [self] in
                 var count: Int64 = 0
@@ -56,7 +58,9 @@ actor RegistryUploads {
     func finish(_ id: String, in repository: RepositoryName, as digest: BlobDigest) async throws {
         // The upload ends whatever the outcome: a retry cannot fix a digest mismatch.
         try table.claim(id, in: repository, nil, at: Clock.now)
-        guard let receiver = receivers[id] else { throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended") }
+        guard let receiver = receivers[id] else {
+            throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended")
+        }
         end(id)
         do { try await receiver.finish(expecting: digest.description) } catch let failure as Failure
             where failure.code == .dataLoss

@@ -9,7 +9,8 @@ extension StackDeployment {
     /// the known objects.
     ///
     /// - Parameter kind: `network`, `secret`, `config`
-    mutating func isCreatedConcurrently(_ kind: String, _ name: String, _ failure: CommandFailure) async throws -> Bool {
+    mutating func isCreatedConcurrently(_ kind: String, _ name: String, _ failure: CommandFailure) async throws -> Bool
+    {
         guard failure.httpStatus == 409 else { return false }
         try await objects.look(engine)
         let isThere =

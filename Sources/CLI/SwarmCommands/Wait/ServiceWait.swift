@@ -122,7 +122,9 @@ struct ServiceWait {
     private func report(_ name: String, _ progress: ServiceProgress, after time: Duration) async throws {
         let names = try await engine.nodeNames()
         Console.line("\(name): \(progress.outcome)" + (progress.isIdle ? "" : " after \(Humanize.seconds(time))"))
-        for line in TextTable(rows: progress.places(of: name, on: names)).lines(width: Console.width) { Console.line(line) }
+        for line in TextTable(rows: progress.places(of: name, on: names)).lines(width: Console.width) {
+            Console.line(line)
+        }
     }
 }
 

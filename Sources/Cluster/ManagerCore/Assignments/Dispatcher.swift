@@ -24,7 +24,6 @@ public struct Dispatcher: Sendable {
         case write([Change])
     }
 
-
     struct Session: Sendable {
         var node: NodeID
         var lastHeard: Instant

@@ -105,7 +105,8 @@ extension AutoscalingLoop.Watch {
         let wished = rule.clamped(wish?.replicas ?? current)
         window.note(wished, at: now)
         let highest = window.highest(of: rule.downAfter, until: now) ?? current
-        let next = AutoscaleRecommendation.step(from: current, toward: wished > current ? wished : min(current, highest))
+        let next = AutoscaleRecommendation.step(
+            from: current, toward: wished > current ? wished : min(current, highest))
         guard next != current, let wish else { return nil }
         proposed = next
         return AutoscaleRecommendation(replicas: next, reason: wish.reason)

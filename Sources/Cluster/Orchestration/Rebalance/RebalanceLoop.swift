@@ -91,6 +91,7 @@ extension ClusterTables {
         guard let last = service.rebalance, last.state == .stopped, let end = last.completedAt?.past(at: now) else {
             return false
         }
-        return now < end + OrchestrationLimits.stoppedRebalanceBackoff && lastChangeOfPlaces(for: service, now: now) <= end
+        return now < end + OrchestrationLimits.stoppedRebalanceBackoff
+            && lastChangeOfPlaces(for: service, now: now) <= end
     }
 }

@@ -1,8 +1,8 @@
-import ManagerCore
 import ClusterModel
 import ClusterState
 import LinuxSystem
 import Logging
+import ManagerCore
 import Orchestration
 import Primitives
 

@@ -1,6 +1,6 @@
-public import ClusterWire
 import ClusterModel
 import ClusterState
+public import ClusterWire
 import LinuxSystem
 import Logging
 public import Primitives

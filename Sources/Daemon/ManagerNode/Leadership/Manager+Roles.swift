@@ -1,6 +1,6 @@
-public import ClusterWire
 import ClusterModel
 import ClusterState
+public import ClusterWire
 import Consensus
 import LinuxSystem
 import Logging

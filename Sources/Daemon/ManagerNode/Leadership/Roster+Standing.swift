@@ -1,6 +1,6 @@
-import ClusterWire
 import ClusterModel
 import ClusterState
+import ClusterWire
 
 extension Roster {
     /// A certificate is not accepted if its node was removed or has another key. An unknown node may be newer than this

@@ -256,7 +256,8 @@ private final class Removals: Sendable {
         let begun = Clock.now
         let end = begun + ManagerLimits.removalWait
         while state.withLock({ $0.pending }) > 0, Clock.now < end { hasEnded.wait(until: end) }
-        guard let last = state.withLock({ $0.lastClose }), begun < last + ManagerLimits.inheritedDescriptorTimeout else {
+        guard let last = state.withLock({ $0.lastClose }), begun < last + ManagerLimits.inheritedDescriptorTimeout
+        else {
             return false
         }
         if last < begun { ThreadSignal().wait(until: begun + ManagerLimits.inheritedDescriptorPollInterval) }

@@ -27,7 +27,8 @@ struct SchedulingLoad {
     /// - Returns: the new policy; nil if it is unchanged.
     mutating func look() -> SchedulingPolicy? {
         defer { (writes, batches, most, mostBefore) = (0, 0, 0, most) }
-        let limit = policy == .batch ? ManagerLimits.batchSchedulingThreshold / 2 : ManagerLimits.batchSchedulingThreshold
+        let limit =
+            policy == .batch ? ManagerLimits.batchSchedulingThreshold / 2 : ManagerLimits.batchSchedulingThreshold
         let next: SchedulingPolicy = batches > 0 && writes >= limit * batches ? .batch : .normal
         guard next != policy else { return nil }
         policy = next

@@ -1,8 +1,8 @@
-import ManagerCore
-import ClusterWire
 import ClusterMessages
 import ClusterModel
+import ClusterWire
 import GRPCCore
+import ManagerCore
 import Primitives
 import X509
 

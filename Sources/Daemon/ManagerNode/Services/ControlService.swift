@@ -1,9 +1,9 @@
-import ManagerCore
-import ClusterWire
 import ClusterMessages
 import ClusterModel
 import ClusterState
+import ClusterWire
 import GRPCCore
+import ManagerCore
 import Primitives
 
 /// Handles nodes' requests to leave, to attach plain containers and to locate images, and managers' queries for the

@@ -1,8 +1,8 @@
-import ManagerCore
-import ClusterWire
 import ClusterMessages
 import ClusterModel
+import ClusterWire
 import GRPCCore
+import ManagerCore
 import Primitives
 
 /// The agents' sessions: sends assignments, receives statuses and heartbeats.

@@ -1,7 +1,7 @@
-import ClusterWire
 import ClusterMessages
 import ClusterModel
 import ClusterState
+import ClusterWire
 import Consensus
 import GRPCCore
 import ManagerCore

@@ -5,9 +5,9 @@ import DockerSchema
 import EngineAPI
 import ImageStore
 import LinuxSystem
-import WorkerNode
 import Primitives
 import Synchronization
+import WorkerNode
 
 /// The API's access to the files of plain containers and task containers.
 struct ContainerFileAdapter: ContainerFilePort {

@@ -1,5 +1,5 @@
-import ClusterWire
 import ClusterModel
+import ClusterWire
 import ContainerRuntime
 import EngineAPI
 import Glibc

@@ -2,8 +2,8 @@ import ClusterModel
 import ContainerFiles
 import EngineAPI
 import LinuxSystem
-import WorkerNode
 import Primitives
+import WorkerNode
 
 /// The API's view of the node's volumes.
 struct VolumeAdapter: VolumePort {

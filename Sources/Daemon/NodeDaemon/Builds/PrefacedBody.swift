@@ -23,7 +23,8 @@ final class UploadPreface: Sendable {
             return bytes.count
         }
         guard count <= UploadPreface.maximumBytes else {
-            throw Failure(.invalidArgument, "what stands before the archive is above \(UploadPreface.maximumBytes) bytes")
+            throw Failure(
+                .invalidArgument, "what stands before the archive is above \(UploadPreface.maximumBytes) bytes")
         }
         guard let end else { return nil }
         return piece.getSlice(at: end + 1, length: view.endIndex - end - 1)

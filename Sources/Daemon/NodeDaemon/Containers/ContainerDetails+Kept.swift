@@ -6,8 +6,8 @@ import EngineAPI
 import LaunchProtocol
 import LinuxSystem
 import NodeNetwork
-import WorkerNode
 import Primitives
+import WorkerNode
 
 extension PlainContainers {
     /// All plain containers, newest first.

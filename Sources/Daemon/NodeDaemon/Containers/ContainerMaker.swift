@@ -6,8 +6,8 @@ import ImageStore
 import LaunchProtocol
 import LinuxSystem
 import NodeNetwork
-import WorkerNode
 import Primitives
+import WorkerNode
 
 /// A container whose namespaces another one shares.
 struct Neighbour: Sendable {

@@ -8,8 +8,8 @@ import LaunchProtocol
 import LinuxSystem
 import Logging
 import NodeNetwork
-import WorkerNode
 import Primitives
+import WorkerNode
 
 extension PlainContainers {
     /// Validates as much as is possible without a process, and records the container.

@@ -7,8 +7,8 @@ import ImageStore
 import LaunchProtocol
 import LinuxSystem
 import NodeNetwork
-import WorkerNode
 import Primitives
+import WorkerNode
 
 /// A task's container on this node. The cluster manages it, so operations that the cluster would undo at once are
 /// rejected.

@@ -1,5 +1,5 @@
-import ClusterWire
 import ClusterMessages
+import ClusterWire
 import Primitives
 
 extension Credentials {

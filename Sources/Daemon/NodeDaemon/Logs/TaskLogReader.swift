@@ -27,7 +27,8 @@ struct TaskLogReader: Sendable {
     ///
     /// - Parameter service: a service whose new tasks are followed too; nil for only the given tasks.
     func lines(of tasks: [TaskID], following service: ServiceID?) -> AsyncThrowingStream<LogLine, any Error> {
-        let lines = MergedLineReader(tail: options.newest) { exchange in await feed(exchange, tasks, following: service) }
+        let lines = MergedLineReader(tail: options.newest) { exchange in await feed(exchange, tasks, following: service)
+        }
         return AsyncThrowingStream(unfolding: { await lines.next() })
     }
 

@@ -1,6 +1,6 @@
 import AgentCore
-import ClusterWire
 import ClusterModel
+import ClusterWire
 import ContainerFiles
 import ContainerRuntime
 import DockerSchema
@@ -11,10 +11,10 @@ import ImageStore
 import LinuxSystem
 import Logging
 import NodeNetwork
-import WorkerNode
 import OverlayProtocol
 import Primitives
 import Synchronization
+import WorkerNode
 
 /// This machine's images, volumes, containers and host information.
 final class Machine: NodePort {

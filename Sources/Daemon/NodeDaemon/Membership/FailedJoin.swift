@@ -1,5 +1,5 @@
-import ClusterWire
 import ClusterMessages
+import ClusterWire
 import LinuxSystem
 import Logging
 import Primitives

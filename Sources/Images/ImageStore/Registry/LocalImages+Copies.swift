@@ -93,7 +93,8 @@ extension LocalImages {
             return index.keep(known)
         }
         guard depth < ImageStoreLimits.maximumIndexDepth else {
-            throw Failure(.resourceExhausted, "its index has indexes in more than \(ImageStoreLimits.maximumIndexDepth) levels")
+            throw Failure(
+                .resourceExhausted, "its index has indexes in more than \(ImageStoreLimits.maximumIndexDepth) levels")
         }
         let bytes = try await manifest(digest, target)
         let links = try ManifestLinks(decoding: bytes)

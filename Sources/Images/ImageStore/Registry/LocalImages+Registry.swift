@@ -59,7 +59,8 @@ extension LocalImages {
         guard isListed || kept?.repositories.contains(repository.shortRepository) == true,
             let type = (kept?.manifest ?? index.images[digest]?.manifest)?.mediaType
         else { return nil }
-        let bytes = try await blocking { [blobs] in try blobs.read(digest, limit: ImageStoreLimits.maximumManifestBytes) }
+        let bytes = try await blocking { [blobs] in try blobs.read(digest, limit: ImageStoreLimits.maximumManifestBytes)
+        }
         return (bytes, type)
     }
 

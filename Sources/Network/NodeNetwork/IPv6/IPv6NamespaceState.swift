@@ -28,10 +28,12 @@ struct IPv6NamespaceState: Hashable, Sendable {
                 add(gateway, subnet.prefixLength, on: bridge)
             } else {
                 // The host has the gateway address, and the bridge answers for it.
-                proxies.insert(IPv6LinkAddress(link: bridge, address: gateway, prefixLength: IPv6NamespaceState.hostPrefix))
+                proxies.insert(
+                    IPv6LinkAddress(link: bridge, address: gateway, prefixLength: IPv6NamespaceState.hostPrefix))
                 add(subnet, by: nil, on: bridge)
                 add(
-                    IPv6Network(address: gateway, prefixLength: IPv6NamespaceState.hostPrefix), by: NetworkLimits.hostIPv6,
+                    IPv6Network(address: gateway, prefixLength: IPv6NamespaceState.hostPrefix),
+                    by: NetworkLimits.hostIPv6,
                     on: uplink)
             }
         }

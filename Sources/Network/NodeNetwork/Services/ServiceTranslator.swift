@@ -275,7 +275,9 @@ extension ServiceTranslator {
             else { continue }
             let damaged = damagedTables(of: task, in: namespace, isNamed: true, rules(of: task), thread)
             // A failure is retried with the next repair.
-            guard (try? thread.inside(namespace) { try KernelNetwork.redirectDNS(to: sockets) }) != nil else { continue }
+            guard (try? thread.inside(namespace) { try KernelNetwork.redirectDNS(to: sockets) }) != nil else {
+                continue
+            }
             markForRewrite(task, generation(in: namespace, thread), damaged)
         }
     }

@@ -1,8 +1,8 @@
+public import ContainerRuntime
 import DockerSchema
 import Glibc
 import LinuxSystem
 public import Primitives
-public import ContainerRuntime
 
 /// A seccomp profile in Docker's JSON format.
 struct SeccompFile: Codable, Sendable {

@@ -1,9 +1,9 @@
 import AgentCore
-import ManagerCore
 import ClusterMessages
 import ClusterModel
 import ClusterState
 import Consensus
+import ManagerCore
 import Orchestration
 import Primitives
 

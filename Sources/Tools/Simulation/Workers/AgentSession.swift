@@ -1,5 +1,5 @@
-import ManagerCore
 import ClusterModel
+import ManagerCore
 
 /// An agent's connection to the leader. Messages arrive in order; losing one breaks the connection.
 final class AgentSession {

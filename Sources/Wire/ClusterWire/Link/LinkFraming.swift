@@ -117,6 +117,7 @@ enum LinkFramingError: Error, CustomStringConvertible {
 
 extension IdleStateHandler {
     static func ofLinks() -> IdleStateHandler {
-        IdleStateHandler(readTimeout: .init(WireLimits.linkReadTimeout), writeTimeout: .init(WireLimits.linkKeepAliveInterval))
+        IdleStateHandler(
+            readTimeout: .init(WireLimits.linkReadTimeout), writeTimeout: .init(WireLimits.linkKeepAliveInterval))
     }
 }

@@ -45,7 +45,9 @@ struct TopCommand: ProgramCommand {
     private func watch(_ engine: EngineClient) async throws {
         let watch = UsageWatch(engine: engine, view: TopView(by ?? .task), output: try .with(format: format))
         let isRepeated = !noStream && Console.isTerminal
-        guard isRepeated, format == nil, LocalTerminal.isInput else { return try await watch.run(isRepeated: isRepeated) }
+        guard isRepeated, format == nil, LocalTerminal.isInput else {
+            return try await watch.run(isRepeated: isRepeated)
+        }
         try LocalTerminal.makeRaw(keepsOutput: true)
         defer { LocalTerminal.restore() }
         try await watch.run(isRepeated: true, keys: try InputReader())
