@@ -73,7 +73,7 @@ import Testing
         coder.write(3, 80 as UInt64)
         coder.write(1, "web")
         let bytes = coder.finish()
-        #expect(throws: MessageError("message", "field 1 after field 3: fields stand in ascending order")) {
+        #expect(throws: MessageError("target_port", "field 1 after field 3: fields stand in ascending order")) {
             try PortConfig(serialized: bytes)
         }
     }
