@@ -158,7 +158,8 @@ extension NodeNetwork {
             "port 127.0.0.1:8080/tcp of this node is nginx (pid 7)'s: the service that publishes it is not reached "
             + "by it here"
         #expect(conflicts(looks, .success([local])) == [apart] && conflicts(looks, .failure(.fileTooLarge)).isEmpty)
-        #expect(conflicts(looks, .success([])).first?.hasPrefix("port 127.0.0.1:8080/tcp of this node was a ") == true)
+        let released = "port 127.0.0.1:8080/tcp of this node was just released"
+        #expect(conflicts(looks, .success([])).first?.hasPrefix(released) == true)
         let vain =
             "port 8080/tcp of this node leads to the containers that publish it, and nginx (pid 7) listens there, too: "
             + "its clients do not reach it"

@@ -87,7 +87,7 @@ report() { # report NAME BUDGET_SECONDS
 # have a process of their own.
 waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
 # All tests of a process begin at once: where there are too many, each waits for longer than its time limit allows.
-api='^(EngineAPITests|ImageBuildTests|NodeDaemonTests|WorkerNodeTests)\.'
+api='^(ClusterWireTests|EngineAPITests|ImageBuildTests|NodeDaemonTests|WorkerNodeTests)\.'
 commands='^(SwarmCommandsTests|ComposeTests)\.'
 run "namespaces" 150 --filter "$waiting" &
 run "unit" 120 --skip LabTests --skip SimulationTests --skip "$waiting" --skip "$api" --skip "$commands"
