@@ -23,6 +23,14 @@ import Testing
         #expect(try Swarmctl.placed(arguments).joined(separator: " ") == placed)
     }
 
+    @Test func outputThatCannotBeWrittenIsAnError() async throws {
+        try await FakeEngine.serve { engine in
+            let script = "\(CommandLineTool.swarmctl.path) image ls >/dev/full"
+            let result = try await CommandLineTool(path: "/bin/sh").run(["-c", script], on: engine)
+            #expect(result.status == 1 && result.stderr.contains("No space left on device"), "\(result)")
+        }
+    }
+
     @Test func aServiceIsCreatedScaledUpdatedAndRemoved() async throws {
         try await FakeEngine.serve { engine in
             let created = try await swarmctl(

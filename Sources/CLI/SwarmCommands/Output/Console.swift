@@ -78,10 +78,12 @@ enum Console {
 
     private static func write(_ data: Data, to handle: FileHandle) {
         do {
-            try handle.write(contentsOf: data)
+            try data.withUnsafeBytes(OutputWriter(handle.fileDescriptor).writeBlocking)
         } catch {
-            // The reader closed the pipe (`| head`).
-            exit(0)
+            // A lost diagnostic changes neither the command's work nor its exit status.
+            if handle.fileDescriptor == STDERR_FILENO { return }
+            Console.error("\(error)")
+            exit(1)
         }
     }
 }

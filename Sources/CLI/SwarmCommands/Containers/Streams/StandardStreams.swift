@@ -65,26 +65,24 @@ final class OutputWriter: Sendable {
     /// Returns once all is written.
     func write(_ bytes: ByteBuffer) async throws {
         try await withCheckedThrowingContinuation { continuation in
-            queue.async { continuation.resume(with: Result { try self.writeAll(bytes) }) }
+            queue.async { continuation.resume(with: Result { try bytes.withUnsafeReadableBytes(self.writeBlocking) }) }
         }
     }
 
-    private func writeAll(_ bytes: ByteBuffer) throws {
-        try bytes.withUnsafeReadableBytes { all in
-            var rest = all
-            while !rest.isEmpty {
-                let count = Foundation.write(descriptor, rest.baseAddress, rest.count)
-                if count >= 0 {
-                    rest = UnsafeRawBufferPointer(rebasing: rest[count...])
-                } else if errno == EAGAIN {
-                    // Another process made the terminal or pipe non-blocking.
-                    _ = try waitFor(descriptor, POLLOUT)
-                } else if errno == EPIPE {
-                    guard exitsWhenUnread else { throw Unread() }
-                    exit(0)
-                } else if errno != EINTR {
-                    throw CommandFailure("cannot write the output: \(String(cString: strerror(errno)))")
-                }
+    func writeBlocking(_ bytes: UnsafeRawBufferPointer) throws {
+        var rest = bytes
+        while !rest.isEmpty {
+            let count = Foundation.write(descriptor, rest.baseAddress, rest.count)
+            if count >= 0 {
+                rest = UnsafeRawBufferPointer(rebasing: rest[count...])
+            } else if errno == EAGAIN {
+                // Another process made the terminal or pipe non-blocking.
+                _ = try waitFor(descriptor, POLLOUT)
+            } else if errno == EPIPE {
+                guard exitsWhenUnread else { throw Unread() }
+                exit(0)
+            } else if errno != EINTR {
+                throw CommandFailure("cannot write the output: \(String(cString: strerror(errno)))")
             }
         }
     }
