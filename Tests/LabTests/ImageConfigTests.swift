@@ -38,6 +38,8 @@ extension AppTests {
             try lab.waitUntil("it has spoken") {
                 try AppTests.logs("configured").contains("hello:1000:/work:directory\n1")
             }
+            // The name moves to an image with another signal: the running task keeps its own image's.
+            try image("configured:1", files: "date +%N >unique", "STOPSIGNAL SIGKILL", #"CMD ["sleep", "1000"]"#)
             // The log of a replaced task stays available.
             try lab.on("n1", "service", "update", "--no-resolve-image", "--force", "--detach", "configured")
             try lab.waitUntil("the image's signal came") { try AppTests.logs("configured").contains("got usr1") }

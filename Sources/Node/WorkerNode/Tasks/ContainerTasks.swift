@@ -237,7 +237,10 @@ public final class ContainerTasks: Sendable {
     }
 
     private func imageStopSignal(of task: TaskID) async -> String {
-        guard let image = records[task]?.task.spec.container.image else { return "" }
+        // By id: the name may refer to another image by now.
+        guard let image = records.image(of: task)?.description ?? records[task]?.task.spec.container.image else {
+            return ""
+        }
         return (try? await images.inspect(image).config.stopSignal) ?? ""
     }
 
