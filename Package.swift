@@ -290,7 +290,11 @@ let shells: [Target] = [
             "ConnectionFaults", "CArchive", grpc, logging, nioCore, nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
         ]),
     tests(
-        "WorkerNode", ["Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "DockerSchema", logging],
+        "WorkerNode",
+        [
+            "Primitives", "ClusterModel", "AgentCore", "LinuxSystem", "ContainerRuntime", "ImageStore", "DockerSchema",
+            logging,
+        ],
         resources: [.copy("Volumes/plugin.py")]),
     module(
         "SwarmCommands",

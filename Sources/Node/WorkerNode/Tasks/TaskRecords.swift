@@ -58,12 +58,12 @@ final class TaskRecords: Sendable {
         }
     }
 
-    /// For each service, the newest finished task that has a recorded image.
+    /// For each service, the task with a recorded image that finished last.
     var lastEnded: [TaskRecord] {
         var newest: [ServiceID: TaskRecord] = [:]
         for record in all where record.phase == .ended && image(of: record.task.id) != nil {
             let service = record.task.serviceID
-            if let known = newest[service], known.task.meta.createdAt >= record.task.meta.createdAt { continue }
+            if let known = newest[service], known.status.timestamp >= record.status.timestamp { continue }
             newest[service] = record
         }
         return Array(newest.values)
