@@ -510,23 +510,40 @@ def lone(node):
     node.ask("detach 105"); process.kill(); process.wait(); run("ip", "netns", "del", "lone")
 
 
+def kernel_clears_df():
+    """Whether nftables may clear a packet's DF flag. Newer kernels accept such a rule, but skip it."""
+    script = ("ip link set lo up; nft 'table ip t { chain c { type filter hook input priority 0; "
+              "ip protocol udp ip frag-off set 0 counter; }; }'; echo >/dev/udp/127.0.0.1/9; nft list ruleset")
+    return "packets 1 " in run("unshare", "--net", "bash", "-ec", script)
+
+
 def large(nodes):
-    """The first datagram to each node that is larger than the MTU of its containers, and than the host's link to them."""
+    """The first datagram to each node that is larger than the MTU of its containers, and than the host's link to them.
+
+    If the kernel cannot clear DF, each of these two links tells the sender its MTU, and the next datagram must arrive."""
+    repeats = 0 if kernel_clears_df() else 2
+    what = "a datagram of %d bytes arrives once its sender knows the MTU" if repeats else "a first datagram of %d bytes arrives"
+
     def underlay(mtu):
         for host in ("n1", "n2", "outside"):
             run("ip", "link", "set", "p-" + host, "mtu", mtu); run(*inside(host, "ip", "link", "set", "eth0", "mtu", mtu))
         run("ip", "link", "set", "p-neighbour", "mtu", mtu)
     code = ("import socket\ns=socket.socket(socket.AF_INET,socket.SOCK_DGRAM);s.settimeout(2);s.connect((%r,514))\n"
-            "s.send(b'-'*%d);d=s.recv(9000);print(d.split()[0].decode(),d.count(b'-'))")
+            "for left in range(%d,-1,-1):\n"
+            "  try: s.send(b'-'*%d);d=s.recv(9000);break\n"
+            "  except OSError as error:\n"
+            "    if not left or error.errno!=90: raise\n"
+            "print(d.split()[0].decode(),d.count(b'-'))")
     for size, mtu in ((1371, "1500"), (1472, "1500"), (1900, "9000")):
         underlay(mtu)
         found = set()
         for node in nodes * 8:
             # What was learned of the way is forgotten.
             run(*inside("outside", "ip", "route", "flush", "cache"))
-            done = subprocess.run(inside("outside", "python3", "-c", code % (node.address, size)), capture_output=True, text=True)
+            client = inside("outside", "python3", "-c", code % (node.address, repeats, size))
+            done = subprocess.run(client, capture_output=True, text=True)
             found.add(done.stdout.strip() or done.stderr.strip().split("\n")[-1])
-        expect("a first datagram of %d bytes arrives" % size, found == {"web1 %d" % size, "web2 %d" % size}, found)
+        expect(what % size, found == {"web1 %d" % size, "web2 %d" % size}, found)
     underlay("1500")
 
 
