@@ -74,6 +74,8 @@ struct WithdrawalChecker {
     ) throws(Violation) {
         func isLongAgo(_ time: Microseconds) -> Bool { time == 0 || time + WithdrawalChecker.memory < now }
         guard let idle = lastIdle[task.serviceID], isLongAgo(idle) else { return }
+        // The managers release the last serving task at once. Its node may learn that only after a successor has started.
+        if last.contains(task.id) { return }
         coverage.note(.servingTaskStopped)
         guard let node = nodes.first(where: { !lost.contains($0.id) && isLongAgo(lastLost[$0.id] ?? 0) }) else {
             return
