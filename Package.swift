@@ -306,9 +306,8 @@ let shells: [Target] = [
     tests(
         "SwarmCommands",
         [
-            "Primitives", "ClusterModel", "ClusterState", "Archives", "Compose", "DockerSchema", "EngineAPI",
-            "EngineFakes",
-            "swarmctl", argumentParser, nioHTTP1,
+            "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
+            "EngineAPI", "EngineFakes", "swarmctl", argumentParser, nioHTTP1,
         ]),
     module(
         "NodeDaemon",

@@ -1,4 +1,5 @@
 import Foundation
+import LinuxSystem
 
 /// Runs a program against a served API and collects what it prints.
 public struct CommandLineTool: Sendable {
@@ -30,7 +31,7 @@ public struct CommandLineTool: Sendable {
         _ arguments: [String], on engine: FakeEngine, input: String = "", environment: [String: String] = [:]
     ) async throws -> Output {
         try await withCheckedThrowingContinuation { continuation in
-            // waitUntilExit blocks, so it gets a thread of its own.
+            // Waiting for the process blocks, so it gets a thread of its own.
             Thread.detachNewThread {
                 continuation.resume(with: Result { try runBlocking(arguments, engine, input, environment) })
             }
@@ -45,20 +46,18 @@ public struct CommandLineTool: Sendable {
         let files = (0..<3).map { _ in folder.appendingPathComponent(UUID().uuidString) }
         try Data(input.utf8).write(to: files[0])
         for file in files[1...] { try Data().write(to: file) }
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: path)
-        process.arguments = arguments
         let own = [
             "DOCKER_HOST": "unix://\(engine.socketPath)", "HOME": folder.path, "PATH": "/usr/bin:/bin",
         ]
-        process.environment = own.merging(environment) { $1 }
-        process.standardInput = try FileHandle(forReadingFrom: files[0])
-        process.standardOutput = try FileHandle(forWritingTo: files[1])
-        process.standardError = try FileHandle(forWritingTo: files[2])
-        try process.run()
-        process.waitUntilExit()
+        let streams = try zip(files, [O_RDONLY, O_WRONLY, O_WRONLY]).map {
+            SharedDescriptor(try File.open($0.path, $1))
+        }
+        // Not Foundation's `Process`, which crashes now and then once about 1,300 files are open. `env` also starts scripts.
+        let process = try FakeProcess(
+            "/usr/bin/env", ["env", path] + arguments, own.merging(environment) { $1 }.map { "\($0)=\($1)" }, streams)
+        let status = process.awaitEnd()
         return Output(
-            status: process.terminationStatus, stdout: try String(contentsOf: files[1], encoding: .utf8),
+            status: status, stdout: try String(contentsOf: files[1], encoding: .utf8),
             stderr: try String(contentsOf: files[2], encoding: .utf8))
     }
 }
