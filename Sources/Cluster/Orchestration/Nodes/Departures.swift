@@ -36,9 +36,18 @@ struct Departures {
         private let nodes: [NodeID]
         private let now: Timestamp
         private var round: SchedulingRound?
+        // These two scan all nodes, so they are computed once per pass and not for each task.
+        fileprivate lazy var canPrepareSuccessors = tables.canPrepareSuccessors
+        private var ties: [ServiceID: VolumeTie] = [:]
 
         init(from nodes: [NodeID], _ tables: ClusterTables, now: Timestamp) {
             (self.nodes, self.tables, self.now) = (nodes, tables, now)
+        }
+
+        fileprivate mutating func volumeTie(of service: Service) -> VolumeTie {
+            let tie = ties[service.id] ?? tables.volumeTie(of: service)
+            ties[service.id] = tie
+            return tie
         }
 
         /// Whether another such task can be placed now or soon. Resource and affinity obstacles may clear up; ports and
@@ -60,8 +69,8 @@ struct Departures {
         #endif
         guard task.slot > 0, task.status.isServing, tables.isDrained(task),
             let service = tables.services[task.serviceID], !service.spec.mode.isJob,
-            tables.volumeTie(of: service) != .firm,
-            service.spec.update.order == .startFirst || tables.canPrepareSuccessors,
+            outlook.volumeTie(of: service) != .firm,
+            service.spec.update.order == .startFirst || outlook.canPrepareSuccessors,
             node.satisfies(task.spec.placement) || node.satisfies(service.spec.task.placement)
         else { return false }
         let slot = TaskSlot(of: task)
