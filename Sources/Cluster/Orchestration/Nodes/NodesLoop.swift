@@ -45,7 +45,8 @@ public struct NodesLoop: ControlLoop {
                 }
                 let placement = service?.task.placement
                 // Do not orphan it: its successor waits for the same node, and needs the report of this task's end.
-                let end = tables.hasVolumes(task) ? nil : orphaning
+                // `hasVolumes` scans all nodes, and a new leader comes here for every task: ask it only for lost nodes.
+                let end = orphaning == nil || tables.hasVolumes(task) ? nil : orphaning
                 if let updated = NodesLoop.verdict(on: task, placement, node: node, orphaning: end, now: now) {
                     batch.add(.update(updated))
                 }
