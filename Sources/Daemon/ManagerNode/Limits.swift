@@ -38,8 +38,8 @@ public enum ManagerLimits {
     static let snapshotCall = Duration.seconds(600)
     /// A snapshot larger than this is refused by the receiver.
     static let snapshotBytes = 4 << 30
-    /// Timeout of a write or read for finding a leader and for Raft, over all attempts. The last leader asked may take
-    /// as long again.
+    /// Timeout of a write or read, including the search for a leader and all retries. A write that is forwarded to the
+    /// leader just before the deadline may take as long again.
     static let proposeTimeout = Duration.seconds(20)
     /// Timeout for the leader to allocate a plain container's address, in addition to the write itself.
     static let attachTimeout = Duration.seconds(10)
@@ -51,8 +51,8 @@ public enum ManagerLimits {
     static let forwardedProposals = 10_000
     /// Delay before retrying a write that found no leader.
     static let proposeRetry = Duration.milliseconds(50)
-    /// How long the leader waits to hear from a manager before it counts it as unreachable when another is to be
-    /// removed.
+    /// Before a manager is removed, the leader waits this long to hear from the others; then it counts the silent ones
+    /// as unreachable.
     static let signOfLife = Duration.milliseconds(1500)
     /// Timeout for asking the leader which managers are reachable; node lists work without the answer.
     static let healthAnswer = Duration.seconds(1)

@@ -32,7 +32,8 @@ extension Manager {
         return index
     }
 
-    /// Proposes once, and resolves a refusal that an earlier attempt may have caused.
+    /// Proposes the transaction. If an earlier attempt may have caused a refusal, looks up that attempt's outcome, and
+    /// proposes again if it was not applied.
     private func propose(_ attempts: inout ProposalAttempts, until deadline: Instant) async throws -> LogIndex {
         while true {
             attempts.begin(applied: view.index)
@@ -96,7 +97,7 @@ extension Manager {
     }
 
     private func refusalOfFeatures(in transaction: Transaction) -> Failure? {
-        // Every node can read the format that is already stored.
+        // Features up to the stored format need no check: every node can already read them.
         let features = transaction.features(above: view.format)
         return features.isEmpty ? nil : replica.look { StoredFeature.refusal(of: features, in: $0) }
     }
@@ -143,7 +144,7 @@ extension Manager {
             if !raft.push(.propose(proposal, completion)) { completion(.failure(notTaken)) }
             return
         }
-        // Ends by itself: a proposal has a time limit.
+        // The task needs no handle: the proposal has a deadline.
         Task {
             do {
                 completion(.success(try await proposeHere(proposal.transaction)))
@@ -197,7 +198,7 @@ extension Manager {
             ?? Failure(.resourceExhausted, "too many changes are under way: try again in a moment")
     }
 
-    /// Retries `body` while there is no leader.
+    /// Retries `body` until the deadline while it fails with `unavailable` (such as no leader) or `unknown`.
     func retrying<Value: Sendable>(
         until deadline: Instant, _ body: () async throws -> Value
     ) async throws -> Value {

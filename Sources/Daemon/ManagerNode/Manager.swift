@@ -16,7 +16,7 @@ public final class Manager: Sendable {
     /// A manager's startup settings.
     public struct Settings: Sendable {
         public var raftID: RaftID
-        /// `HOST:PORT` of its own listener, as others reach it.
+        /// `HOST:PORT` of this manager's listener, as other nodes reach it.
         public var address: String
         /// Networks of this machine, which no overlay network may overlap.
         public var hostRoutes: [IPv4Network]
@@ -104,7 +104,7 @@ public final class Manager: Sendable {
             sendSnapshot: { [transport] in transport.sendSnapshot($0, $1) },
             schedule: { [log] policy in
                 policy.apply()
-                // Queued after the event loops' pending work.
+                // Each event loop applies the policy after its pending work.
                 EventLoops.runOnEach { policy.apply() }
                 guard policy == .normal else { return }
                 do {
@@ -114,7 +114,7 @@ public final class Manager: Sendable {
                 }
             },
             warn: { [log] in log.warning("\($0)") })
-        // Ends with the Raft thread, since callers may wait for Raft after ``run()`` has returned.
+        // This task runs until the Raft thread ends, since callers may wait for Raft after ``run()`` has returned.
         Task { [raft, answers] in
             while !raft.hasEnded {
                 try? await Task.sleep(for: ManagerLimits.overdueCheckInterval)
@@ -163,7 +163,7 @@ public final class Manager: Sendable {
                 leading.withLock { $0 = nil }
             }
             if leads, term == nil {
-                // Cancelled with the term, above.
+                // The branch above cancels this task when the term ends.
                 term = (view.status.term, Task { await self.lead() })
             }
         }
@@ -273,7 +273,8 @@ public final class Manager: Sendable {
     public var leaderAddress: String? { replica.view.status.leader.flatMap { address(of: $0) } }
     public var leaderID: RaftID? { replica.view.status.leader }
     public var membership: Membership { replica.view.membership }
-    /// Whether a manager counts for the quorum, as far as is known locally. It does only after it has caught up.
+    /// Whether a manager counts for the quorum, as far as is known locally. A new manager does so only after it has
+    /// caught up.
     public func votes(_ member: RaftID) -> Bool { membership.isVoter(member) }
     /// Managers that the leader heard from recently; nil on a non-leader.
     public var activeMembers: Set<RaftID>? { isLeader ? replica.view.peers.active : nil }
@@ -329,8 +330,8 @@ enum Lead: Sendable {
 }
 
 extension Manager {
-    /// Finds the leader, waiting briefly for an election in progress. Otherwise all rejected agents would keep retrying
-    /// during the election.
+    /// Finds the leader, waiting briefly for an election in progress. Without the wait, all agents would be rejected
+    /// and keep retrying during the election.
     func whoLeads() async throws -> Lead {
         let deadline = Clock.now + ManagerLimits.electionWait
         while true {

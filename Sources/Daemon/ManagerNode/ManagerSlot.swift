@@ -3,8 +3,8 @@ public import ClusterWire
 public import GRPCCore
 import Synchronization
 
-/// Holds a node's manager, if any. Its services are always registered and answer only while there is a manager, so that
-/// a role change needs no new listener.
+/// Holds a node's manager, if any. The manager services are always registered and answer only while the slot is filled,
+/// so that a role change needs no new listener.
 public final class ManagerSlot: Sendable {
     private let held = Mutex<Manager?>(nil)
     private let told = Mutex(KnownMembers())

@@ -77,11 +77,13 @@ extension Daemon {
             let survivor = try daemon.survivor(request)
             try NodeRuntime.checkListening(survivor.addresses.listen, besides: daemon.runtime?.membership.listenAddress)
             let manager = daemon.runtime?.manager
-            // Stop both: an ending session may be about to set the log aside, and the log allows only one writer.
+            // Stop the keeper, since an ending session may be about to set the log aside, and the manager, since the
+            // log allows only one writer.
             await daemon.runtime?.keeper.pause()
             try await daemon.stopWriting()
             do {
-                // Check again: the manager ran until just now, and its log can no longer be set aside.
+                // Check again for a lost log: the manager ran until just now. From here on, nothing can set the log
+                // aside.
                 if let loss = manager?.failure, loss.code == .dataLoss { throw loss }
                 if let loss = try LogMark(daemon.folder).loss(of: survivor.agent.record.value.raftID) { throw loss }
                 let tables = try daemon.replaceLog(survivor)
@@ -89,8 +91,8 @@ extension Daemon {
                 daemon.log.notice("this manager goes on alone, from change \(tables.index)")
                 return daemon.plan(survivor, tables)
             } catch {
-                // Either the log is unchanged, or this node is its only voter and `recover` can be repeated. The
-                // restarted daemon finds out from the disk.
+                // Exit the daemon, which finds the outcome on disk when it restarts: either the log is unchanged, or
+                // this node is its only voter and `recover` can be repeated.
                 daemon.failed(error)
                 throw error
             }

@@ -33,7 +33,7 @@ public actor Daemon {
     /// Kept in a mutex because every request reads it, which is not worth an actor hop.
     private nonisolated let held = Mutex(State.outside)
     private var isChanging = false
-    /// The change in progress is an address change started by the daemon itself.
+    /// Whether the change in progress is an address change started by the daemon itself.
     private var isMoving = false
     private nonisolated let nodeFailure = Mutex<Failure?>(nil)
     private let nodeEnd: (stream: AsyncStream<Failure>, source: AsyncStream<Failure>.Continuation)
@@ -143,8 +143,8 @@ public actor Daemon {
             .settle(known, in: folder, log: log)
     }
 
-    /// Restores the containers. This precedes loading the log, so that their names resolve at once however long the log
-    /// is.
+    /// Restores the tasks' containers. This precedes loading the Raft log, so that their names resolve at once however
+    /// long the log is.
     ///
     /// Each start records which interface has the advertised address, so that the node can detect a later address
     /// change.
@@ -247,8 +247,8 @@ public actor Daemon {
     func changing<Value: Sendable>(
         _ body: @Sendable (isolated Daemon) async throws -> Value
     ) async throws -> Value {
-        // No user asked for an address change, so wait for it instead of rejecting the request. If it fails, the daemon
-        // exits.
+        // The daemon starts address changes by itself, so a request waits for one instead of being rejected. If the
+        // address change fails, the daemon exits.
         while isChanging, isMoving { try await Task.sleep(for: Daemon.movePollInterval) }
         guard !isChanging else {
             throw Failure(
@@ -306,7 +306,8 @@ extension Daemon {
 
 /// Handles an address change while the daemon runs, such as a new DHCP lease or another network.
 extension Daemon {
-    /// Polling interval for the machine's addresses. A node is marked down only after three missed heartbeats.
+    /// Polling interval for the machine's addresses; well below the three missed heartbeats after which a node is
+    /// marked down.
     private static let addressPollInterval = Duration.seconds(1)
 
     /// Runs until cancelled.

@@ -23,12 +23,12 @@ final class StateFolder: Sendable {
         for folder in ["\(path)/identity", "\(path)/tasks", "\(path)/volumes"] {
             if mkdir(folder, 0o700) != 0 && errno != EEXIST { throw StateFolder.problem("make the folder", folder) }
         }
-        // Sync the directory entries too: synced files are lost if the entry of their directory is.
+        // Sync the directory entries too: a crash loses even synced files if their directory's entry is not durable.
         try StateFolder.sync(path)
         do throws(Failure) {
             try StateFolder.sync("\(path)/..")
         } catch {
-            // If the directory already existed, its parent may be inaccessible to us.
+            // If the directory already existed, swarmd may have no access to its parent.
             if isNew { throw error }
         }
         let file = "\(path)/lock"

@@ -17,7 +17,7 @@ final class ManagerFigures: Sendable {
 
     var endedTasks: EndedTasks { ended.withLock { $0 } }
 
-    /// Records applied changes. They rarely contain anything to count, so the lock is usually not taken.
+    /// Records ended tasks and start delays. Few changes end a task, so the lock is usually not taken.
     func note(_ changes: [StateChange]) {
         if EndedTasks.concerns(changes) { ended.withLock { $0.take(changes) } }
         for change in changes {

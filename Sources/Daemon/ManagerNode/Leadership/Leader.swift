@@ -196,7 +196,7 @@ actor Leader {
     }
 
     private func flush(after delay: Duration) {
-        // Ends by itself after the delay.
+        // The task needs no handle: it ends after the delay.
         Task {
             try? await Task.sleep(for: delay)
             perform(duties.flush(replica.tables))
@@ -204,7 +204,7 @@ actor Leader {
     }
 
     private func writeReports() {
-        // Ends by itself when all is written or the term is over.
+        // The task needs no handle: it ends when all reports are written or the term is over.
         Task {
             while let transaction = duties.takeReports(at: Clock.wallTime) {
                 do {

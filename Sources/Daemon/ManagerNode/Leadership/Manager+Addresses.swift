@@ -17,7 +17,7 @@ struct PeerAnnouncement: Hashable {
     /// `HOST:PORT`.
     var address: String
 
-    /// A DNS name has at most 253 characters.
+    /// 253 for a DNS name, plus room for `:PORT`.
     private static let addressBytes = 260
 
     init(member: RaftID, address: String) {

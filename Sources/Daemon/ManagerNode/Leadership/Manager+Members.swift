@@ -8,7 +8,7 @@ import Primitives
 
 /// Raft membership changes for managers that join or rejoin.
 extension Manager {
-    /// Waits for other membership changes first, since only one can be in flight.
+    /// Adds the member as a learner. Waits for other membership changes first, since only one can be in flight.
     func addLearner(_ id: RaftID) async throws {
         try await change { $0.membership.contains(id) ? nil : .addLearner(id) }
     }

@@ -71,7 +71,7 @@ extension Manager {
 
     /// Handles a node that leaves: removes it from Raft first, then marks it down.
     ///
-    /// - Returns: whether the node has left; if not, it retries shortly.
+    /// - Returns: whether the node has left; if not, the node repeats its request shortly.
     func release(_ id: NodeID, _ leader: Leader) async throws -> Bool {
         guard var node = roster.nodes[id] else { return true }
         if node.spec.role == .manager {

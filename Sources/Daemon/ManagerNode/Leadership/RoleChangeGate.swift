@@ -9,7 +9,7 @@ final class RoleChangeGate: Sendable {
         isTaken.exchange(true, ordering: .acquiringAndReleasing) ? nil : Pass(self)
     }
 
-    /// Ends with the change's outcome, or on deinit, since a change that was never proposed has no outcome.
+    /// Holds the gate until the change has an outcome, or until deinit: a change that was never proposed has none.
     final class Pass: Sendable {
         private let gate: RoleChangeGate
         private let isOver = Atomic(false)

@@ -25,7 +25,7 @@ public struct SoleManager: Sendable {
     private func transaction(staying node: Node, at now: Timestamp) -> Transaction {
         var changes: [Change] = []
         if var cluster = tables.cluster, let manager = node.manager {
-            // The raft id was just drawn at random.
+            // The new raft id is random, so it also serves as the new lineage.
             cluster.lineage = manager.raftID
             changes.append(.update(.cluster(cluster), bySpec: false))
         }

@@ -22,7 +22,8 @@ public final class EventHistory: Sendable {
         init(_ roster: Roster, _ time: Timestamp) { (self.roster, self.time) = (roster, time) }
     }
 
-    /// Most changes in a busy cluster are task changes that are never read, so their events are created on demand.
+    /// An event, or a task change that is converted to one on demand: in a busy cluster most changes are task changes,
+    /// and their events are rarely read.
     private enum Recorded: Sendable {
         case event(ClusterEvent)
         case task(StateChange, Moment)
@@ -68,7 +69,7 @@ public final class EventHistory: Sendable {
     /// Entries through `index` produce no events.
     func begin(behind index: LogIndex) { state.withLock { $0.past = index } }
 
-    /// Called only by the Raft thread, whether or not anything changed.
+    /// Records the events of applied changes. Called only by the Raft thread, whether or not anything changed.
     func onApplied(_ changes: [StateChange], _ roster: Roster, through index: LogIndex, at now: Timestamp) {
         let isPast = state.withLock { state in
             defer { state.applied = index }
@@ -79,7 +80,7 @@ public final class EventHistory: Sendable {
 
     func record(_ changes: [StateChange], _ roster: Roster, at now: Timestamp) {
         if changes.contains(where: { $0.before == nil && $0.after == nil }) {
-            // Drop the history, or a later request for past events would not notice the gap.
+            // A snapshot was installed. Drop the history, or a later request for past events would not notice the gap.
             state.withLock { $0.recent = [] }
             return endAll(
                 Failure(

@@ -54,7 +54,7 @@ final class InputQueue: Sendable {
     ///
     /// - Parameters:
     ///   - release: until this time, proposals stay queued and do not wake the thread.
-    ///   - company: the number of proposals that are released even before that time.
+    ///   - company: once this many proposals are queued, they are returned even before `release`.
     func take(until instant: Instant, proposalsFrom release: Instant, orWith company: Int) -> [RaftInput] {
         // Safe to clear: any input that set the signal is found below.
         signal.clear()

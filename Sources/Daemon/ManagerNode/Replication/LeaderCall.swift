@@ -165,7 +165,7 @@ final class LeaderCalls: Sendable {
             if let known = current?.call, known.address == address, !known.hasEnded { return (known, nil) }
             let old = current
             let call = LeaderCall(to: address)
-            // Ended with the call, by `end`.
+            // `end` cancels this task together with the call.
             current = Current(call: call, task: Task { [connections] in await call.run(connections) })
             return (call, old)
         }
@@ -182,7 +182,7 @@ final class LeaderCalls: Sendable {
         return Set(try await client.ask(NodeCalls.activeManagers, EmptyMessage(), options: options).members)
     }
 
-    /// Ends the call to a former leader, which may never answer what was sent to it.
+    /// Ends the current call unless it goes to `address`: a former leader may never answer what was sent to it.
     func follow(_ address: String) {
         let old = current.withLock { current -> Current? in
             guard current?.call.address != address else { return nil }

@@ -8,7 +8,8 @@ import Synchronization
 final class PeerBook: Sendable {
     private struct Announced {
         var address: String
-        /// The stored address at the time of the announcement. A newer stored address takes precedence.
+        /// The stored address at the time of the announcement. If the stored address changes later, it takes
+        /// precedence.
         var stored: String?
     }
 

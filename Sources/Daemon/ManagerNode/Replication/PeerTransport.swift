@@ -70,7 +70,7 @@ final class PeerTransport: Sendable {
     func sendSnapshot(_ transfer: SnapshotTransfer, _ source: any SnapshotSource) {
         let to = transfer.message.to
         guard let address = addressOf(to) else { return report(.snapshotSent(to, succeeded: false)) }
-        // Ends by itself: the call has a deadline.
+        // The task needs no handle: the call has a deadline.
         Task { [connections, report, log] in
             do {
                 let client = try connections.client(to: address)

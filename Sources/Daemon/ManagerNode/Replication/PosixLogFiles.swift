@@ -13,7 +13,7 @@ public struct PosixLogFiles: SharedLogFiles {
     private let spare: SpareFile
     private let ownsSpare: Bool
 
-    /// Closed when the last copy of the handle releases it.
+    /// A descriptor that is closed when the last copy of the ``PosixLogFiles`` releases it.
     private final class OpenFile: Sendable {
         let descriptor: Int32
 
@@ -115,7 +115,8 @@ public struct PosixLogFiles: SharedLogFiles {
         return bytes
     }
 
-    /// A preallocated file is taken from the spare file if that is ready, and a new spare is filled afterwards.
+    /// Creates a file with `bytes` preallocated. Uses the spare file for that if it is ready, and then starts filling a
+    /// new spare.
     public mutating func create(_ name: String, bytes: Int) throws(Failure) {
         if bytes > 0, let descriptor = spare.take(bytes, as: path(of: name)) {
             open = (name, OpenFile(descriptor))
@@ -172,7 +173,8 @@ public struct PosixLogFiles: SharedLogFiles {
         if Glibc.rename(path(of: name), path(of: other)) != 0 { throw problem("rename", path(of: name)) }
     }
 
-    /// A separate thread closes the last descriptor and so frees the blocks, which takes 25 ms per 100 MB.
+    /// Unlinks the file. A separate thread closes the last descriptor and so frees the blocks, which takes 25 ms per
+    /// 100 MB.
     public mutating func remove(_ name: String) throws(Failure) {
         closeOpen(name)
         // If the file cannot be opened, `unlink` frees the blocks on this thread.

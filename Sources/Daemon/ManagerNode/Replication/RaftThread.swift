@@ -20,14 +20,14 @@ final class RaftThread: Sendable {
     /// Whether the thread has stopped writing for good.
     var hasEnded: Bool { isOver.load(ordering: .acquiring) }
 
-    /// Whether the current iteration has taken so long, because the disk hangs, that the other managers have elected a
-    /// new leader. The local leader status is outdated then.
+    /// Whether the current iteration has taken so long, because the disk hangs, that the other managers may have
+    /// elected a new leader. The local Raft status is then unreliable.
     func isStuck(at now: Instant) -> Bool {
         let turn = Instant(nanoseconds: turn.load(ordering: .relaxed))
         return now > turn && now - turn > MemberLimits.longestTurn && !hasEnded
     }
 
-    /// False when the queue is full.
+    /// Returns false if the queue is full or the thread has ended.
     @discardableResult
     func push(_ input: RaftInput) -> Bool { queue.push(input) }
 
@@ -136,9 +136,9 @@ struct RaftLoop<Storage: RaftStorage> {
         }
     }
 
-    /// The batching delay for the proposals that follow these inputs; it ends early once the usual number is queued.
-    /// One append and send costs as much as ten proposals, here and on every follower. Messages that commit the current
-    /// batch are not delayed, nor is a lone writer.
+    /// The batching delay for the proposals that follow these inputs; it ends early once ``SchedulingLoad/company``
+    /// proposals are queued. One append and send costs as much as ten proposals, here and on every follower. Messages
+    /// that commit the current batch are not delayed, nor is a single writer.
     ///
     /// - Returns: nil if there are no proposals among the inputs.
     private func company(of inputs: ArraySlice<RaftInput>) -> Duration? {

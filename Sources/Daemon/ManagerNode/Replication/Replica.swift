@@ -8,7 +8,7 @@ import Synchronization
 
 /// The locally applied state and the Raft status, as seen by readers on this manager.
 final class Replica: Sendable {
-    /// Immutable and shared by readers, at the cost of one retain per access.
+    /// The roster and Raft status at one moment. Immutable and shared by readers, at the cost of one retain per access.
     final class View: Sendable {
         let roster: Roster
         /// The locally applied index.
@@ -82,7 +82,8 @@ final class Replica: Sendable {
     /// Reads the applied state without a copy. `body` runs under the lock.
     func look<Result>(_ body: (ClusterTables) -> Result) -> Result { applied.withLock { body($0.tables) } }
 
-    /// Called only by the Raft thread, which calls ``update(_:_:)`` afterwards. Readers of ``tables`` block meanwhile.
+    /// Modifies the applied state, blocking its readers meanwhile. Called only by the Raft thread, which calls
+    /// ``update(_:_:)`` afterwards.
     func change<Result>(_ body: (inout ClusterTables) -> Result) -> Result {
         applied.withLock { applied in
             applied.copy = nil
@@ -104,7 +105,8 @@ final class Replica: Sendable {
     /// Called only by the Raft thread, before ``update(_:_:)`` publishes that the entries are applied.
     func changeOutcomes(_ body: (inout RecentOutcomes) -> Void) { outcomes.withLock { body(&$0) } }
 
-    /// Called only by the Raft thread.
+    /// Publishes a new view, resumes the waiters that are due, and notifies the observers. Called only by the Raft
+    /// thread.
     func update(_ view: View, _ changes: [StateChange] = []) {
         let (ready, observers) = state.withLock { state in
             state.view = view

@@ -23,7 +23,7 @@ package final class SingleVoterMember: Sendable {
             node: node, storage: storage, tables: tables, send: { _ in }, sendSnapshot: { _, _ in }, warn: warn)
     }
 
-    /// The member accepts no writes until it leads.
+    /// Call before the first write: the member accepts none until it leads.
     package func waitUntilLeading(until end: Instant) throws {
         try wait(until: end, "the only voter does not lead") { raft.replica.view.status.role == .leader }
     }
@@ -45,7 +45,7 @@ package final class SingleVoterMember: Sendable {
         }
     }
 
-    /// Returns once nothing is written any more.
+    /// Stops the member, and returns once it no longer writes its log.
     package func end(until deadline: Instant) throws {
         raft.push(.stop)
         try wait(until: deadline, "Raft's thread does not end") { raft.hasEnded }

@@ -53,7 +53,7 @@ private final class AgentSession: Sendable {
             of: Leader.SessionEvent.self, bufferingPolicy: .bufferingOldest(ManagerLimits.sessionMessages))
     }
 
-    /// Whichever side ends first ends the session.
+    /// Sends and receives until either direction ends.
     func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.tell() }
@@ -119,7 +119,8 @@ private final class AgentSession: Sendable {
         case .heartbeat(let heartbeat):
             await leader.heartbeat(id, heartbeat.usage)
             if let volumes = heartbeat.volumes { await leader.volumes(id, volumes) }
-            // It may be dropped if the buffer is full; the queued messages also show that the leader is alive.
+            // A full buffer drops this answer. That is harmless: the queued messages also show that the leader is
+            // alive.
             toAgent.yield(.heartbeatAnswer)
         case .statuses(let reports): await leader.statuses(id, reports.map { (task: $0.task, status: $0.status) })
         case .answer(let sequence): await leader.answer(id, sequence: sequence)

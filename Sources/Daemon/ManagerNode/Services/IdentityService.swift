@@ -74,7 +74,7 @@ struct IdentityService: RegistrableRPCService {
         if manager.replica.look({ $0.format >= StoredFeature.nodeKey.format }) {
             description?.certificate?.keyDigest = digest
         }
-        // The node's first session reports them, if the cluster can store them.
+        // The node's first session reports its generic resources, if the cluster can store them.
         description?.resources.generic = []
         let node = Node(
             id: id, spec: NodeSpec(labels: request.labels, role: role, availability: request.availability),

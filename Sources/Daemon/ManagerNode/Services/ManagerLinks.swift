@@ -57,8 +57,8 @@ struct ManagerLinks: LinkService {
     /// The answer for a node that is not allowed to write; nil if it is allowed.
     static func refusal(of node: NodeID, _ view: Replica.View) -> ForwardedOutcome.Result? {
         if view.roster.nodes[node]?.manager != nil { return nil }
-        // After a restart this manager may not know the others yet, and a permanent refusal would be passed on to a
-        // client.
+        // A manager that is not an up-to-date leader, as after a restart, may not know the sender yet. `notLeader`
+        // makes the sender retry, whereas a refusal would reach its client.
         return view.leadsUpToDate ? .refused(noManager) : .notLeader
     }
 

@@ -6,7 +6,8 @@ import Synchronization
 /// Tracks the links on which other managers propose. Only each manager's newest link is valid, and only in the term in
 /// which it was opened.
 ///
-/// An old connection may deliver a proposal late, after its sender has retried it on another link and seen it undone.
+/// Otherwise an old connection could deliver a proposal late and apply it again, after its retry on another link was
+/// applied and a later change undid it.
 final class ProposalLinks: Sendable {
     struct Link: Hashable, Sendable {
         fileprivate let node: NodeID

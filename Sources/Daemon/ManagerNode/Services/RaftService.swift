@@ -53,11 +53,11 @@ extension Manager {
     }
 }
 
-/// Accepts only messages addressed to this member and sent by the node that owns their raft id. An address may have
-/// passed to another node.
+/// Accepts only messages addressed to this member and sent by the node that owns their raft id. The recipient is
+/// checked because an address may have passed to another node.
 ///
-/// A demoted manager still has its certificate, so the state decides. An unknown member may be newer than this
-/// manager's state.
+/// A demoted manager still has its certificate, so revoked raft ids are looked up in the state. An unknown raft id is
+/// accepted: it may be newer than this manager's state.
 struct PeerRule {
     var own: RaftID
     var membership: Membership

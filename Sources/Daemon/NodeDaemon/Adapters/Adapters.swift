@@ -177,7 +177,7 @@ final class ImageAdapter: ImagePort {
 }
 
 extension ImageReference {
-    /// Without tag and digest.
+    /// The familiar form without tag and digest.
     var familiarName: String {
         let end = (tag.map { ":\($0)" } ?? "") + (digest.map { "@\($0)" } ?? "")
         return String(familiar.dropLast(end.count))

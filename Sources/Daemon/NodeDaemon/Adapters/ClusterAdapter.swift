@@ -118,8 +118,8 @@ struct ClusterAdapter: ClusterPort {
     func joinTokens() async throws -> TokenPair {
         let tables = try await tables()
         guard let cluster = tables.cluster else { throw Failure(.unavailable, "the cluster has no settings yet") }
-        // A manager that has not renewed its certificate yet presents only the earlier root. A joiner gets from that
-        // root to the newest.
+        // The token holds the earlier root's digest during a rotation: a manager that has not renewed its certificate
+        // presents only that root. A joiner learns the newest root from there.
         let digest = try cluster.authority.tokenDigest()
         let addresses = tables.nodes.sorted.compactMap(\.manager).sorted { $0.raftID < $1.raftID }.map(\.address)
         func token(_ secret: String) -> String {
@@ -147,7 +147,7 @@ struct ClusterAdapter: ClusterPort {
         for node in manager.roster.nodes.sorted {
             guard let status = node.manager else { continue }
             let isHeard = active.map { $0.contains(status.raftID) } ?? (node.status.state == .ready)
-            // A manager that does not vote yet is not reported as reachable: it does not count for the quorum.
+            // A manager that is heard but does not vote yet is reported as unknown: it does not count for the quorum.
             let isReachable = isHeard && !manager.votes(status.raftID) ? nil : isHeard
             result[node.id] = ManagerHealth(
                 isLeader: status.raftID == manager.leaderID,

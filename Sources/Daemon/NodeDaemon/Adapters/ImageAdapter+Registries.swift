@@ -32,7 +32,8 @@ extension ImageAdapter {
         _ name: ImageReference, _ transfer: ImageTransfer, _ progress: @escaping @Sendable (APIImageProgress) -> Void
     ) async throws {
         let images = try store()
-        // Reported only once the registry has found the image, so that an earlier failure gets its own HTTP status.
+        // The first progress line waits until the registry has found the image, so that an earlier failure gets its own
+        // HTTP status.
         let beginning = Beginning {
             progress(
                 APIImageProgress(

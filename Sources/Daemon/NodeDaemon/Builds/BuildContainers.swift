@@ -49,7 +49,8 @@ struct BuildContainers: CommandRunner {
         definition.config.User = command.user
         definition.config.WorkingDir = command.workingDirectory
         definition.config.Hostname = command.hostname
-        // Its files are read once after it exits, and need not survive a power failure.
+        // Auto-remove marks the container as transient: its files are read once after it exits, and need not survive a
+        // power failure.
         definition.HostConfig?.AutoRemove = true
         switch command.network {
         case .standard: break
@@ -110,8 +111,8 @@ struct BuildContainers: CommandRunner {
         return String(decoding: last, as: UTF8.self)
     }
 
-    /// Uses a new task: the build's task is cancelled when its client disconnects, and would not wait for the container
-    /// to exit.
+    /// Removes the container in a new task: the build's task is cancelled when its client disconnects, and would not
+    /// wait for the container to exit.
     private func remove(_ id: ContainerID) async { await Task { await removeAll(id) }.value }
 
     private func removeAll(_ id: ContainerID) async {

@@ -2,11 +2,11 @@
 enum ContainerLimits {
     /// Maximum size of a container record. The JSON of a request is at most 4 MiB.
     static let recordBytes = 16 << 20
-    /// Events that wait for one reader.
+    /// Maximum events buffered per reader.
     static let eventsWaiting = 4096
-    /// Finished execs that can still be inspected, across all containers.
+    /// Maximum finished execs that can still be inspected, across all containers.
     static let endedExecs = 256
-    /// Execs that are created but not started. The oldest are dropped.
+    /// An exec that has not been started is dropped once this many newer ones have been created.
     static let preparedExecs = 1_024
     /// Maximum output of ps(1), which lists all processes of the machine.
     static let processTableBytes = 16 << 20

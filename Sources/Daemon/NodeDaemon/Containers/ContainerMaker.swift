@@ -175,7 +175,7 @@ struct ContainerMaker: Sendable {
             change(&configuration)
             return try await host.make(configuration, for: task, keepsContent: runtime.hasFolder(of: kept.id))
         } catch {
-            // Release its addresses for other containers.
+            // Release the container's addresses for other containers.
             await host.leaveNetworks(task.id)
             throw error
         }

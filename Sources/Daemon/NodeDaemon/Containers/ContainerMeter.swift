@@ -18,7 +18,7 @@ final class ContainerMeter: UsageMeter {
             if run.process != nil, let reading = readings?.next() {
                 return .running(ContainerUsage(reading, of: machine))
             }
-            // The open gauges belong to the container's previous run.
+            // Any gauges that are still open belong to a run that has ended.
             gauges.forget(id)
             if case .nowhere = run { return .gone }
             return .resting

@@ -5,7 +5,7 @@ import LinuxSystem
 import Primitives
 
 /// Tracks execs: programs that users run in a container besides its main one. Only detached execs are independent of
-/// the daemon.
+/// swarmd.
 actor ExecTable {
     private struct Entry {
         var containerID: String
@@ -13,7 +13,7 @@ actor ExecTable {
         var program: RunningProgram?
         var exitCode: Int32?
         var isStarted = false
-        /// Held while the program runs, so that it can be resized. Nil without a terminal.
+        /// The exec's terminal, held while the program runs so that it can be resized. Nil without a terminal.
         var terminal: SharedDescriptor?
         /// Completes when the exit code is known.
         var ending: Task<Void, Never>?
@@ -108,7 +108,7 @@ actor ExecTable {
 }
 
 extension LaunchFailure {
-    /// Docker's exit code for a failed exec. 125 is reserved for the container's main program.
+    /// Docker's exit code for a failed exec. Never 125, which is reserved for the container's main program.
     fileprivate var execExitCode: Int32 {
         guard exitCode == LaunchFailure.runtimeFailed else { return exitCode }
         return stage == "chdir" && errno == Errno.noSuchFile.rawValue

@@ -154,7 +154,8 @@ struct NodeContainers: ContainerPort {
     func pause(_ name: String) async throws { try await setPaused(name, true) }
     func unpause(_ name: String) async throws { try await setPaused(name, false) }
 
-    /// Pausing a task does not affect its service, because its health checks are suspended meanwhile.
+    /// Also pauses task containers. That does not affect the service, because the task's health checks are suspended
+    /// meanwhile.
     private func setPaused(_ name: String, _ isWanted: Bool) async throws {
         let process = try await process(name)
         guard try await process.isPaused() != isWanted else {

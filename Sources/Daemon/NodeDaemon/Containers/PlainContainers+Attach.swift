@@ -10,7 +10,8 @@ import Primitives
 import WorkerNode
 
 extension PlainContainers {
-    /// Also works before the container starts: clients attach first, so that they miss no output.
+    /// Attaches to a running container or to one that has yet to start: clients attach first, so that they miss no
+    /// output.
     func attach(_ id: ContainerID, _ request: AttachRequest) async throws -> ProgramStreams {
         let isTerminal = kept[id]?.definition.config.Tty ?? false
         guard let container = await attachable(id) else {

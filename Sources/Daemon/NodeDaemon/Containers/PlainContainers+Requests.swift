@@ -234,7 +234,7 @@ extension Docker.HostConfig {
             \Docker.HostConfig.CpuShares, \.Memory, \.NanoCpus, \.CpuPeriod, \.CpuQuota, \.CpuRealtimePeriod,
             \.CpuRealtimeRuntime, \.MemoryReservation, \.MemorySwap,
         ] { set(field, 0) }
-        // The exception: this limit is omitted if unchanged, and 0 lifts it.
+        // Unlike the other limits, clients omit this one if it is unchanged, and 0 lifts it.
         if let pids = changes.PidsLimit { PidsLimit = pids > 0 ? pids : nil }
         set(\.BlkioWeight, 0)
         set(\.CpusetCpus, "")

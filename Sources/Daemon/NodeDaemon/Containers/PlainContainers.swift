@@ -101,7 +101,7 @@ actor PlainContainers {
         for id in kept.keys.sorted() where maker.runtime.hasFolder(of: id.description) { forwardLog(of: id) }
         perform(directives)
         for id in try await maker.host.removeAll(except: unreadable.union(containers.map(\.id))) {
-            // A build's was in a network, too.
+            // A leftover container, such as a build step's, may still hold addresses in networks.
             guard let task = ContainerID(id)?.task else { continue }
             do {
                 try await maker.networks.release(container: task)
@@ -168,7 +168,7 @@ actor PlainContainers {
         busy.remove(id)
     }
 
-    /// Long operations run in their own task and report back as an event.
+    /// Performs one directive. Long operations run in their own task and report back as an event.
     private func perform(_ directive: Engine.Directive) async {
         if isStopped { return }
         switch directive {
@@ -255,7 +255,8 @@ actor PlainContainers {
             watches[id] = nil
             running[id] = nil
             if var health = health(of: id) {
-                // As in Docker, mark it unhealthy, so that clients stop waiting for it to become healthy.
+                // As in Docker, mark the exited container unhealthy, so that clients stop waiting for it to become
+                // healthy.
                 health.Status = HealthState.unhealthy.dockerName
                 kept[id]?.health = health
             }

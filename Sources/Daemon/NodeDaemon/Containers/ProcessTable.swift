@@ -15,8 +15,8 @@ enum ProcessTable {
         return try select(text, processes)
     }
 
-    /// Without a pid list, ps may show only the processes of the daemon's user. Some options conflict with `-q`, so it
-    /// falls back to running without.
+    /// Runs ps with `-q` and the pids, since it may otherwise show only the processes of the daemon's user. Some
+    /// options conflict with `-q`, so a failed run is repeated without it.
     private static func output(_ arguments: [String], of processes: Set<Int32>) throws(Failure) -> String {
         let numbers = processes.sorted().map(String.init).joined(separator: ",")
         if !numbers.isEmpty, let text = try? output(arguments + ["-q" + numbers]) { return text }

@@ -15,8 +15,8 @@ struct StoredContainer: Codable, Sendable {
     var definition: Docker.ContainerCreate
     /// Mounts inherited through `--volumes-from`, as they were at creation.
     private var inheritedMounts: [Docker.Mount]
-    /// Nil in older records, where anonymous volumes take precedence over inherited mounts and hold the container's
-    /// data.
+    /// Whether inherited mounts take precedence over anonymous volumes at the same target. Nil in older records, where
+    /// the anonymous volumes win, because they hold the container's data.
     private var inheritsOverVolumes: Bool?
     /// The ids of the mounted images, keyed by mount target.
     var mountedImages: [String: String]?

@@ -5,7 +5,7 @@ enum ClusterImageLimits {
     static let findTime = Duration.seconds(5)
     /// Timeout for reading one blob chunk from another node.
     static let readTime = Duration.seconds(300)
-    /// Intervals at which a manager checks for pushed images, and for which of them services still need.
+    /// How often a manager checks for newly pushed images, and how often it recomputes which images it must keep.
     static let look = Duration.seconds(1)
     static let retentionCheckInterval = Duration.seconds(30)
     /// Delay before a failed image fetch is retried.

@@ -16,7 +16,7 @@ final class ClusterImages: ImagePeers {
     private struct State {
         /// Nil outside of a cluster.
         var runtime: NodeRuntime?
-        /// Nil until the set is known.
+        /// The images to keep as a manager; nil until they are known.
         var kept: Set<ContentDigest>?
     }
 

@@ -14,7 +14,7 @@ struct FollowedTasks: Sendable {
     /// Nil to follow only the given tasks.
     private let service: ServiceID?
     private var parts: [TaskID: Part]
-    /// The time since which no log has been read.
+    /// Since when no log is being read and no task of the service is meant to run; nil otherwise.
     private var restsSince: Instant?
 
     init(_ tasks: [TaskID], of service: ServiceID?, now: Instant) {

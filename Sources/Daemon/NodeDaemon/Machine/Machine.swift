@@ -33,7 +33,7 @@ final class Machine: NodePort {
     var allContainers: NodeContainers { NodeContainers(plain: plain, tasks: tasks, images: images, execs: execs) }
     private let execs = ExecTable()
     private let fileWork: ContainerFiles
-    /// Cached, because the kernel does not change while the daemon runs.
+    /// The cgroup limits that the kernel lacks. Cached, because the kernel does not change while the daemon runs.
     private let missingLimits = Mutex<Set<String>?>(nil)
     let builds: BuildAdapter
     var containerFiles: ContainerFileAdapter {
@@ -276,7 +276,7 @@ final class Machine: NodePort {
         return NetworkAllocation.mtu(underlay: underlay ?? NetworkAllocation.greatestUnderlay)
     }
 
-    /// IPv4 networks that this machine has a route to.
+    /// The IPv4 subnets of this machine's interfaces.
     func hostRoutes() -> [IPv4Network] {
         Interfaces.all().compactMap { entry in
             guard case .v4(let address) = entry.address else { return nil }

@@ -6,7 +6,7 @@ import Primitives
 /// Updates a node's addresses after its machine's address has changed.
 ///
 /// An advertised address that belonged to a local interface is replaced once no interface has it. A host name or NAT
-/// address never did, and is kept.
+/// address never belonged to one, and is kept.
 struct Relocation {
     /// The value of `swarmd --advertise-addr`: ADDRESS|INTERFACE[:PORT].
     var told: String?

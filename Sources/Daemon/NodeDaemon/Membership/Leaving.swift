@@ -40,7 +40,7 @@ struct Leaving {
                 "this node's manager is not running\(reason), and its log may be the last copy of the cluster's state. Use "
                     + "`--force` to leave anyway, or demote the node first")
         }
-        // End the session first: on a clone, it may be about to set the log aside.
+        // End the session first: on a clone, the session's end may be about to set the log aside.
         await runtime.keeper.pause()
         if await runtime.keeper.isFenced {
             log.notice(

@@ -40,7 +40,8 @@ actor MembershipKeeper {
     let log: Logger
     private let describe: @Sendable () async throws -> NodeDescription
 
-    /// Written only by this actor. Every request reads it, and must not wait for the actor or the disk.
+    /// The membership state, written only by this actor. Every request reads it, and must not wait for the actor or the
+    /// disk.
     private nonisolated let held: Mutex<Standing>
     var standing: Standing {
         get { held.withLock { $0 } }
@@ -49,7 +50,8 @@ actor MembershipKeeper {
             slot.set(newValue.manager?.manager)
         }
     }
-    /// Nil while the node is leaving or being readmitted. Its role does not change then.
+    /// The session with the managers. Nil while the node is leaving, recovering or being readmitted; the periodic
+    /// checks do not change its role then.
     private var session: Task<Void, Never>?
     nonisolated let marks: SessionMarkBook
     var pace = RenewalBackoff()
@@ -144,7 +146,7 @@ actor MembershipKeeper {
             lineage: { [slot, record] in record.lineage(slot) }, describe: describe,
             onAssignments: { [weak self] in await self?.take($0) },
             onRefusal: { [weak self] in await self?.refused($0) })
-        // Cancelled in `pause()`, or with `run()`.
+        // Cancelled by `pause()`, or when `run()` ends.
         self.session = Task { await session.run() }
     }
 
@@ -303,8 +305,8 @@ extension MembershipKeeper {
 
     private var isCertificateDue: Bool {
         let (own, now) = (credentials.current, Clock.wallTime)
-        // The certificate was issued while a clock was ahead. Managers reject sessions with it, but accept a renewal
-        // request.
+        // A certificate that is not valid yet was issued while a clock was ahead. Managers reject sessions with it, but
+        // accept a renewal request.
         if case .notYetValid = own.certificate.validityProblem(at: now) { return !standing.isFenced }
         return standing.isCertificateDue(renewsAt: own.renewsAt, trust: own.trustDigest, now: now)
     }
@@ -385,8 +387,8 @@ extension MembershipKeeper {
             log.info("the node's certificate is renewed")
         case .promote: try promote(renewed, admission)
         case .replace(let manager):
-            // The node stays a manager on disk: a log that was set aside may be the last copy of some data, and is
-            // removed on a worker.
+            // Do not record the node as a worker in between: a worker removes a log that was set aside, which may be
+            // the last copy of some data.
             try await end(manager)
             try standing.onReplacedManagerEnded()
             log.info("Raft went on without this manager: it begins again as another member")

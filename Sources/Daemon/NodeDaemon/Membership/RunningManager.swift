@@ -9,7 +9,7 @@ struct RunningManager: Sendable {
     /// - Parameter waker: signalled when the manager stops; ``Manager/failure`` has the reason.
     init(_ manager: Manager, onStop waker: AsyncStream<Void>.Continuation) {
         self.manager = manager
-        // Ends with the manager, or by `cancel()`.
+        // The task ends when the manager stops or `cancel()` is called.
         run = Task {
             try? await manager.run()
             waker.yield()

@@ -35,8 +35,8 @@ actor LocalNetworks: ContainerNetworks {
             }
         }
 
-        /// Includes `none`, because such a container may later be connected to a network where its published ports
-        /// work.
+        /// Whether the container may publish ports. Includes `none`, because such a container may later be connected to
+        /// a network where its published ports work.
         var mayPublish: Bool { [.own, .none].contains(self) }
     }
 
@@ -246,7 +246,8 @@ actor LocalNetworks: ContainerNetworks {
     private func place(_ task: ClusterTask) throws(Failure) -> LocalContainer {
         var placed = table.place(task, try table.member(task.id))
         let binding = table.members[task.id]?.endpoints.first.flatMap { table.networks[$0.network]?.hostBinding }
-        // 0.0.0.0 is Docker's default for this option, and leaves IPv6 bindings alone.
+        // 0.0.0.0 is Docker's default for `host_binding_ipv4`. It is not copied to the ports, which would lose their
+        // IPv6 bindings.
         if HostBinding(binding) == .allIPv4 { return placed }
         for index in placed.task.ports.indices where placed.task.ports[index].hostAddress?.isEmpty != false {
             placed.task.ports[index].hostAddress = binding
@@ -295,7 +296,7 @@ actor LocalNetworks: ContainerNetworks {
         }
         do { try await followChange(of: container) } catch {
             let reason = error
-            // The interfaces are unchanged, so roll back the record. With a setting that cannot be applied, the
+            // The interfaces are unchanged, so roll back the record. If it kept a setting that cannot be applied, the
             // container would not start again.
             if table.members[container] == changed, let former = before.members[container] {
                 table.members[container] = former

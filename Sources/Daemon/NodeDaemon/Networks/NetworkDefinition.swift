@@ -18,7 +18,7 @@ struct NetworkDefinition: Hashable, Sendable {
         case macvlan
     }
 
-    /// Addresses of a bridge.
+    /// A network's IPv4 addresses.
     struct Addresses: Hashable, Sendable {
         var subnet: IPv4Network
         /// The range for container addresses; nil means the whole subnet.
@@ -28,7 +28,7 @@ struct NetworkDefinition: Hashable, Sendable {
         var reserved: [String: IPv4Address] = [:]
     }
 
-    /// 64 hexadecimal digits.
+    /// 64 hexadecimal digits for a local network; a cluster network keeps its id from the cluster.
     var id: String
     var name: String
     var created: Timestamp
@@ -49,7 +49,8 @@ struct NetworkDefinition: Hashable, Sendable {
 
     var isPredefined: Bool { NetworkDefinition.predefinedNames.contains(name) }
 
-    /// The same on every machine, which is safe because these networks never span machines.
+    /// The id of a predefined network. It is the same on every machine, which is safe because these networks never span
+    /// machines.
     static func predefinedID(_ name: String) -> String { ContentDigest(hashing: Array("network \(name)".utf8)).hex }
 
     static func predefined(_ name: String, _ kind: Kind) -> NetworkDefinition {
@@ -65,7 +66,7 @@ struct NetworkDefinition: Hashable, Sendable {
         return NetworkID(value: UInt128(id.prefix(32), radix: 16) ?? 0)
     }
 
-    /// The description for ``NodeNetwork``; nil for a network without its own bridge.
+    /// The description for ``NodeNetwork``; nil unless this is a bridge or macvlan network with addresses.
     var local: LocalNetwork? {
         guard kind == .bridge || kind == .macvlan, let addresses else { return nil }
         return LocalNetwork(

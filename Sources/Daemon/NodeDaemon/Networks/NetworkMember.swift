@@ -31,7 +31,7 @@ struct NetworkMember: Codable, Hashable, Sendable {
     var name: String
     /// Empty unless a hostname was requested.
     var hostname: String
-    /// The name or id of each linked container, by alias.
+    /// The short id of each linked container, by lower-case alias and name.
     var links: [String: String]
     var endpoints: [Endpoint]
     /// If the container was started without a network: the digest of its initial resolv.conf, which lists the host's
@@ -56,7 +56,7 @@ struct NetworkMember: Codable, Hashable, Sendable {
         endpoint.settings.MacAddress.flatMap { MACAddress($0) } ?? endpoint.ipv4.map { MACAddress(container: $0) }
     }
 
-    /// Stable while the container is in the network.
+    /// The endpoint's id, which is stable while the container is in the network.
     func endpointID(in network: String) -> String { ContentDigest(hashing: Array("\(id) \(network)".utf8)).hex }
 }
 
@@ -69,7 +69,7 @@ extension NetworkMember {
 
     func hasInterface(_ name: String) -> Bool { endpoints.contains { interface(at: $0) == name } }
 
-    /// The lowest free number.
+    /// The lowest N for which `ethN` is free.
     var nextInterface: Int { (0...).first { !hasInterface("eth\($0)") } ?? 0 }
 
     /// Renumbers the interfaces, skipping requested names. Must not be called while the container runs.

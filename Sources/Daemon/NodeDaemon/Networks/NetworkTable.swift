@@ -46,7 +46,8 @@ struct NetworkTable: Hashable, Sendable {
     /// Drops a cluster network from this table. It still exists in the cluster.
     mutating func forget(_ network: NetworkDefinition) { networks.removeValue(forKey: network.id) }
 
-    /// - Throws: ``Failure`` if the network has a running container or is predefined.
+    /// - Throws: ``Failure`` if the network is predefined, belongs to the cluster, has a running container, or
+    ///   configures another network.
     mutating func remove(_ id: String) throws(Failure) {
         let network = try network(id)
         if network.isPredefined {
@@ -171,7 +172,7 @@ struct NetworkTable: Hashable, Sendable {
 
     mutating func disconnect(_ container: TaskID, from text: String) throws(Failure) {
         var member = try member(container)
-        // A removed network is known only by its id, and prevents the container from starting.
+        // An endpoint in a removed network prevents the container from starting. Only the network's id can name it.
         if networks[text] == nil, let place = member.endpoints.firstIndex(where: { $0.network == text }) {
             member.endpoints.remove(at: place)
             members[container] = member
