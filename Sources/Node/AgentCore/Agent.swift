@@ -228,7 +228,7 @@ public struct Agent: Sendable {
     /// - Parameters:
     ///   - imageHealthcheck: the health check defined by the image.
     ///   - hasEmptyStorage: see ``Healthcheck/withDockerProbeInterval``.
-    ///   - logDriver: the effective driver; nil for the service's.
+    ///   - logDriver: the effective driver; nil keeps the service's.
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
         hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, now: Instant, wallClock: Timestamp
@@ -449,10 +449,11 @@ extension Agent {
         }
     }
 
-    /// Removes the task from DNS and load balancing before it is stopped, so that no request is lost.
+    /// Stops the task. A reachable one first leaves DNS and load balancing and drains, unless the managers still route
+    /// to it.
     private mutating func withdraw(_ record: TaskRecord, now: Instant, wallClock: Timestamp) -> [Directive] {
         let id = record.task.id
-        // Clients have no other task to go to, so this one serves until it exits.
+        // The managers still route to it because clients have no other task, so it serves until it exits.
         if record.task.desiredState > .running, isLed(to: record.task) {
             return move(id, to: .stopping, record.status) + [stopDirective(record)]
         }

@@ -18,7 +18,7 @@ public struct Backoff: Hashable, Sendable {
     public static let ofContainer = Backoff(
         first: .seconds(AgentLimits.retrySeconds), ceiling: .seconds(AgentLimits.retryCeilingSeconds))
 
-    /// - Returns: the pause until ``retryAt``.
+    /// - Returns: the delay until ``retryAt``.
     @discardableResult
     public mutating func onFailure(now: Instant) -> Duration {
         let pause = min(first * (1 << min(failures, 16)), ceiling)

@@ -3,8 +3,8 @@ public import Primitives
 
 /// Schedules a container's health checks and interprets their results (Docker's HEALTHCHECK).
 ///
-/// Until a new container is healthy it is probed more often than its interval says. Failures that come sooner than the interval do not
-/// count: a program that is slow to start has all the time that its interval and retries allow.
+/// Until a new container is healthy, it is probed more often than its interval says. At most one failure per interval
+/// counts, so a slow program still has all the time that its interval and retries allow.
 public struct HealthMonitor: Hashable, Sendable {
     public enum Directive: Hashable, Sendable {
         /// Run the check now; exceeding the timeout counts as a failure.

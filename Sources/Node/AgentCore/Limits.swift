@@ -10,14 +10,14 @@ public enum AgentLimits {
     /// Interval between samples of task resource usage, in seconds, if managers request it. Every second heartbeat
     /// carries one.
     public static let usageSeconds = 8
-    /// Docker's defaults for health checks, in seconds.
+    /// Docker's defaults for health checks.
     public static let healthIntervalSeconds = 30
     public static let healthTimeoutSeconds = 30
     public static let healthStartIntervalSeconds = 5
     public static let healthRetries = 3
     /// Delay before the first health or readiness probe; doubles until a probe succeeds.
     public static let firstProbePause = Duration.milliseconds(100)
-    /// Maximum delay between updates of a task's "not ready" reason; the first updates are sent at once.
+    /// Maximum backoff between updates of a task's "not ready" reason.
     public static let maxReadinessReportDelay = Duration.seconds(60)
     /// Initial backoff after a failed stop or removal, in seconds; doubles with each failure.
     public static let retrySeconds = 1
@@ -29,7 +29,8 @@ public enum AgentLimits {
     static let steadySeconds = 10
     /// Number of random names tried before a numeric suffix is added.
     static let nameAttempts = 8
-    /// Docker has no limit, but the name is also a host name in the container's networks.
+    /// Maximum length of a container name. Docker has no limit, but the name is also a host name in the container's
+    /// networks.
     static let nameBytes = 255
     /// Initial backoff after applying the managers' network view failed; doubles with each failure.
     public static let networkRetryPause = Duration.milliseconds(250)

@@ -130,7 +130,8 @@ public struct NodeMembershipState<Manager: Sendable>: Sendable {
         case (_, .ending), (_, .failed): return false
         case (.worker, .manager): return true
         case (.worker, _): return role == .manager
-        // A node that Raft removed must rejoin with a new id: its old member may have made promises since.
+        // A node that Raft removed must rejoin with a new id: its old member may have voted or acknowledged entries
+        // since.
         case (.manager(let other), .manager(_, let raftID)): return role != .manager || other ?? raftID != raftID
         // A member whose log is lost is never restarted.
         case (.manager(let other), .lost(let raftID, _)): return other ?? raftID != raftID
@@ -150,7 +151,7 @@ public struct NodeMembershipState<Manager: Sendable>: Sendable {
 // MARK: - Certificate responses
 
 extension NodeMembershipState {
-    /// Whether the previous manager is shutting down because of a response. The next response must wait.
+    /// Whether the previous manager is shutting down because of a certificate response. The next response must wait.
     public var isTaking: Bool {
         switch part {
         case .ending(.replacement), .ending(.retirement): true
@@ -165,8 +166,8 @@ extension NodeMembershipState {
     ///   - raftID: the Raft id that it grants; 0 for a worker.
     ///   - known: ``answersTaken`` at the time of the request.
     /// - Returns: nil if another response was applied since the request: this one may name the previous member.
-    /// - Throws: ``Failure`` `unavailable` while a manager is shutting down, or the rejection of a fenced clone.
-    ///   Nothing changes in either case.
+    /// - Throws: ``Failure`` `unavailable` after a fatal failure or while a manager is shutting down, or the rejection
+    ///   of a fenced clone. The state is then unchanged.
     public mutating func take(_ role: NodeRole, raftID: UInt64, askedAfter known: Int) throws(Failure) -> Step? {
         if case .failed = part {
             throw Failure(.unavailable, "this node is about to be started anew: try again in a moment")

@@ -39,7 +39,7 @@ public struct TaskMeter: Sendable {
         guard let former, now > former.at else { return }
         let seconds = Double((now - former.at).wholeNanoseconds) / 1e9
         news = readings.sorted { $0.key < $1.key }.compactMap { task, reading in
-            // A lower counter means that the container has gone in the meantime.
+            // A lower counter means that the container was removed in the meantime.
             guard let before = former.readings[task], reading.cpuNanoseconds >= before.cpuNanoseconds else {
                 return nil
             }

@@ -65,7 +65,7 @@ public struct TaskRecord: Hashable, Sendable {
 }
 
 extension Agent {
-    /// Whether no task runs, nor is about to.
+    /// Whether no task is running or starting.
     public var isAtRest: Bool {
         tasks.allSatisfy { !$0.isRunning && $0.phase != .starting }
     }

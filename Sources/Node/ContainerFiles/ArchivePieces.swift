@@ -15,7 +15,7 @@ public struct ArchivePieces: AsyncSequence, Sendable {
     public typealias Failure = any Error
 
     fileprivate final class Source: Sendable {
-        /// Nil once it has ended.
+        /// Nil after the last chunk.
         private let archive: Mutex<(any ArchiveMaking)?>
         init(_ archive: any ArchiveMaking) { self.archive = Mutex(archive) }
 

@@ -6,8 +6,8 @@ import Primitives
 
 /// Extracts an archive into a directory of a container.
 ///
-/// Paths are resolved as inside the container, including symlinks. Files are replaced atomically: a concurrent reader
-/// sees either the old or the new one.
+/// Paths are resolved as inside the container, including symlinks. Files other than mount points are replaced
+/// atomically: a concurrent reader sees either the old or the new one.
 struct ArchiveUnpacking {
     struct Options: Sendable {
         /// Refuse to replace a directory with a non-directory, or the reverse.
@@ -31,7 +31,7 @@ struct ArchiveUnpacking {
     private var folderTimes = FolderTimes(bytesMax: ContainerFileLimits.folderTimesBytes)
     /// The archive ends with the file that was written last.
     private var isAtEnd = false
-    /// The name of an entry until it is complete.
+    /// The temporary name of an entry until it is complete.
     private let temporary = nullTerminated(".swarm-copy-\(UInt64.random(in: 0 ... .max))".utf8)
 
     /// - Parameter folder: a path without symlinks.

@@ -2,8 +2,8 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A user-supplied path in a container, interpreted as by Docker: relative to the root, with `..` resolved lexically
-/// and a significant ending.
+/// A user-supplied path in a container, interpreted as by Docker: it is relative to the root, `..` is resolved
+/// lexically, and a trailing `/` or `/.` is significant.
 struct ContainerPath: Hashable, Sendable {
     enum Ending: Hashable, Sendable {
         /// Refers to a symlink itself, not its target.

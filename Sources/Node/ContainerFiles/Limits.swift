@@ -1,18 +1,18 @@
-/// Every bound of the module, with its unit in its name.
+/// The module's limits; each name includes its unit.
 enum ContainerFileLimits {
     /// The chunk size for reading and sending.
     static let pieceBytes = 1 << 20
     /// Maximum directory depth; each level holds a descriptor open.
     static let depthFolders = 1_024
-    /// Linux's own bound of a path (PATH_MAX).
+    /// PATH_MAX of Linux.
     static let pathBytes = 4_096
-    /// Links followed in one path; the kernel's own bound.
+    /// Symlinks followed in one path; the same limit as the kernel's.
     static let linksInPath = 40
     /// XATTR_SIZE_MAX of Linux.
     static let attributeBytes = 64 << 10
     /// Threads for archive reads and writes, which clients wait for.
     static let copyingThreads = 4
-    /// Computing sizes may take long and is never urgent.
+    /// Threads that compute sizes, which may take long and is never urgent.
     static let countingThreads = 1
     /// Files per copy between trees; the metadata of each is kept in memory.
     static let copiedFiles = 4_000_000
@@ -20,7 +20,7 @@ enum ContainerFileLimits {
     static let mergedFolders = 128
     /// Entries in the cache of layer sizes.
     static let layerSizes = 10_000
-    /// Each upload has a thread of its own, which waits for its client.
+    /// Concurrent uploads into containers; each has its own thread, which waits for the client.
     static let uploadsAtOnce = 32
     /// Concurrent uploads into new directories; each also has its own thread.
     static let foldersAtOnce = 32
@@ -29,8 +29,8 @@ enum ContainerFileLimits {
     static let waitingUploadBytes = 256 << 10
     /// Memory for the directory paths of an uploaded archive, which are kept until extraction ends.
     static let folderTimesBytes = 64 << 20
-    /// /proc/PID/mountinfo.
+    /// Maximum size of /proc/PID/mountinfo.
     static let mountListBytes = 16 << 20
-    /// /etc/passwd and /etc/group.
+    /// Maximum size of /etc/passwd and /etc/group.
     static let userDatabaseBytes = 4 << 20
 }

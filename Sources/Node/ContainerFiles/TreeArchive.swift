@@ -12,8 +12,8 @@ import Primitives
 /// size in the header.
 struct TreeArchive: ArchiveMaking {
     enum Form: Sendable {
-        /// Files for a user's machine. Of the extended attributes only file capabilities are kept, which every machine
-        /// supports.
+        /// Files for a user's machine. File capabilities are the only extended attributes kept, because every machine
+        /// supports them.
         case files
         /// A whole root file system.
         case root
@@ -223,7 +223,7 @@ struct TreeArchive: ArchiveMaking {
 
     // MARK: Content
 
-    /// Returns what is left to copy.
+    /// Appends the next chunk of a file. Returns the remainder, or nil if the file is complete.
     private static func copy(_ content: Content, to piece: inout ByteBuffer) throws(FileProblem) -> Content? {
         var content = content
         let wanted = Int(min(content.bytesLeft, Int64(ContainerFileLimits.pieceBytes)))

@@ -11,7 +11,7 @@ final class TreeView: Sendable {
     let root: AnchoredFolder
     /// Keeps the mount namespace alive while no thread is in it.
     private let namespace: SharedDescriptor?
-    /// The namespace of the container's program, while that runs.
+    /// The mount namespace of the running container; nil if it is stopped or the view has no mounts.
     private let containers: SharedDescriptor?
 
     private init(
@@ -121,7 +121,7 @@ final class TreeView: Sendable {
         }
     }
 
-    // MARK: Helpers for disposable threads
+    // MARK: Helpers that run on the view's own thread
 
     /// Creates the upper directory if the container never started. Its parent is mode 0700, because it may contain
     /// setuid programs.

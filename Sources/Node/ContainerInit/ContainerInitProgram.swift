@@ -68,7 +68,7 @@ public enum ContainerInitProgram {
         for folder in groups where GroupEntry.isLegacy(folder) { try GroupEntry.enter(legacy: folder) }
     }
 
-    /// Resets what else was inherited from the daemon: umask, working directory and OOM score.
+    /// Resets the umask, working directory and OOM score inherited from the daemon, and makes the process non-dumpable.
     private static func settle() throws(LaunchFailure) {
         umask(0o022)
         chdir("/")

@@ -55,7 +55,7 @@ enum JSONEscaping {
                 index += 1
             } else if let length = characterLength(bytes, at: index) {
                 if length == 3, byte == 0xe2, bytes[index + 1] == 0x80, bytes[index + 2] & 0xfe == 0xa8 {
-                    // Line and paragraph separator end a line in JavaScript.
+                    // U+2028 and U+2029 are escaped, because they end a line in JavaScript.
                     add(Array("\\u202".utf8) + [hexDigits[Int(bytes[index + 2] & 0xf)]])
                 } else {
                     for offset in 0..<length { room[count + offset] = bytes[index + offset] }

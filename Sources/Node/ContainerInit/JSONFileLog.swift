@@ -30,8 +30,8 @@ struct JSONFileLog: ~Copyable {
     private var isWrittenTo = false
     private(set) var lostLines: UInt64 = 0
 
-    /// A log limited to one file is kept as two of half the size: there is always something for `--tail`, and a reader that follows the
-    /// log has time to finish a file before it is removed.
+    /// A log limited to one file is kept as two of half the size, so that `--tail` finds lines after a rotation and a
+    /// following reader has time to finish a file before it is removed.
     init(_ configuration: LogConfiguration) throws(Errno) {
         path = configuration.path
         let isHalved = configuration.maximumFiles < 2

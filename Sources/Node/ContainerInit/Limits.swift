@@ -19,7 +19,7 @@ enum SupervisorLimits {
     static let killPauseMicroseconds: UInt32 = 1_000
     /// Maximum reads to drain an output stream after its writer has exited.
     static let drainReadsMax = 4_096
-    /// /etc/passwd and /etc/group of an image.
+    /// Maximum size of an image's /etc/passwd and /etc/group.
     static let userDatabaseBytesMax = 8 << 20
     /// Bytes read from a program that failed to execute, to find its shebang line or ELF loader.
     static let programHeadBytes = 4_096

@@ -7,7 +7,7 @@ struct LineSplitter {
         self.maximumBytes = maximumBytes
     }
 
-    /// Calls `emit` with each line, without its newline, and whether there was one: a piece of a longer line has none.
+    /// Calls `emit` with each line, without its newline. `endsLine` is false for the leading pieces of a long line.
     mutating func append(_ bytes: ArraySlice<UInt8>, _ emit: (ArraySlice<UInt8>, _ endsLine: Bool) -> Void) {
         var rest = bytes
         while !rest.isEmpty {
@@ -53,7 +53,7 @@ struct LineSplitter {
         return window.count
     }
 
-    /// How many bytes at the end begin a UTF-8 character that is not complete: 0 to 3.
+    /// The length of an incomplete UTF-8 character at the end of `bytes`: 0 to 3.
     private static func unfinishedCharacterBytes(at bytes: ArraySlice<UInt8>) -> Int {
         for (distance, byte) in bytes.suffix(3).reversed().enumerated() {
             if byte & 0xc0 == 0x80 { continue }

@@ -45,7 +45,7 @@ extension Monitor {
             if bytes.isEmpty {
                 endInput(of: client)
             } else if client.hasInput, let input {
-                // If the program's input is closed, bytes are dropped, as with a closed pipe.
+                // Once the program's input is closed, `input` is nil and the client's bytes are dropped.
                 input.pending += bytes
                 flushInput()
             }

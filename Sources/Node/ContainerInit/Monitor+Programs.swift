@@ -84,7 +84,7 @@ extension Monitor {
         }
     }
 
-    /// Forks in the container's v2 group.
+    /// Forks a child into the container's cgroup (v2).
     private func forkIntoGroup(_ body: () -> Never) throws(LaunchFailure) -> ForkedChild {
         let folder = configuration.cgroups.unified
         let group = try GroupEntry.open(folder)

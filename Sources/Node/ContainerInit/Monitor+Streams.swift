@@ -38,7 +38,7 @@ extension Monitor {
 
     // MARK: Setup
 
-    /// Creates no pipes for a program with a terminal; its stage opens that.
+    /// Creates the program's pipes. A program with a terminal gets none: its stage opens the terminal.
     func makePipes() throws(Errno) -> ProgramPipes {
         var pipes = ProgramPipes()
         guard case .pipes(let wantedInput) = configuration.streams else { return pipes }

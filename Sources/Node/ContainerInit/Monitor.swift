@@ -5,7 +5,7 @@ import Primitives
 
 /// Supervises one container: holds its pipes, writes its log, runs programs in it, and records how it ended.
 ///
-/// One thread and one loop. A daemon may come, go, crash and come back: nothing here depends on it.
+/// It runs a single-threaded event loop, and keeps running while the daemon stops, crashes or restarts.
 final class Monitor {
     enum Phase {
         case launching
@@ -69,7 +69,7 @@ final class Monitor {
     init(_ configuration: LaunchConfiguration) throws(LaunchFailure) {
         self.configuration = configuration
         events = try during("epoll") { () throws(Errno) in try EventQueue() }
-        // Handle all signals that would terminate the process: a supervisor exits only after its container.
+        // Catch the usual terminating signals: a supervisor exits only after its container.
         signals = try during("signalfd") { () throws(Errno) in
             try SignalQueue([SIGCHLD, SIGHUP, SIGINT, SIGTERM, SIGPIPE, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM])
         }

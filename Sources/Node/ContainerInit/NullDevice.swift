@@ -8,19 +8,19 @@ import LinuxSystem
 final class NullDevice {
     let descriptor: OwnedDescriptor
 
-    /// `ENODEV` when it is anything else than character device 1:3 (Documentation/admin-guide/devices.txt).
+    /// Throws `ENODEV` unless the descriptor is character device 1:3 (Documentation/admin-guide/devices.txt).
     init(checking descriptor: consuming OwnedDescriptor) throws(Errno) {
         guard try DeviceNode(descriptor).isNull else { throw .noDevice }
         self.descriptor = descriptor
     }
 
-    /// Opens it in a container that is being set up.
+    /// Opens /dev/null in a container that is being set up.
     convenience init(in root: borrowing AnchoredFolder) throws(Errno) {
         try self.init(checking: try root.open("/dev/null", NullDevice.flags))
     }
 
-    /// Opens it in a container that the caller has entered, whose root user may have replaced it. The caller is in the
-    /// container's cgroup, so it can open only devices that the container may use.
+    /// Opens /dev/null in a container that the caller has entered, whose root user may have replaced it. The caller is
+    /// in the container's cgroup, so it can open only devices that the container may use.
     static func ofCurrentRoot() throws(Errno) -> NullDevice {
         try NullDevice(checking: try File.open("/dev/null", flags))
     }
@@ -28,7 +28,7 @@ final class NullDevice {
     /// O_NONBLOCK, so that a FIFO in its place cannot block the caller.
     private static let flags = O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY
 
-    /// Duplicates it onto these descriptors. A null device never blocks, with or without O_NONBLOCK.
+    /// Duplicates the device onto these descriptors. A null device never blocks, with or without O_NONBLOCK.
     func become(_ streams: [Int32]) throws(Errno) {
         for number in streams { try descriptor.duplicate(onto: number) }
     }

@@ -7,7 +7,7 @@ final class Program {
     enum Purpose {
         /// The output is collected and returned in the reply after the exit.
         case answer(Collection)
-        /// The daemon has its streams.
+        /// The program's streams are passed to the daemon.
         case streams([SharedDescriptor])
         /// A terminal with no client; its output is discarded.
         case unseen

@@ -5,14 +5,16 @@ import LinuxSystem
 /// The last steps before exec, shared by the main program and execs.
 struct ProgramStart {
     var process: ProcessConfiguration
-    /// Its standard streams that are pipes.
+    /// The descriptors of the standard streams that are pipes.
     var pipes: [Int32]
     /// Whether all standard streams are one terminal.
     var hasTerminal: Bool
-    /// An image may name a working directory that it lacks. One requested for an exec must exist.
+    /// Create the working directory if it is missing, since an image may name one that it lacks. False if an exec
+    /// requests the directory.
     var makesWorkingDirectory = true
 
-    /// Everything up to the exec. Order matters: what needs a privilege comes before the step that gives it up.
+    /// Applies the user, limits, capabilities, seccomp filter and working directory. Order matters: a step that needs a
+    /// privilege comes before the one that drops it.
     func confine() throws(LaunchFailure) {
         let user = try UserDatabase.ofCurrentRoot().resolve(process.user, additionalGroups: process.groups)
         // A program may open /dev/stdout, a link to its pipe, only if it owns the pipe.
@@ -30,7 +32,8 @@ struct ProgramStart {
             try CurrentProcess.limitBoundingSet(to: capabilities)
             return capabilities
         }
-        // Without no_new_privs the filter needs CAP_SYS_ADMIN; with it the filter comes last, so that it may forbid more.
+        // Without no_new_privs, installing the filter needs CAP_SYS_ADMIN, so it precedes the user change. With
+        // no_new_privs it comes last, so that it may also forbid the calls in between.
         if !process.noNewPrivileges { try installFilter() }
         // Try as root, then as the user: root can enter directories that the user cannot, and the reverse on NFS with
         // `root_squash`.

@@ -87,7 +87,8 @@ struct Stage: ~Copyable {
         }
     }
 
-    /// Uses the host's /proc, which is still mounted: in a new pid namespace the pid itself is meaningless.
+    /// Opens a namespace of a host process through the host's /proc, which is still mounted. In a new pid namespace, no
+    /// system call could resolve the pid.
     private func open(_ namespace: String, of pid: Int32) throws(Errno) -> OwnedDescriptor {
         try File.open("/proc/\(pid)/ns/\(namespace)", O_RDONLY)
     }

@@ -258,7 +258,7 @@ struct StageMounts {
         }
     }
 
-    /// Outer targets before inner ones, so that none is covered.
+    /// Attaches outer targets before inner ones, so that none is covered.
     private func attachMounts(_ binds: [PreparedBind?], _ root: borrowing AnchoredFolder) throws(LaunchFailure) {
         func depth(_ index: Int) -> Int { configuration.mounts[index].target.split(separator: "/").count }
         for index in configuration.mounts.indices.sorted(by: { (depth($0), $0) < (depth($1), $1) }) {
@@ -323,8 +323,8 @@ struct StageMounts {
         return attributes
     }
 
-    /// Rejects mounts on /dev and in /proc, which belong to the runtime. An image symlink could redirect another target
-    /// there.
+    /// Rejects mounts in /proc, and on /dev unless the configuration mounts its own /dev. Both belong to the runtime,
+    /// and an image symlink could redirect another target there.
     ///
     /// A bind may replace all of /proc with another procfs, whose files are masked afterwards, or the files that lxcfs
     /// provides.

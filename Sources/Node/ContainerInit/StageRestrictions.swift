@@ -8,7 +8,7 @@ final class StageRestrictions {
     private let configuration: LaunchConfiguration
     /// The container's null device, opened before anything could be mounted over it. Used to mask files.
     private let nullDevice: NullDevice
-    /// An empty tmpfs that masks directories. It is shared, because a large machine has hundreds of them.
+    /// An empty tmpfs that masks directories. All of them share it, because a large machine has hundreds to mask.
     private var emptyFolder: SharedDescriptor?
 
     init(configuration: LaunchConfiguration, nullDevice: NullDevice) {
@@ -18,7 +18,7 @@ final class StageRestrictions {
 
     /// The first pass: protects /proc and /sys themselves, before any user mount.
     func apply(to kernel: borrowing KernelFolders) throws(LaunchFailure) {
-        // Before /proc/sys becomes read-only.
+        // Set the sysctls before /proc/sys becomes read-only.
         try setParameters(kernel)
         for path in configuration.readOnlyPaths {
             try during("make read-only", path) { () throws(Errno) in

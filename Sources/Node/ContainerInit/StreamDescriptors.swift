@@ -17,7 +17,7 @@ struct StreamDescriptors {
         let wanted = [
             (input, Int32(0)), (output, 1), (error, 2), (channel.descriptor.number, StreamDescriptors.channel),
         ]
-        // Copies first, so that no source is overwritten before its turn.
+        // Duplicate all sources first, so that dup2 cannot overwrite one that is still needed.
         var copies: [(from: Int32, to: Int32)] = []
         for (source, target) in wanted {
             guard let source else { continue }

@@ -28,7 +28,7 @@ package struct UserDatabase {
     private let users: [User]
     private let groups: [Group]
 
-    /// Lines without a name and a number are left out. Other fields may be missing, as with Docker.
+    /// Skips lines without a name and a numeric id. Other fields may be missing, as with Docker.
     package init(passwd: String, group: String) {
         users = UserDatabase.lines(passwd).compactMap { fields in
             guard fields.count >= 3, let number = UserDatabase.number(fields[2]),
@@ -48,7 +48,7 @@ package struct UserDatabase {
         text.split { $0 == "\n" || $0 == "\r\n" }.map { $0.split(separator: ":", omittingEmptySubsequences: false) }
     }
 
-    /// Reads both files below the current root; a missing one is empty.
+    /// Reads both files below the current root; a missing or unreadable one counts as empty.
     static func ofCurrentRoot() -> UserDatabase {
         func text(_ path: String) -> String {
             (try? File.readText(path, maximumBytes: SupervisorLimits.userDatabaseBytesMax)) ?? ""
@@ -102,8 +102,8 @@ package struct UserDatabase {
         }
     }
 
-    /// Parses a valid uid or gid. 4294967295 (-1) tells setresuid(2) to change nothing, which would leave the program
-    /// running as root.
+    /// Parses a uid or gid up to `Int32.max`. That excludes 4294967295 (-1), which tells setresuid(2) to change nothing
+    /// and would leave the program running as root.
     private static func number(_ text: Substring) -> UInt32? {
         UInt32(text).flatMap { $0 <= UInt32(Int32.max) ? $0 : nil }
     }

@@ -27,7 +27,7 @@ public enum FoundContainer: Sendable {
 /// Releasing the handle does not affect the container.
 public final class Container: Sendable {
     public let id: String
-    /// Its first process, in the caller's pid namespace.
+    /// The container's first process, in the caller's pid namespace.
     public let process: ProcessIdentity
     let runtime: ContainerRuntime
     let paths: ContainerPaths
@@ -51,7 +51,8 @@ public final class Container: Sendable {
     /// The program's start time as recorded by the supervisor, so it is the same after a reconnect.
     public var startedAt: Timestamp? { started.withLock { $0 } }
 
-    /// Its network namespace, to be wired before ``start()``; the descriptor keeps the namespace alive.
+    /// Opens the container's network namespace, to connect it before ``start()``. The descriptor keeps the namespace
+    /// alive.
     public func openNetworkNamespace() throws(Failure) -> OwnedDescriptor {
         let pid = process.pid
         return try ContainerRuntime.attempt("open the network of container \(id)") { () throws(Errno) in
@@ -62,7 +63,8 @@ public final class Container: Sendable {
         }
     }
 
-    /// Runs the program. A ``LaunchFailure`` (its `exitCode` is Docker's 126 or 127) says why it could not be run.
+    /// Runs the program. Throws a ``LaunchFailure`` if it cannot be run, with Docker's exit code: 126 or 127 if the
+    /// exec failed.
     public func start() async throws {
         let (begun, time) = (Clock.now, Clock.wallTime)
         _ = try await connection.request(.start, what: "start container \(id)")
@@ -99,7 +101,7 @@ public final class Container: Sendable {
         return try await connection.faultAfterEnd().map { "the end of its log may be lost: \($0)" }
     }
 
-    /// As ``wait()``, but nil when it still runs after `duration`.
+    /// Like ``wait()``, but returns nil if the container still runs after `duration`.
     public func wait(upTo duration: Duration) async throws -> ExitRecord? {
         try await withThrowingTaskGroup(of: ExitRecord?.self) { group in
             group.addTask { try await self.wait() }
@@ -112,7 +114,8 @@ public final class Container: Sendable {
         }
     }
 
-    /// Sends a signal to its first process. As pid 1 that ignores signals that it has no handler for, except SIGKILL.
+    /// Sends a signal to the container's first process. A pid 1 ignores signals that it has no handler for, except
+    /// SIGKILL and SIGSTOP.
     public func signal(_ number: Int32) async throws {
         _ = try await connection.request(.signal(number), what: "signal container \(id)")
     }
@@ -135,7 +138,7 @@ public final class Container: Sendable {
         return try await kill()
     }
 
-    /// Kills it and waits until it is gone.
+    /// Kills the container and waits for its exit.
     @discardableResult
     public func kill() async throws -> ExitRecord {
         do {
@@ -146,7 +149,7 @@ public final class Container: Sendable {
             try await unpause()
             if let record = try await wait(upTo: RuntimeLimits.answerTimeout) { return record }
         } catch let failure as Failure where failure.code == .deadlineExceeded {
-            // Its supervisor does not answer.
+            // The supervisor does not answer.
         }
         return try await killPastSupervisor()
     }
@@ -204,7 +207,7 @@ public final class Container: Sendable {
         withExtendedLifetime(descriptors) {}
     }
 
-    /// Copies of what was stored under the name, in the same order; empty when nothing was.
+    /// Returns copies of the descriptors stored under the name, in the same order; empty if there are none.
     public func fetchDescriptors(_ name: String) async throws -> [SharedDescriptor] {
         let answer = try await connection.request(
             .fetchDescriptors(name: name), what: "fetch descriptors of container \(id)")
@@ -388,7 +391,7 @@ private enum PortProbe {
 
 /// Operations on the container's cgroup.
 extension Container {
-    /// Freezes all its processes, transparently to them.
+    /// Freezes all processes of the container, transparently to them.
     public func pause() async throws {
         try await runtime.pool.run { [paths] in
             do throws(Cgroup.Failure) {
@@ -435,7 +438,7 @@ extension Container {
         }
     }
 
-    /// Its processes' pids in the node's namespace, sorted.
+    /// The pids of the container's processes in the node's pid namespace, sorted.
     public func processes() async throws -> [Int32] {
         try await runtime.pool.run { [paths] in paths.cgroup.processes }
     }

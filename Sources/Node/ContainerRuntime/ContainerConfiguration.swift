@@ -12,7 +12,7 @@ public struct ContainerConfiguration: Hashable, Sendable {
     /// Writes outside mounts are discarded when the container exits, so they need not reach the disk.
     public var isTransient = false
     public var arguments: [String]
-    /// `KEY=VALUE`; PATH and HOSTNAME are added where missing, HOME as the image's /etc/passwd says.
+    /// `KEY=VALUE` entries. PATH and HOSTNAME are added if missing, and so is HOME, from the image's /etc/passwd.
     public var environment: [String] = []
     public var workingDirectory = "/"
     /// `name`, `uid`, `name:group` or `uid:gid`; empty is root.
@@ -33,7 +33,7 @@ public struct ContainerConfiguration: Hashable, Sendable {
     public var resourceLimits: [ResourceLimit] = []
     public var capabilities = Capabilities.containerDefault
     public var noNewPrivileges = false
-    /// A compiled filter, such as `SeccompProfile.containerDefault` gives; empty is unconfined.
+    /// A compiled filter, such as that of `SeccompProfile.containerDefault`; empty means unconfined.
     public var seccompFilter: [UInt8] = []
     /// Device nodes in addition to the default ones; `deviceRules` controls access to them.
     public var devices: [LaunchDevice] = []
@@ -41,12 +41,12 @@ public struct ContainerConfiguration: Hashable, Sendable {
     public var sysctls: [String: String] = ContainerDefaults.sysctls
     public var maskedPaths = ContainerDefaults.maskedPaths
     public var readOnlyPaths = ContainerDefaults.readOnlyPaths
-    /// 0: without /dev/shm.
+    /// The size of /dev/shm; 0 mounts none.
     public var sharedMemoryBytes: UInt64 = RuntimeLimits.sharedMemoryBytesDefault
     public var outOfMemoryScoreAdjustment: Int32 = 0
     /// Runs a small init as pid 1.
     public var usesInit = false
-    /// Its standard streams are one terminal.
+    /// Connects the program's standard streams to one terminal.
     public var terminal = false
     /// The initial terminal size, if known.
     public var terminalSize: TerminalSize?
@@ -57,9 +57,9 @@ public struct ContainerConfiguration: Hashable, Sendable {
     public var namespaces = ContainerNamespaces()
     /// /sys and /sys/fs/cgroup can be written to, as with `--privileged`.
     public var hasWritableSystem = false
-    /// Whether there is a log at all.
+    /// If false, no log is written.
     public var keepsLog = true
-    /// 0: the log is never rotated.
+    /// The size at which the log is rotated; 0 means never.
     public var logMaximumBytes: UInt64 = 0
     public var logMaximumFiles: UInt32 = 1
 

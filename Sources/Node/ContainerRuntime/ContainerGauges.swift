@@ -28,7 +28,7 @@ public final class ContainerGauges: Sendable {
 
     public init() {}
 
-    /// In the order of the containers.
+    /// Returns one reading per container, in the same order.
     public func read(_ containers: [Container]) async throws -> [Reading] {
         guard let pool = containers.first?.runtime.pool else { return [] }
         return try await pool.run { [self] in

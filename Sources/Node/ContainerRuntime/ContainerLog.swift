@@ -40,10 +40,10 @@ public struct ContainerLog: Sendable {
 
     /// The lines, oldest first. They are read on demand, so memory is bounded for any log size.
     ///
-    /// `tail`: only this many final lines. `since`: only lines at that time or later. `until`: only earlier ones.
+    /// `tail`: only this many final lines. `since` and `until`: only lines between these times, both inclusive.
     /// `follow`: continue with new lines until the container exits, `until` passes or the task is cancelled; rotation
-    /// neither loses nor repeats a line. A restart, however quick, also ends the sequence: the next run needs a new
-    /// reader.
+    /// repeats no line, and loses none unless a file is deleted before it is read. A restart, however quick, also ends
+    /// the sequence: the next run needs a new reader.
     public func entries(
         tail: Int? = nil, since: Timestamp? = nil, until: Timestamp? = nil, follow: Bool = false
     ) -> Entries {
@@ -153,7 +153,8 @@ public struct ContainerLog: Sendable {
             }
         }
 
-        /// The exit record is written after the last line, so one more read after seeing it finds all lines.
+        /// Checks whether the log has ended, and watches it for changes. The exit record is written after the last
+        /// line, so one more read after seeing it finds all lines.
         private mutating func prepareWait() async throws {
             let isOver = entries.until.map { Clock.wallTime > $0 } ?? false
             let (expected, isRecorded, isThere) = try await entries.pool.run { [entries] in
@@ -194,7 +195,8 @@ public struct ContainerLog: Sendable {
             /// The start of the next run, whose lines are excluded.
             var end: Timestamp?
 
-            /// A run is recorded before its first line, so checking after each read never misses a restart.
+            /// Sets `end` if the container was restarted. A run is recorded before its first line, so checking after
+            /// each read never misses a restart.
             mutating func lookForEnd(_ latest: StateRecord?) {
                 guard end == nil, let latest else { return }
                 if let run, run != latest { end = latest.createdAt }

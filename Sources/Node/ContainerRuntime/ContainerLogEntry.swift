@@ -9,7 +9,8 @@ public struct ContainerLogEntry: Hashable, Sendable {
 
     public var stream: Stream
     public var time: Timestamp
-    /// With its newline; a piece of a line longer than 16 KiB has none.
+    /// Includes the newline, except in the leading pieces of a line longer than 16 KiB and in an unterminated last
+    /// line.
     public var text: [UInt8]
 
     public init(stream: Stream, time: Timestamp, text: [UInt8]) {

@@ -30,14 +30,14 @@ struct ContainerPaths: Sendable {
     /// A file in the container's directory that records a non-default cgroup parent.
     static let parentFile = "cgroup-parent"
 
-    /// The parent of containers that were started before the daemon was configured with another one, for example by its
-    /// package.
+    /// The default cgroup parent. Containers are still found here if they were started before the daemon was given
+    /// another parent, for example by its package.
     private static let usualParent = "swarm"
 
     var logPath: String { stateFolder + "/container-json.log" }
     var filesFolder: String { stateFolder + "/etc" }
 
-    /// Validates an id, which is used as a directory name in four places.
+    /// Validates an id, which becomes the name of directories and cgroups.
     static func check(id: String) throws(Failure) {
         let isFit = id.utf8.allSatisfy { $0.isLetterOrDigit || "-_.".utf8.contains($0) }
         guard isFit, !id.isEmpty, id.utf8.count <= 128, !id.hasPrefix(".") else {

@@ -34,11 +34,11 @@ public final class ContainerRuntime: Sendable {
     public let figures = RuntimeMetrics()
     private let reactor: SupervisorReactor
     private let removed: ContainerTrash
-    /// `container-init` on a read-only mount of its own: what runs in a container can reach the program's file through
-    /// /proc/PID/exe, but not write to it (CVE-2019-5736).
+    /// `container-init` on its own read-only mount: a process in a container may reach the file through /proc/PID/exe,
+    /// but cannot write to it (CVE-2019-5736).
     private let program: SharedDescriptor
 
-    /// Fails when the node has no cgroups or the program is not there.
+    /// Throws if the node has no cgroups or `container-init` is missing.
     public init(_ settings: RuntimeSettings) throws {
         self.settings = settings
         layout = try ContainerRuntime.attempt("find the cgroup mounts") { () throws(Errno) in
@@ -102,7 +102,7 @@ public final class ContainerRuntime: Sendable {
     ) async throws -> Container {
         let begun = Clock.now
         let paths = try paths(of: configuration)
-        // This may contain secrets: they stay in memory here and in the supervisor, and never reach a disk.
+        // `launch` may contain secrets: they stay in memory here and in the supervisor, and never reach a disk.
         let launch = LaunchConfiguration(configuration, paths: paths)
         try check(launch)
         guard keepsContent || !File.exists(paths.stateFolder) else {
@@ -270,7 +270,7 @@ public final class ContainerRuntime: Sendable {
             }
         }
         guard let connection else {
-            // It may have exited since the first check.
+            // The container may have exited since the first check.
             let record = try await pool.run { SupervisorRecords.readExit(paths.stateFolder) }
             if let record { return .exited(record) }
             try await pool.run {
@@ -410,7 +410,7 @@ private func renew(
                 try replace(former, by: socket, in: process, returningTo: own)
             }
         } catch {
-            // It may have ended meanwhile.
+            // The container may have exited meanwhile.
             guard process.isAlive else { continue }
             failures.append((id, Failure(.internal, "cannot mount \(path) anew in container \(id): \(error)")))
         }

@@ -18,7 +18,7 @@ extension LaunchConfiguration {
 
     private func checkNames() throws(Failure) {
         for (field, name) in [("Hostname", hostname), ("Domainname", domainName)] {
-            // They are written to /etc/hosts, too.
+            // Reject control characters, because the names are also written to /etc/hosts.
             guard name.utf8.count <= RuntimeLimits.hostnameBytesMax, !name.utf8.contains(where: { $0 < 0x20 }) else {
                 throw LaunchConfiguration.refuse(
                     field,

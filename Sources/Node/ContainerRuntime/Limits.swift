@@ -2,10 +2,10 @@ import Primitives
 
 /// The limits of the daemon's side of the runtime.
 enum RuntimeLimits {
-    /// Namespaces and mounts take milliseconds; a stuck disk takes longer.
+    /// Timeout for creating a container. That takes milliseconds unless the disk is stuck.
     static let createTimeout: Duration = .seconds(60)
     static let requestTimeout: Duration = .seconds(20)
-    /// From SIGKILL to the exit record.
+    /// Timeout between SIGKILL and the exit record.
     static let killTimeout: Duration = .seconds(20)
     /// A healthy supervisor replies at once; after this timeout it is bypassed.
     static let answerTimeout: Duration = .seconds(5)
@@ -19,12 +19,13 @@ enum RuntimeLimits {
     /// Containers whose statistics files stay open, eight descriptors each.
     static let openGauges = 256
     static let logBatchBytes = 64 << 10
-    /// A line of the log: 16 KiB of text, each byte at most six characters of JSON, and the frame.
+    /// Maximum size of a line in the log file: 16 KiB of text at up to six JSON characters per byte, plus the other
+    /// fields.
     static let logLineBytesMax = 128 << 10
     /// The minimum interval between a follower's reads, and the longest wait for a change notification.
     static let logPollInterval: Duration = .milliseconds(50)
     static let logWaitLimit: Duration = .seconds(10)
-    /// Files of one log, the current one included: each rotation renames them all.
+    /// Maximum files per log, including the current one, because each rotation renames them all.
     static let logFilesMax = 100
     /// The kernel's limit for both the host name and the domain name.
     static let hostnameBytesMax = 64

@@ -5,7 +5,7 @@ import Primitives
 /// A position in a container's log, which may consist of several files and be rotated at any moment. Blocks.
 struct LogCursor {
     private let path: String
-    /// Files still to be read, the oldest first; held open, so a rotation takes none of them away.
+    /// Files still to be read, oldest first. They are held open, so that a rotation cannot take them away.
     private var files: [LogFile]
     /// The end of the last complete line when the log was opened; nil if there was no log.
     private let past: (inode: UInt, end: Int)?
@@ -13,7 +13,7 @@ struct LogCursor {
     private var isSkipping = false
     private var hasGap = false
 
-    /// Begins at the oldest line that there is, or `tail` lines before the end.
+    /// Starts at the oldest line, or `tail` lines before the end.
     init(path: String, tail: Int?) {
         self.path = path
         files = LogCursor.open(path).newestFirst.reversed()
@@ -60,7 +60,7 @@ struct LogCursor {
         }
     }
 
-    /// The next lines, whole ones; empty when there are none now.
+    /// Returns the next complete lines; empty if none is available yet.
     ///
     /// - Parameter onlyPast: leaves out what was written after the log was opened.
     mutating func next(onlyPast: Bool = false) -> [ContainerLogEntry] {
@@ -91,7 +91,7 @@ struct LogCursor {
         }
     }
 
-    /// Goes on to the next file when the current one is finished; false when it is the newest.
+    /// Advances to the next file when the current one is finished; returns false if there is no newer one.
     private mutating func advance() -> Bool {
         let finished = files[0]
         if files.count == 1 {

@@ -23,7 +23,7 @@ struct LogFile {
         return fstat(descriptor.descriptor.number, &status) == 0 ? Int(status.st_size) : 0
     }
 
-    /// Less than `size` while a line is partially written.
+    /// The offset after the last complete line; less than `size` while a line is partially written.
     var endOfLastLine: Int {
         lastNewline(before: size) { true }.map { $0 + 1 } ?? 0
     }

@@ -7,9 +7,9 @@ import Synchronization
 /// An additional program to run in a running container.
 public struct ProgramRequest: Hashable, Sendable {
     public var arguments: [String]
-    /// `KEY=VALUE`, added to the container's.
+    /// `KEY=VALUE` entries, added to the container's environment.
     public var environment: [String] = []
-    /// nil: the container's.
+    /// Nil means the container's user.
     public var user: String?
     public var workingDirectory: String?
     /// Grants all capabilities that the node has. The container's seccomp filter still applies, as in Docker.
@@ -86,7 +86,8 @@ public final class RunningProgram: Sendable {
 extension Container {
     /// Runs another program with the container's restrictions and its own streams.
     ///
-    /// Returns when the program runs. A ``LaunchFailure`` (its `exitCode` is Docker's 126 or 127) says why it could not be run.
+    /// Returns once the program runs. Throws a ``LaunchFailure`` if it cannot be run, with Docker's exit code: 126 or
+    /// 127 if the exec failed.
     public func run(_ program: ProgramRequest) async throws -> RunningProgram {
         let what = "run a program in container \(id)"
         guard try await !isPaused() else {

@@ -112,7 +112,7 @@ final class SupervisorConnection: Sendable {
         }.reply
     }
 
-    /// Waits for the end; throws only when the waiting task is cancelled.
+    /// Waits for the container's exit; throws only if the waiting task is cancelled.
     func outcome() async throws -> Outcome { try await announcedOutcome.value() }
 
     /// Waits until the supervisor exits, or reports a failure after the container's exit.

@@ -163,7 +163,7 @@ final class Build: Sendable {
         }
     }
 
-    /// Builds a stage unless it is cached. Only then does it become clear which other stages are needed.
+    /// Builds a stage unless it is cached. The stages that it depends on are built only if it needs them.
     func stage(_ number: Int) async throws -> StageResult { try await stages.value(number, making(number)) }
 
     /// Starts building the stages without waiting for them.

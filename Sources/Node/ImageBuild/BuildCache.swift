@@ -57,7 +57,7 @@ actor BuildCache {
 
     func find(_ key: ContentDigest) -> CacheIndex.Record? { index.use(key, at: Clock.wallTime) }
 
-    /// The caller that created the layer is still blocking its removal.
+    /// Records a step's result. The caller must keep `layer` from being collected until this returns.
     func add(
         _ layer: StoredLayer?, for key: ContentDigest, also others: [ContentDigest] = [], _ text: String
     ) async -> CacheIndex.Record {

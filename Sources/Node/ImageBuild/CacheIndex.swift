@@ -158,7 +158,7 @@ struct CacheIndex: Sendable {
             total += layer.blob.size
             if total > bytes { surplus.insert(layer) }
         }
-        // A layer produced by several steps stays as long as any of them does.
+        // A layer that several records share is ranked by the most recently used one, and all are evicted together.
         return sorted.filter { $0.layer.map(surplus.contains) ?? false }.map(\.key)
     }
 

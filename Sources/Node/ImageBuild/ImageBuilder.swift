@@ -111,7 +111,7 @@ public final class ImageBuilder: Sendable {
     /// The cache entries of steps and of cache mounts.
     public func entries() async -> [CacheEntry] { await cache.entries() + mounts.entries() }
 
-    /// Removes the entries that `isWanted` selects, unless a build is using them.
+    /// Removes the entries that `isWanted` selects, except for cache mounts that a command is using.
     ///
     /// - Returns: the ids of the removed entries, and the bytes freed.
     public func prune(_ isWanted: @Sendable (CacheEntry) -> Bool) async throws -> (ids: [String], bytes: Int64) {

@@ -1,4 +1,4 @@
-/// The limits of this module. Each name includes its unit.
+/// The limits of this module.
 enum ImageBuildLimits {
     /// Maximum cached steps; the least recently used are evicted.
     static let cacheRecords = 10_000
@@ -28,7 +28,7 @@ enum ImageBuildLimits {
     static let gitOutputBytes = 1 << 20
     /// Threads for blocking disk I/O.
     static let blockingThreads = 2
-    /// Polling interval while waiting for a locked cache mount.
+    /// Polling interval while waiting for a locked cache mount or a free command slot.
     static let lockPollInterval = Duration.milliseconds(100)
     /// Maximum directories per `--mount=type=cache,sharing=private`.
     static let privateCaches = 64

@@ -71,8 +71,7 @@ extension ImageBuilder {
         if let dockerfile = request.dockerfile {
             file = try ParsedDockerfile(dockerfile.text, name: dockerfile.name, checks: options.checks)
         } else {
-            // Also try the lowercase name. A client can check the spelling in a local directory, but not in a remote
-            // repository.
+            // Also try the lowercase name: for a remote repository, the client cannot check which spelling exists.
             let names = [options.dockerfile] + (options.dockerfile == "Dockerfile" ? ["dockerfile"] : [])
             let found = names.compactMap { name in
                 ImageBuilder.text(of: name, in: context).map { text in (name, text) }
@@ -87,7 +86,7 @@ extension ImageBuilder {
         }
         var plan = try BuildPlan(file, options, platform: ImageBuilder.platform)
         if plan.sourceDateEpoch == "context" {
-            // The time of an uploaded folder is unknown: then the build has no SOURCE_DATE_EPOCH.
+            // An uploaded context has no time, so its build gets no SOURCE_DATE_EPOCH.
             request.options.arguments["SOURCE_DATE_EPOCH"] = source.seconds.map(String.init) ?? ""
             plan = try BuildPlan(file, request.options, platform: ImageBuilder.platform)
         }

@@ -148,7 +148,7 @@ struct RemoteFiles: Sendable {
         _ = utimensat(AT_FDCWD, path, [time, time], 0)
     }
 
-    /// `Wed, 21 Oct 2015 07:28:00 GMT`
+    /// Parses an HTTP date, such as `Wed, 21 Oct 2015 07:28:00 GMT`.
     private static func time(_ text: String) -> timespec? {
         let months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
         let words = text.split(separator: " ")
@@ -214,7 +214,7 @@ struct RemoteFiles: Sendable {
         return (commit, seconds)
     }
 
-    /// Sets the times of a folder and everything in it. Links are not followed.
+    /// Sets the times of a directory and everything in it, without following symlinks.
     private static func setTimes(_ time: timespec, below folder: String) throws(Errno) {
         for name in try File.names(in: folder) {
             let path = "\(folder)/\(name)"

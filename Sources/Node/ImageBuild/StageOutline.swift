@@ -21,8 +21,8 @@ struct StageOutline: Sendable {
         var recipe: StepRecipe?
         /// The stages that the step takes files from, in the recipe's order.
         var stages: [Int] = []
-        /// Digest of the recipe with the definitions of those stages instead of their results; nil if it cannot be
-        /// known in advance.
+        /// Digest of the recipe, using the definitions of `stages` instead of their results; nil if it cannot be known
+        /// in advance.
         var definition: ContentDigest?
         /// The files copied from a context.
         var files: FileSelection?

@@ -144,7 +144,7 @@ struct StageOutlineReader {
 
     private func describe(_ run: RunStep, _ part: inout StageOutline.Part) async throws {
         var recipe = StepRecipe("run")
-        // Machines of different platforms may share a cache.
+        // The platform is part of the key, because machines of different platforms may share a cache.
         recipe.add("platform", ImageBuilder.platform.description)
         recipe.add("arguments", run.arguments)
         recipe.add("environment", run.environment)

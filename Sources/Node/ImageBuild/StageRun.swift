@@ -34,7 +34,7 @@ struct StageRun {
 
     // MARK: Cache lookup
 
-    /// Nil if any step is not cached.
+    /// Returns the stage's result from the cache; nil if any step is not cached.
     mutating func find() async throws -> Build.StageResult? {
         guard try await beginKnown() else { return nil }
         for outcome in try await beginning(without: []) { add(outcome) }
@@ -130,8 +130,8 @@ struct StageRun {
         return finished
     }
 
-    /// The cached leading steps, excluding hits that bypassed a stage which a later step needs to build. Both steps
-    /// must see the same files of that stage.
+    /// The cached leading steps. A hit that matched another stage only by its definition is dropped if a later step
+    /// needs that stage built, because both steps must see the same files of it.
     private func consistentCachedPrefix() async throws -> [Outcome?] {
         var made: Set<Int> = []
         while true {
@@ -194,7 +194,7 @@ struct StageRun {
                 }
                 build.note(outcome.record)
             }
-            // For a download, the recipe is based on the content.
+            // A step without a recipe in advance, such as a download, keeps the one computed from its content.
             outcome.recipe = part.definition ?? (part.recipe == nil ? outcome.recipe : nil)
             build.progress.end(number, isCached: outcome.isCached)
             return outcome
@@ -236,8 +236,8 @@ extension StageRun {
             command.files.append(MemoryFile(target: RunStep.scriptPath, contents: Array(script.utf8), mode: 0o755))
         }
         for mount in run.mounts { try await add(mount, to: &command) }
-        // Resolve the initial content of all caches before acquiring any: the stage that builds it may need the same
-        // caches.
+        // Resolve the initial content of all caches before acquiring any: the stage that builds that content may need
+        // the same caches.
         let caches: [CacheMount] = run.mounts.compactMap { if case .cache(let cache) = $0.kind { cache } else { nil } }
         var origins: [String: SourceFiles] = [:]
         for cache in caches {
@@ -304,7 +304,7 @@ extension StageRun {
 
     // MARK: Mounts
 
-    /// Skips cache mounts, which are acquired just before the command runs.
+    /// Adds a mount to the command. Cache mounts are skipped: they are acquired just before the command runs.
     private func add(_ mount: RunMount, to command: inout BuildStepCommand) async throws {
         switch mount.kind {
         case .files(let from, let path, let isReadOnly):
@@ -385,7 +385,7 @@ extension StageRun {
         let chosen = try await chosen(copy, part, number)
         var keys = keys
         var content: ContentDigest?
-        // Files from a context have been hashed already.
+        // Hash the files unless the recipe already covers their content, as it does for files from a context.
         if part.files == nil || part.recipe == nil {
             var recipe = StepRecipe(copying: copy)
             for part in chosen { recipe.add("content", try await builder.files.digest(of: part.files).hex) }
@@ -406,8 +406,8 @@ extension StageRun {
         return outcome
     }
 
-    /// Creates the archive of the step's layer. Files are physically copied only if existing files may conflict with
-    /// them.
+    /// Creates the archive of the step's layer. It is streamed directly if there is one source, nothing to unpack and
+    /// no conflict with existing files; otherwise the files are first copied to disk.
     private func archive(
         of chosen: [Chosen], at destination: CopyDestination, _ step: Step
     ) async throws -> ArchivePieces {

@@ -37,7 +37,7 @@ public enum ControlRequest: Hashable, Sendable, LaunchCodable {
     case fetchDescriptors(name: String)
     /// Runs a program and passes its streams to the caller. Answered with `running`, and with `ended` when it exits.
     case run(ProgramLaunch)
-    /// Asks for a stream socket to the program of the container.
+    /// Requests a stream socket connected to the streams of the container's program.
     case attach(StreamSelection)
     /// Resizes the container's terminal.
     case resize(TerminalSize)
@@ -110,7 +110,7 @@ public enum ControlReply: Hashable, Sendable, LaunchCodable {
     case failed(LaunchFailure)
     case status(SupervisorStatus)
     case executed(ExecResult)
-    /// The namespaces and mounts are there, the program waits for `start`.
+    /// The namespaces and mounts are set up, and the program waits for `start`.
     case created(StateRecord)
     case exited(ExitRecord)
     /// The requested program runs. The message carries its streams: pipe ends, or the terminal's master side.
@@ -180,9 +180,9 @@ public enum ControlReply: Hashable, Sendable, LaunchCodable {
 /// A program to run in a running container, with the container's restrictions and by default its user.
 public struct ExecRequest: Hashable, Sendable, LaunchCodable {
     public var arguments: [String]
-    /// Added to the container's.
+    /// Added to the container's environment.
     public var environment: [String]
-    /// nil: the container's.
+    /// Nil means the container's user.
     public var user: String?
     public var workingDirectory: String?
     /// The program is killed after this time; 0 means never.

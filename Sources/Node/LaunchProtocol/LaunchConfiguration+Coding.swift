@@ -136,9 +136,9 @@ extension LaunchMount: LaunchCodable {
     private enum Tag: UInt8 {
         case bind = 0
         case tmpfs = 1
-        /// In version 2.
+        /// Since version 2.
         case tmpfsWithSettings = 2
-        /// In version 4.
+        /// Since version 4.
         case part = 3
         case image = 4
     }

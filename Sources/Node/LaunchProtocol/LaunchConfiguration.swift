@@ -217,7 +217,7 @@ public struct ProcessConfiguration: Hashable, Sendable {
     /// Names or numbers of further groups.
     public var groups: [String]
     public var workingDirectory: String
-    /// Bit n is capability n: bounding, effective and permitted set.
+    /// The bounding, effective and permitted sets: bit n is capability n.
     public var capabilities: UInt64
     public var noNewPrivileges: Bool
     /// A compiled filter (`struct sock_filter[]`); empty: unconfined.

@@ -35,9 +35,9 @@ public struct ProgramLaunch: Hashable, Sendable, LaunchCodable {
     }
 
     public var arguments: [String]
-    /// Added to the container's.
+    /// Added to the container's environment.
     public var environment: [String]
-    /// nil: the container's.
+    /// Nil means the container's user.
     public var user: String?
     public var workingDirectory: String?
     public var isPrivileged: Bool

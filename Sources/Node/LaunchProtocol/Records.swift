@@ -65,16 +65,16 @@ public struct ExitRecord: Hashable, Sendable, LaunchCodable {
 
     /// 128 plus the signal number for a killed process; 125, 126 or 127 if it never ran.
     public var exitCode: Int32
-    /// The signal that killed it.
+    /// The signal that killed the first process, if any.
     public var signal: Int32?
-    /// The OOM killer killed one of its processes.
+    /// The OOM killer killed one of the container's processes.
     public var wasOutOfMemory: Bool
-    /// nil: it never ran.
+    /// Nil if the program never ran.
     public var startedAt: Timestamp?
     public var finishedAt: Timestamp
-    /// Why it never ran.
+    /// Why the program never ran.
     public var failure: LaunchFailure?
-    /// Lines that could not be written (disk full).
+    /// Log lines that could not be written, for example on a full disk.
     public var lostLogLines: UInt64
 
     public init(

@@ -27,7 +27,7 @@ extension LaunchMount {
         case "dev": return names.count == 1 ? !isDeviceFolder : names.count == 2 && Self.ownDevices.contains(names[1])
         case "proc":
             guard case .bind = kind else { return true }
-            // Only another procfs may replace all of it, which the supervisor checks.
+            // Only another procfs may replace all of /proc, which the supervisor checks.
             return names.count > 1
                 && !Self.replaceableProcessFiles.contains(names.dropFirst().joined(separator: "/"))
         default: return false

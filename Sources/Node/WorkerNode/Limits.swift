@@ -18,7 +18,7 @@ enum WorkerLimits {
     static let statusesPerMessage = 200
     /// Heartbeat intervals vary by this fraction, so that a thousand agents do not send at once.
     static let heartbeatJitter = 0.1
-    /// A task's record.
+    /// Maximum size of a task's record.
     static let recordBytes = 4 << 20
     /// A container can write to its /etc/hosts; a file larger than this is not updated.
     static let hostsBytes = 1 << 20
@@ -41,8 +41,8 @@ enum WorkerLimits {
     static let programOutputBytes = 4096
     /// Health check results that `docker inspect` shows.
     static let healthLogProbes = 5
-    /// Of a blob for another node, in one message.
+    /// Maximum bytes per message when sending a blob to another node.
     static let blobPieceBytes = 256 << 10
-    /// Lines of a log in one message to a manager.
+    /// Maximum log lines per message to a manager.
     static let logLinesPerMessage = 100
 }

@@ -80,7 +80,7 @@ extension LogQuery {
 }
 
 extension Worker {
-    /// The services that every node offers on its listener.
+    /// The log service, which every node offers on its listener.
     public nonisolated func services(_ runtime: ContainerTasks) -> [any RegistrableRPCService] {
         [LogService(runtime: runtime)]
     }

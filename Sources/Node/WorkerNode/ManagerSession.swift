@@ -155,8 +155,8 @@ public struct ManagerSession: Sendable {
         }
     }
 
-    /// Waits for the next heartbeat. A shortened period applies at once, because a new leader would know only the new
-    /// one.
+    /// Waits for the next heartbeat. A shortened period applies at once, because a new leader would expect heartbeats
+    /// at the new period.
     private static func rest(_ worker: Worker) async throws {
         let jitter = Double.random(in: 1 - WorkerLimits.heartbeatJitter...1 + WorkerLimits.heartbeatJitter)
         let start = Clock.now

@@ -232,8 +232,8 @@ public actor Worker {
 
     private func reportStatuses() {
         if statuses.isEmpty { return }
-        // Report volumes first, because a task with a container has its volumes. Changed usage times can wait for the
-        // next heartbeat.
+        // Report volumes first, so that the managers know them by the time they see the task's container. Changed usage
+        // times can wait for the next heartbeat.
         let volumes = changedVolumes { now, told in
             now.count != told.count || zip(now, told).contains { !$0.isSame(as: $1) }
         }
@@ -364,7 +364,7 @@ public actor Worker {
         act { $0.onExited(id, exit, now: $1, wallClock: $2) }
     }
 
-    /// Called after each event.
+    /// Called after each event: sets the timer, and resumes `end()` once no task runs.
     private func setAlarm() {
         resumeShutdownWaiters()
         alarm.set(for: agent.nextWakeUp) { [weak self] in await self?.ring() }

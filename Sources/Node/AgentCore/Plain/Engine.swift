@@ -61,7 +61,7 @@ public struct Engine: Sendable {
             // The record may still have the start time of the previous run.
             if let since { containers[id]?.record.startedAt = since }
             containers[id]?.record.isUp = true
-            // A container that was starting may not have set up its data yet.
+            // The container may still be initializing an empty volume, so probe it no more often than Docker would.
             run(id, hasEmptyStorage: true, now: now)
             return reconcile(id, now: now)
         case .exited(let end) where record.isUp: return onEnded(id, end, now: now) + comeBack(id, now: now)
@@ -419,7 +419,7 @@ extension Engine {
         return save(id) + [.tell(id, .staysEnded)]
     }
 
-    /// It stands still, or goes on; its health is not asked for meanwhile.
+    /// Records that the container was paused or resumed. A paused container gets no health checks.
     public mutating func onPaused(_ id: ContainerID, _ isPaused: Bool) {
         // The container may have exited since: marked as paused, it could never be started again.
         if containers[id]?.hasProcess == true { containers[id]?.isPaused = isPaused }
@@ -441,7 +441,7 @@ extension Engine {
 }
 
 extension Engine {
-    /// Called after every event. Costs nothing in optimized programs.
+    /// Checks the invariants after every event. Does nothing when assertions are disabled.
     public func assertSound() { assert(contradiction == nil, "the engine contradicts itself: \(contradiction ?? "")") }
 
     /// The first broken invariant, or nil.

@@ -86,7 +86,7 @@ public struct PlainContainer: Hashable, Sendable {
 
     var hasProcess: Bool { phase == .running || phase == .stopping }
 
-    /// It could not be removed so far.
+    /// Whether an attempt to remove the container has failed, and none has succeeded yet.
     public var isRemovalFailing: Bool { phase == .removing && retry.failures > 0 }
 
     /// When the next timed step is due; nil if there is none.

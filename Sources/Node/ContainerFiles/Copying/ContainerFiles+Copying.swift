@@ -110,7 +110,8 @@ extension ContainerFiles {
         return true
     }
 
-    /// Resolves the owner of files that a build creates. As in Docker, a lone number is also the group id.
+    /// Resolves the owner of files that a build creates. As in Docker, a numeric user without a group is also the group
+    /// id.
     static func owner(_ text: String, in view: TreeView) throws -> (user: UInt32, group: UInt32) {
         try numbers(of: UInt32(text) == nil ? text : "\(text):\(text)", in: view)
     }

@@ -40,14 +40,14 @@ struct LayerPlace {
     }
 
     /// - Parameter below: the tree that the layer is stacked on.
-    /// - Returns: nil if the result depends on that tree's content: a copy follows symlinks and never replaces a
-    ///   directory.
+    /// - Returns: nil if a layer could differ from a real copy, which follows symlinks in that tree and never replaces
+    ///   a directory.
     init?(_ selection: FileSelection, at destination: CopyDestination, onto below: TreeView) throws {
         let owner = try destination.owner.map { try ContainerFiles.owner($0, in: below) }
         rules = SelectionArchive.Rules(owner: owner, mode: destination.mode, keepsHardLinks: true)
         let path = try below.resolve(ContainerPath(destination.path))
         var names = ContainerPath(path).names
-        // The same choice as CopyPlace makes.
+        // Chooses between a directory and a renamed file as `CopyTargetDirectory` does.
         let isThere = CopyTargetDirectory.isFolder(path, in: below)
         if !isThere, !destination.isFolder, !selection.needsFolder {
             rules.name = names.popLast().map { Array($0.utf8) }

@@ -120,7 +120,7 @@ struct SelectionArchive: ArchiveMaking {
             modified: timespec(tv_sec: rules.leavesOutTimes ? 0 : file.modifiedSeconds, tv_nsec: 0))
     }
 
-    /// Returns what is left to copy.
+    /// Appends the next chunk of a file. Returns the remainder, or nil if the file is complete.
     private static func copy(_ content: Content, to piece: inout ByteBuffer) throws(Errno) -> Content? {
         var content = content
         let wanted = Int(min(content.bytesLeft, Int64(ContainerFileLimits.pieceBytes)))

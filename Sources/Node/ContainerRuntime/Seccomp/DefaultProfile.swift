@@ -25,7 +25,8 @@ extension SeccompProfile {
         return SeccompProfile(rules: rules)
     }
 
-    /// PER_LINUX, PER_LINUX32, UNAME26 with each, and the query.
+    /// The allowed arguments of personality(2): PER_LINUX and PER_LINUX32, each with or without UNAME26, and
+    /// 0xffffffff, which only queries.
     private static let personalities = [0x0, 0x8, 0x20000, 0x20008, 0xffff_ffff].map { (value: UInt64) in
         Rule(["personality"], .allow, [Condition(argument: 0, .equal(value))])
     }

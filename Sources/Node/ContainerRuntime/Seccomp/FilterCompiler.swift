@@ -14,7 +14,7 @@ extension SeccompProfile {
         defer { seccomp_release(context) }
         for architecture in SeccompProfile.architectures {
             let result = seccomp_arch_add(context, architecture.rawValue)
-            // The native one is there from the start.
+            // EEXIST: a new context already has the native architecture.
             guard result == 0 || result == -EEXIST else { throw SeccompProfile.failure("architecture", result) }
         }
         // A balanced tree instead of a list: some 10 comparisons for a call instead of some 300. Older libraries
@@ -72,7 +72,7 @@ extension SeccompProfile {
         let result = comparisons.withUnsafeBufferPointer {
             seccomp_rule_add_array(context, action, number, UInt32($0.count), $0.baseAddress)
         }
-        // EDOM: a call of another architecture only.
+        // EDOM: the call exists only on other architectures.
         guard result == 0 || result == -EDOM else { throw failure(call, result) }
     }
 

@@ -14,7 +14,7 @@ public struct SeccompProfile: Hashable, Sendable {
             case masked(mask: UInt64, value: UInt64)
         }
 
-        /// 0…5.
+        /// The argument's index, 0 to 5.
         public var argument: UInt32
         public var comparison: Comparison
 
@@ -33,7 +33,7 @@ public struct SeccompProfile: Hashable, Sendable {
         /// Names that this architecture or the library does not know are left out.
         public var calls: [String]
         public var action: Action
-        /// All of them must hold.
+        /// All must hold. If several test the same argument, any one condition is enough, as in runc.
         public var conditions: [Condition]
 
         public init(_ calls: [String], _ action: Action = .allow, _ conditions: [Condition] = []) {

@@ -282,9 +282,10 @@ extension ContainerHost {
                 code = result.exitCode
             }
         } catch { output = "\(error)" }
-        // A check that ends with its container is killed shortly before the container's end is known.
+        // When a container exits, its running check is killed shortly before the exit is reported.
         if code == 128 + Signal.kill || !container.process.isAlive {
-            // `isAlive` is also false when swarmd cannot open files, or the main thread has exited. Without a result no further check runs.
+            // Confirm the exit, because returning nil ends the health checks. `isAlive` is also false if swarmd cannot
+            // open files, or only the main thread has exited.
             if (try? await container.wait(upTo: WorkerLimits.containerEndWait)) != nil { return nil }
         }
         runtime.figures.noteHealthCheck(hasFailed: code != 0)

@@ -117,8 +117,8 @@ public struct ContainerPlan: Sendable {
         return host
     }
 
-    /// Docker's rule: a command of the service replaces the image's entrypoint, and with it the image's command; `[""]` replaces the
-    /// entrypoint alone.
+    /// The command line, by Docker's rule: the service's command replaces both the image's entrypoint and its command;
+    /// `[""]` removes only the entrypoint.
     private var arguments: [String] {
         if spec.command == [""] { return spec.arguments.isEmpty ? image.command : spec.arguments }
         if !spec.command.isEmpty { return spec.command + spec.arguments }
@@ -176,7 +176,8 @@ public struct ContainerPlan: Sendable {
                 mount.subpath.isEmpty
                     ? .bind(source: folder, propagation: .private, isRecursive: true)
                     : .part(of: folder, path: mount.subpath), target: mount.target, isReadOnly: mount.readOnly)
-            // For example, an image declares /var/run/db, where /var/run links to /run, and the user mounts /run/db.
+            // An anonymous volume yields to another mount at the same place. For example, an image declares
+            // /var/run/db, where /var/run links to /run, and the user mounts /run/db.
             volume.yields = name.isEmpty && !ContainerPlan.isOfRuntime(mount.target.pathNames)
             return volume
         case .tmpfs(let size, let mode):

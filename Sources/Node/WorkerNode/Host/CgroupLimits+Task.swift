@@ -42,7 +42,7 @@ extension CgroupLimits {
 }
 
 extension BlockDeviceRate.Kind {
-    /// nil for a weight.
+    /// Nil for a weight, which is not a rate.
     fileprivate init?(_ kind: BlockLimit.Kind) {
         switch kind {
         case .weight: return nil

@@ -143,7 +143,7 @@ struct MessagePack {
         bytes += text
     }
 
-    /// Fluentd's own type 0: seconds and nanoseconds.
+    /// Appends Fluentd's EventTime, extension type 0: seconds and nanoseconds.
     mutating func addEventTime(seconds: UInt32, nanoseconds: UInt32) {
         bytes += [0xd7, 0] + MessagePack.bigEndian(seconds) + MessagePack.bigEndian(nanoseconds)
     }
@@ -163,7 +163,7 @@ struct MessagePack {
 
 // MARK: - The journal
 
-/// systemd's native protocol: fields, a line each, or with their length where they hold a newline.
+/// systemd's native journal protocol: one field per line, or length-prefixed if its value contains a newline.
 struct JournalEncoder: LineEncoder {
     let fields: [(name: String, value: String)]
 

@@ -15,7 +15,8 @@ struct LinePiece: Hashable, Sendable {
     }
 }
 
-/// Finds out which entries of a container's log are pieces of one line. The log only says which ones end without a newline.
+/// Determines which entries of a container's log are pieces of one line. The log shows only which entries lack a
+/// newline.
 struct LinePieces {
     let containerID: String
     /// The last piece of each stream's unfinished line.
@@ -36,7 +37,7 @@ struct LinePieces {
             text: endsLine ? Array(entry.text.dropLast()) : entry.text, piece: piece)
     }
 
-    /// Stable across resends, and unique because log timestamps are.
+    /// A line's id: stable across resends, and unique because a container's log timestamps are.
     private func id(of entry: ContainerLogEntry) -> String {
         let time = String(entry.time.nanoseconds, radix: 16)
         return containerID.prefix(48) + String(repeating: "0", count: max(0, 16 - time.count)) + time

@@ -163,7 +163,7 @@ private struct SentMark {
         last = (try? File.readText(path)).flatMap { Int64($0) }.map { Timestamp(nanoseconds: $0) }
     }
 
-    /// The first line that is still to be sent: times in a log strictly increase.
+    /// The earliest time of a line that is still to be sent. Times in a log strictly increase.
     var next: Timestamp? { last.map { Timestamp(nanoseconds: $0.nanoseconds + 1) } }
 
     mutating func note(_ time: Timestamp) {

@@ -40,7 +40,8 @@ extension ContainerTasks {
                     await host.resume(
                         container, as: record.task, isReady: record.status.container?.isReady ?? true))
             case .created(let container):
-                // The daemon may have exited while setting up its network: recreate it from scratch.
+                // The daemon may have exited while setting up the container's network: remove it, so that it is created
+                // again.
                 do { try await container.remove() } catch {
                     log.error("cannot remove container \(container.id), left from before: \(error)")
                 }

@@ -159,7 +159,7 @@ public final class ContainerTasks: Sendable {
             hasEmptyStorage: made.hasEmptyStorage, logDriver: own.spec.logDriver)
     }
 
-    /// The task's container, running or exited; nil if this run of the daemon has not seen it run.
+    /// The task's container, in any state; nil unless this run of the daemon created it or found it running.
     public func container(of task: TaskID) -> Container? { containers.withLock { $0[task] } }
 
     private func find(_ task: TaskID) throws -> (container: Container, record: TaskRecord) {
@@ -188,7 +188,8 @@ public final class ContainerTasks: Sendable {
     /// Returns when the container has exited.
     func waitForExit(of id: TaskID) async throws -> ContainerExit {
         let (container, record) = try find(id)
-        // The `die` event precedes the unmounts, which may wait for a volume plugin. `awaitEnd` throws the same error again.
+        // Emit the `die` event before the unmounts, which may wait for a volume plugin. An error is ignored here,
+        // because `awaitEnd` throws it again.
         if let exit = try? await container.wait() { tell(record.task, .ended(exit)) }
         let exit = try await host.awaitEnd(of: container, id, named: record.task.name)
         return ContainerExit(exit)
@@ -268,7 +269,7 @@ public final class ContainerTasks: Sendable {
         var found: [TaskID: TaskMeter.Reading] = [:]
         for (task, reading) in zip(running.map(\.task), readings) {
             let counted = reading.cgroup
-            // Cgroup v1 and v2 name it differently.
+            // Subtract the inactive page cache, whose counter has different names in cgroup v1 and v2.
             let cache = counted.memoryDetails["total_inactive_file"] ?? counted.memoryDetails["inactive_file"] ?? 0
             found[task] = TaskMeter.Reading(
                 cpuNanoseconds: counted.cpuNanoseconds,
@@ -357,8 +358,8 @@ extension ContainerTasks {
 
 /// The images of tasks' containers.
 extension ContainerTasks {
-    /// Pulls an image unless it is present. No update check is needed, because the service's reference is pinned by
-    /// digest.
+    /// Pulls an image unless it is present. A present tag is not checked for updates: a service's reference is normally
+    /// pinned by digest.
     func image(_ name: String, for task: ClusterTask) async throws -> ImageSummary {
         let reference = try ImageReference(parsing: name)
         if await images.contains(reference) { return try await images.inspect(name) }
@@ -404,7 +405,7 @@ extension ContainerTasks {
     private func runStartHooks(of task: ClusterTask, in container: Container) async throws {
         for hook in task.spec.container.startHooks {
             guard let fault = await fault(of: hook, in: container, within: WorkerLimits.startHookTime) else { continue }
-            // The container's exit says more than the failure of a hook that died with it.
+            // If the container has exited, report that exit instead of the hook that died with it.
             if try await container.wait(upTo: WorkerLimits.containerEndWait) != nil { return }
             throw Failure(.failedPrecondition, "post_start: \(fault)")
         }

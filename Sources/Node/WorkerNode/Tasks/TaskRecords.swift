@@ -96,7 +96,7 @@ final class TaskRecords: Sendable {
             + mounted.split(separator: "\n").compactMap { ContentDigest(String($0)) }
     }
 
-    /// A record that cannot be read is dropped: the managers know what should run here.
+    /// Loads all records. An unreadable one is dropped, because the managers know what should run here.
     func load() throws -> [TaskRecord] {
         let records: [TaskRecord]
         do {
@@ -116,9 +116,9 @@ final class TaskRecords: Sendable {
 }
 
 extension TaskRecord {
-    /// The version, phase and task as assigned, then the task again with its reported status and effective health check
-    /// and log driver. The environment and registry credentials stay in memory: a lost container is replaced, never
-    /// recreated from its record.
+    /// The stored form: the format version, the phase, `isForgotten`, the task as assigned, and the task again with its
+    /// reported status and effective health check and log driver. The environment and registry credentials stay in
+    /// memory: a lost container is replaced, never recreated from its record.
     var encoded: [UInt8] {
         var task = task
         task.spec.container.registryAuth = nil

@@ -37,7 +37,8 @@ struct BoundFolder: Hashable, Sendable {
 }
 
 extension NodeVolumes {
-    /// Creates missing volumes, and claims all of them for a container until ``release(_:)``.
+    /// Creates missing volumes, and claims all of them for a container until
+    /// ``release(_:removingAnonymous:isSlotGone:)``.
     ///
     /// A repeated call for the same container resumes an interrupted one.
     ///
@@ -262,7 +263,8 @@ extension NodeVolumes {
         }
     }
 
-    /// Claims volumes for a running container that has no claims, because a release without claims started it.
+    /// Claims volumes for a running container that has no claims, because it was started by an earlier swarmd that
+    /// recorded none.
     ///
     /// - Parameter anonymousPrefix: the name prefix of the volumes that are removed with the container.
     public func adopt(_ names: [String], anonymousPrefix: String, for user: VolumeUser) throws {

@@ -5,7 +5,8 @@ public import Primitives
 
 /// Anonymous volumes that a service's task passes on to the next task of its slot.
 extension NodeVolumes {
-    /// The slot's volume to inherit; nil if there is none, or if its container keeps running alongside the new one.
+    /// The slot's volume to inherit; nil if there is none, if it holds only an image's unchanged content, or if its
+    /// container keeps running alongside the new one.
     func inherited(_ inheritance: VolumeInheritance, by user: VolumeUser) -> String? {
         guard let volume = current(of: inheritance.slot), content(of: volume) != .ofImage else { return nil }
         return inheritance.startsAfterFormer || claims.writer(of: volume, besides: user.id) == nil ? volume : nil
@@ -27,7 +28,7 @@ extension NodeVolumes {
         } catch { log.error("volumes of \(user.name), which never ran: \(error)") }
     }
 
-    /// Marks the volumes of a removed service for delayed removal. This covers volumes whose tasks were removed
+    /// Marks the unused slot volumes of a removed service for delayed removal, including those whose tasks were removed
     /// earlier.
     public func abandon(_ service: ServiceID) {
         for name in catalog.ofSlots where catalog.service(of: name) == service && claims.users(of: name).isEmpty {
@@ -79,7 +80,7 @@ extension NodeVolumes {
         for name in names { catalog.note(ownData.contains(name), in: name, of: service) }
     }
 
-    /// Assigns the volume of a task from an earlier release to a slot, unless the slot has one.
+    /// Assigns a volume to a slot unless the slot has one. For tasks of an earlier swarmd that had no slot volumes.
     public func assign(_ name: String, to slot: VolumeSlot) async throws {
         try await turns.take(name) { [self] in
             guard catalog.volumes(of: slot).isEmpty, let volume = try folders.find(name), volume.slot == nil else {

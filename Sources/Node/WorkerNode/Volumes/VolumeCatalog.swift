@@ -54,7 +54,7 @@ final class VolumeCatalog: Sendable {
 
     /// Records that the volume was created, or that a container starts or stops using it.
     ///
-    /// - Parameter task: nil for a plain container, which keeps the last task's name.
+    /// - Parameter task: the task's name; nil if no task is the user, which leaves the recorded name unchanged.
     func use(_ volume: Volume, by task: String?, now: Timestamp) {
         let last = known.withLock { $0.volumes[volume.name] }
         let user = task.map { String($0[..<($0.lastIndex(of: ".") ?? $0.endIndex)]) } ?? last?.usedBy ?? ""

@@ -33,7 +33,8 @@ struct VolumeClaim: Hashable, Codable {
     var copiesImageContent: Bool
     /// The volume is removed with the container.
     var isAnonymous: Bool
-    /// Nil while not mounted for this container. Set before mounting, and cleared after unmounting.
+    /// The mount's id for a plugin, or the volume's name for a `local` mount; nil for a plain directory, or while not
+    /// mounted for this container. Set before mounting, and cleared after unmounting.
     var mount: String?
     /// The plugin's mount point while it is mounted.
     var folder: String?
@@ -128,7 +129,7 @@ final class VolumeClaims: Sendable {
         if let fault { throw fault }
     }
 
-    /// The containers that keep a volume from being removed, by name.
+    /// The containers that keep a volume from being removed, sorted by name.
     func users(of volume: String) -> [VolumeUser] {
         all.filter { record in record.claims.contains { $0.volume == volume && record.holds($0) } }.map(\.user)
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }

@@ -17,7 +17,7 @@ struct VolumeFilling: Hashable, Sendable {
 
     /// Whether the volume needs filling.
     ///
-    /// A server may keep root out of a share (NFS: `root_squash`). Such a volume belongs to its users, and is left as it is.
+    /// False if the server denies root access to a share (NFS: `root_squash`): such a volume is left unchanged.
     var isWanted: Bool {
         get throws(Errno) {
             do throws(Errno) {

@@ -38,7 +38,7 @@ struct VolumeFolders: Sendable {
     /// Exists while the image's content is copied into the volume, and so marks incomplete content.
     func copyMarker(_ name: String) -> String { data(name) + ".copying" }
 
-    /// Its ctime records when that copy finished.
+    /// A marker file whose ctime records when the image's content was completely copied.
     func fillMarker(_ name: String) -> String { data(name) + ".filled" }
 
     private func record(_ name: String) -> String { "\(path)/\(name)/volume.json" }

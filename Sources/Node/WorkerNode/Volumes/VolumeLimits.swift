@@ -1,7 +1,7 @@
-/// Every bound of this module.
+/// The limits and timeouts of volumes.
 enum VolumeLimits {
     static let nameBytes = 255
-    /// The size of a volume's record, or of a container's claims.
+    /// Maximum size of a volume's record, or of a container's claims.
     static let recordBytes = 4 << 20
 
     /// Minimum interval between updates of a volume's last use by successive tasks.
@@ -31,7 +31,7 @@ enum VolumeLimits {
     static let pluginLongCall = Duration.seconds(120)
     /// Docker's timeout for all other calls.
     static let pluginShortCall = Duration.seconds(60)
-    /// For queries sent to all plugins, so that a hung one does not hold up `volume ls`.
+    /// Timeout for queries sent to all plugins, so that a hung one does not hold up `volume ls`.
     static let pluginQueryTimeout = Duration.seconds(5)
     static let pluginAnswerBytes = 4 << 20
     static let pluginFileBytes = 64 << 10

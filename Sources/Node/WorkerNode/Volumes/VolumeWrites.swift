@@ -29,7 +29,8 @@ final class VolumeWrites: Sendable {
 
     func forget(_ folder: String) { written.withLock { _ = $0.remove(folder) } }
 
-    /// A directory with more files than the limit counts as changed.
+    /// Whether any file's ctime is after `end`. A directory that is unreadable or has more files than the limit counts
+    /// as changed.
     private static func hasChanges(in folder: String, after end: Timestamp) -> Bool {
         var left = VolumeLimits.comparedFiles
         var folders = [folder]

@@ -11,7 +11,7 @@ struct MountArguments: Hashable {
     var flags: MountFlags
     /// The propagation type, set by a separate call. Nil inherits it from the parent mount.
     var propagation: MountFlags?
-    /// For the file system: `addr=10.0.0.1,vers=4`.
+    /// The options passed to the file system, such as `addr=10.0.0.1` and `vers=4`.
     var data: [String]
     /// The source is a file that holds the file system.
     var usesLoopDevice: Bool
@@ -38,7 +38,7 @@ struct MountArguments: Hashable {
         if isFile, !flags.contains(.bind) { usesLoopDevice = true }
     }
 
-    /// mount(8) and systemd read these; a file system would refuse them.
+    /// Whether an option is meant only for mount(8) or systemd; a file system would reject it.
     private static func isForOthers(_ option: String) -> Bool {
         let names = ["defaults", "auto", "noauto", "user", "nouser", "users", "owner", "group", "_netdev", "nofail"]
         return names.contains(option) || option.hasPrefix("x-") || option.hasPrefix("X-")

@@ -26,7 +26,7 @@ struct PluginAddress: Hashable {
     var url: String
     var certificates: PluginCertificates?
 
-    /// - Throws: ``Failure`` for another scheme than unix, tcp, http and https.
+    /// - Throws: ``Failure`` for a malformed address, or a scheme other than unix, tcp, http and https.
     init(_ text: String, certificates: PluginCertificates? = nil) throws(Failure) {
         self.text = text
         self.certificates = certificates

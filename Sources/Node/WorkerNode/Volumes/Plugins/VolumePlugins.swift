@@ -16,7 +16,7 @@ final class VolumePlugins: Sendable {
     /// The addresses of activated plugins, with their volumes' scope.
     private let active = Mutex<[PluginAddress: Volume.Scope]>([:])
 
-    /// Bounds every call, whatever its own limit is.
+    /// The upper bound for the timeout of any call.
     private let longestCall: Duration
 
     init(_ folders: PluginFolders, longestCall: Duration) {
@@ -99,7 +99,7 @@ final class VolumePlugins: Sendable {
         do throws(PluginFault) {
             return try await send(call, request, to: plugin, address, limit)
         } catch {
-            // Another program may listen there next time.
+            // Repeat the handshake next time: another program may listen at the address by then.
             if error.kind == .unreached { active.withLock { $0[address] = nil } }
             throw error
         }
