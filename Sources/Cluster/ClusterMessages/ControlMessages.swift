@@ -4,11 +4,12 @@ public import Primitives
 /// Announces that the calling node leaves the cluster. It is marked down at once, not after missed heartbeats, and is
 /// removed from Raft.
 public struct LeaveRequest: StructMessage {
-    /// See ``Registration/mark``. A clone of the node does not know the marks of its sessions.
+    /// Shows that the caller is not a clone, which does not know the marks of the node's sessions. See
+    /// ``Registration/mark``.
     public var mark: [UInt8]
     public var earlierMarks: [[UInt8]]
-    /// The node was admitted but failed to join, so it is also removed from the node list. Older managers keep it
-    /// listed as down.
+    /// Asks to also remove the node from the node list, because it was admitted but failed to join. Older managers keep
+    /// it listed as down.
     public var takesBack: Bool
 
     public init(mark: [UInt8], earlierMarks: [[UInt8]], takesBack: Bool = false) {

@@ -15,7 +15,7 @@ public enum Affinity: String, Hashable, Sendable, CaseIterable {
 
     public static let labelPrefix = "swarm.affinity."
 
-    /// Literals avoid building a string, because the label is looked up for every service.
+    /// The full label name. Literals avoid building a string, because the label is looked up for every service.
     public var label: String {
         switch self {
         case .with: "swarm.affinity.with"

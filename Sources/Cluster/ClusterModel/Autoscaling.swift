@@ -11,7 +11,8 @@ public struct AutoscaleRule: Hashable, Sendable {
         case memory
         case downAfter = "down-after"
 
-        /// Literals avoid building a string, because the label is looked up for every task of a node.
+        /// The full label name. Literals avoid building a string, because the label is looked up for every task of a
+        /// node.
         public var name: String {
             switch self {
             case .minimum: "swarm.autoscale.min"
@@ -42,7 +43,7 @@ public struct AutoscaleRule: Hashable, Sendable {
     public var downAfter: Duration
 
     /// - Parameter task: percentages refer to its limits, or to its reservations if it has no limits.
-    /// - Returns: nil for a service without such labels.
+    /// - Returns: nil for a service without autoscaling labels.
     public init?(labels: [String: String], task: TaskSpec) throws(Fault) {
         let own = labels.filter { $0.key.hasPrefix(AutoscaleRule.labelPrefix) }
         if own.isEmpty { return nil }
@@ -186,13 +187,13 @@ extension ServiceSpec {
     /// Whether the replica count is derived from the resource usage of the tasks.
     public var isAutoscaled: Bool { mode.kind == .replicated && labels[AutoscaleRule.Label.maximum.name] != nil }
 
-    /// Ignores errors, because stored specs have been validated.
+    /// Nil if the service is not autoscaled. Ignores errors, because stored specs have been validated.
     public var autoscaling: AutoscaleRule? {
         isAutoscaled ? try? AutoscaleRule(labels: labels, task: task) : nil
     }
 
-    /// Returns this earlier spec with the replica count that autoscaling has chosen since. A service that was scaled to
-    /// zero starts again.
+    /// Returns this earlier spec with the replica count of `present`, if both are autoscaled. A present count of zero
+    /// is not kept, so that the service starts again.
     public func keepingReplicas(of present: ServiceSpec) -> ServiceSpec {
         guard isAutoscaled, present.isAutoscaled, case .replicated(let count) = present.mode, count > 0 else {
             return self

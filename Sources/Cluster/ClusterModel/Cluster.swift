@@ -16,8 +16,8 @@ public struct Cluster: Hashable, Sendable {
     public var revocations: [Revocation]
     /// The key that encrypts the managers' keys (autolock); nil if a restarted manager needs no unlocking.
     public var unlockKey: UnlockKey?
-    /// Changes whenever a single manager continues the cluster alone. If other managers continued as well, the cluster
-    /// has two diverged states, and neither may obey the managers of the other.
+    /// Identifies a branch of the cluster's history. Changes when a recovery makes one manager the only Raft member. If
+    /// the other managers keep running, the two states diverge, and a manager must not obey the other branch.
     public var lineage: UInt64
     /// Registry accounts, one per registry, sorted by registry.
     public var logins: [RegistryLogin]

@@ -105,7 +105,7 @@ public struct ClusterTask: Sendable {
         get { box.fields.desiredState }
         set { change { $0.desiredState = newValue } }
     }
-    /// Written by managers up to `assigned`, from then on by the node's agent.
+    /// Written by managers up to `assigned`, then by the node's agent. Managers may still set `orphaned`.
     @inlinable public var status: TaskStatus {
         get { box.fields.status }
         set { change { $0.status = newValue } }
@@ -287,7 +287,7 @@ public enum TaskState: UInt16, FieldEnum, Hashable, Comparable, Sendable, CaseIt
 
     public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 
-    /// Whether nothing of the task runs any more.
+    /// Whether the state comes after `running`: the task has ended, or the managers have given it up.
     public var isTerminal: Bool { self > .running }
 
     public var name: String { String(describing: self) }
@@ -376,7 +376,7 @@ extension ContainerStatus: StructMessage {
 }
 
 extension TaskStatus {
-    /// When the task entered its state, for display. Unlike this, ``timestamp`` also changes when a running task starts
+    /// When the task entered its state, for display. ``timestamp`` differs: it also changes when a running task starts
     /// or stops serving.
     public var stateSince: Timestamp { (state == .running ? container?.runningSince : nil) ?? timestamp }
 }

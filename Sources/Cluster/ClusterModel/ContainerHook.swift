@@ -3,9 +3,9 @@ public import Primitives
 /// A command that runs once in a container, alongside its main process.
 public struct ContainerHook: Hashable, Sendable {
     public var command: [String]
-    /// `KEY=VALUE`, added to the container's.
+    /// `KEY=VALUE`, added to the container's environment.
     public var environment: [String]
-    /// Empty means the container's.
+    /// Empty means the container's user.
     public var user: String
     public var workingDirectory: String
     /// Grants the hook all capabilities of the node.

@@ -32,7 +32,7 @@ extension TemplateAction {
     /// Whether the action is clearly meant for Docker, but Docker would reject it.
     fileprivate var isMistaken: Bool {
         guard field == nil, serviceLabel == nil, let path = TemplateAction.path(in: body) else { return false }
-        // The last two are not strings, but Go's template functions accept them.
+        // `.Service.Labels` and `.Node.Platform` are not strings, but Go's template functions accept them.
         let isKnown = TaskField(rawValue: String(path)) != nil || [".Service.Labels", ".Node.Platform"].contains(path)
         return !isKnown || !TemplateAction.mayFollow(body[path.endIndex...]) || body.first == "-"
     }

@@ -11,7 +11,7 @@ public enum Disconnect: String, Hashable, Sendable, CaseIterable {
 
     public static let labelPrefix = "swarm.disconnect."
 
-    /// Literals avoid building a string, because the label is looked up for every task of a node.
+    /// The full label name. Literals avoid building a string, because the label is looked up for every task of a node.
     public var label: String {
         switch self {
         case .replaceAfter: "swarm.disconnect.replace-after"

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// An overlay network.
+/// A cluster network: an overlay or a macvlan network.
 public struct Network: Hashable, Sendable {
     public var id: NetworkID
     public var meta: Meta
@@ -112,8 +112,8 @@ extension NetworkSpec {
 }
 
 extension NetworkSpec {
-    /// A driver option, so that software that does not know it preserves it. An empty value asks for a subnet to be
-    /// allocated.
+    /// The driver option that holds the IPv6 subnet; an empty value asks for one to be allocated. As an option, it is
+    /// preserved by software that does not know it.
     public static let ipv6Option = "swarm.ipv6.subnet"
     /// IPv6's minimum link MTU (RFC 8200 section 5).
     public static let leastIPv6MTU: UInt16 = 1_280
@@ -129,7 +129,7 @@ extension NetworkSpec {
 }
 
 extension NetworkSpec {
-    /// A driver option.
+    /// The driver option that holds ``configuration``.
     public static let configurationOption = "swarm.macvlan.configuration"
 
     /// For a macvlan network, whose containers are on their node's LAN: the name of the config-only network that sets

@@ -101,8 +101,8 @@ struct TemplateAction {
         return isEscaped ? nil : result
     }
 
-    /// Escapes a text for use in a template. Wraps it in a literal action only if it has braces, or ends that a
-    /// neighboring action could trim, because older nodes do not support such actions.
+    /// Escapes a text for use in a template. It becomes a string literal action only if it is empty, has braces, or
+    /// starts or ends with whitespace that a neighboring action could trim: older nodes do not support such actions.
     static func saying(_ text: String) -> String {
         let hasPlainEnds = text.first?.isWhitespace == false && text.last?.isWhitespace == false
         if hasPlainEnds, !text.contains(where: { "{}".contains($0) }) { return text }
@@ -116,7 +116,8 @@ struct TemplateAction {
 }
 
 extension String {
-    /// Has a fast path for strings without a brace, because it runs for every new task.
+    /// Whether the string contains `{{`. Looks for a single brace first, which is faster, because this runs for every
+    /// new task.
     var mayBeTemplate: Bool { utf8.contains(UInt8(ascii: "{")) && contains("{{") }
 
     /// Returns the string with its actions replaced.

@@ -12,7 +12,7 @@ public struct Platform: Hashable, Sendable {
         self.os = os
     }
 
-    /// 64-bit processors also run 32-bit programs.
+    /// Whether the node can run images of this platform. 64-bit processors also run 32-bit programs.
     public func runs(on node: NodeDescription) -> Bool {
         let own = Platform.goName(ofArchitecture: node.architecture)
         let isRun =

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// A service: the desired state of a set of like tasks, and the status of its last update.
+/// A service: the desired state of a set of tasks with one spec, and the status of its last update.
 public struct Service: Hashable, Sendable {
     public var id: ServiceID
     public var meta: Meta
@@ -17,7 +17,7 @@ public struct Service: Hashable, Sendable {
     public var virtualIPs: [VirtualIP]
     /// The most recent rebalance.
     public var rebalance: Rebalance?
-    /// The node that holds each slot's volumes, for a service whose tasks stay with them.
+    /// The node that holds each slot's volumes; empty unless the service is sticky (``ServiceSpec/isSticky``).
     public var homes: [UInt64: NodeID]
     /// Set for jobs only.
     public var job: JobStatus?
@@ -359,7 +359,7 @@ public struct PortConfig: Hashable, Sendable {
     /// The port outside; 0 asks the cluster to choose one.
     public var publishedPort: UInt16
     public var mode: PublishMode
-    /// The host address to bind, never widened; nil is every address.
+    /// The only host address on which the port is published; nil means every address.
     public var hostAddress: String?
 
     public init(

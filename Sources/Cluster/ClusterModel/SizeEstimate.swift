@@ -16,7 +16,7 @@ public struct SizeMeter: Sendable {
 
     public init() {}
 
-    /// ``MessageValue/estimatedBytes``.
+    /// Like ``MessageValue/estimatedBytes``, but reuses the size of the previous task's spec if it is shared.
     public mutating func estimatedBytes(of task: ClusterTask) -> Int {
         if spec?.place != task.sharedSpec.place {
             spec = task.sharedSpec
@@ -26,7 +26,6 @@ public struct SizeMeter: Sendable {
         return specBytes + task.serialized(context: TransactionContext(sharesSpecs: true)).count
     }
 
-    /// ``MessageValue/estimatedBytes``.
     public mutating func estimatedBytes(of change: Change) -> Int {
         switch change {
         case .create(.task(let task)), .update(.task(let task), _): estimatedBytes(of: task)
@@ -34,7 +33,6 @@ public struct SizeMeter: Sendable {
         }
     }
 
-    /// ``MessageValue/estimatedBytes``.
     public mutating func estimatedBytes(of item: AssignmentItem) -> Int {
         if case .task(let task) = item { estimatedBytes(of: task) } else { item.estimatedBytes }
     }

@@ -1,14 +1,14 @@
 /// Round-robin DNS whose answers never go stale: a service's name resolves to two virtual IPs, in alternating order,
 /// instead of to its tasks.
 public enum StableNames {
-    /// The service label, set to ``value``. It accompanies the endpoint mode `dnsrr`, which older versions write into
-    /// every service and Docker clients send back unchanged.
+    /// The service label that selects stable names when set to ``value``. The endpoint mode `dnsrr` alone does not:
+    /// older versions write it into every service, and Docker clients send it back unchanged.
     public static let label = "swarm.names"
     public static let value = "stable"
     /// The name that `swarmctl`, stacks and the API accept as an endpoint mode.
     public static let mode = "stable"
-    /// A proxy falls back to the second address if the first does not respond. More would leave little room for tasks
-    /// in a /24.
+    /// Virtual IPs per service and network. With two, a proxy can fall back to the second if the first does not
+    /// respond; more would leave little room for tasks in a /24.
     public static let addresses = 2
 }
 

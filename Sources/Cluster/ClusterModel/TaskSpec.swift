@@ -8,7 +8,7 @@ public struct TaskSpec: Hashable, Sendable {
     public var restart: RestartPolicy
     public var placement: Placement
     public var networks: [NetworkAttachmentSpec]
-    /// Nil means the default driver, json-file.
+    /// Nil means the default driver of the task's node.
     public var logDriver: LogDriver?
     /// Counts `--force` updates. A change replaces the tasks even if nothing else has changed.
     public var forceUpdate: UInt64

@@ -70,13 +70,12 @@ public struct ClusterTables: Sendable {
     /// The node's tasks, ended ones included, ordered by id.
     public func tasks(on node: NodeID) -> [ClusterTask] { resolved(taskIndexes.ids(on: node)) }
 
-    /// Services that have tasks, in an unspecified order: also services that are gone.
+    /// Services that have tasks, including removed services.
     public var servicesWithTasks: Set<ServiceID> { taskIndexes.services }
 
-    /// Nodes that have tasks, in an unspecified order: also nodes that are gone.
+    /// Nodes that have tasks, including removed nodes.
     public var nodesWithTasks: Set<NodeID> { taskIndexes.nodes }
 
-    /// Slots that have tasks, in an unspecified order.
     public var slotsWithTasks: Set<TaskSlot> { taskIndexes.slots }
 
     public func service(named name: String) -> Service? { serviceNames[name].flatMap { services[$0] } }
@@ -154,7 +153,7 @@ extension ClusterTables {
         assert(index > self.index, "entry \(index) is applied to a state that has \(self.index)")
         defer { taskIndexes.assertSound(for: tasks, at: index) }
         for feature in transaction.features(above: format) { format = max(format, feature.format) }
-        // A single change is refused before anything is modified, except by the conflict check.
+        // A single change needs no copy for rollback: only the conflict check refuses it after modifying the state.
         let before = transaction.changes.count > 1 || transaction.refusesConflicts ? withoutTasks : nil
         let lastRemoval = lastRemoval
         var changes: [StateChange] = []
@@ -179,8 +178,8 @@ extension ClusterTables {
         return .success(changes)
     }
 
-    /// A copy without tasks and task indexes, for rollback. Keeping a copy forces copy-on-write of whatever changes
-    /// afterwards, and most transactions change many tasks.
+    /// A copy without tasks and task indexes, for rollback. They are left out because a copy forces copy-on-write of
+    /// whatever changes afterwards, and most transactions change many tasks.
     private var withoutTasks: ClusterTables {
         var copy = self
         copy.tasks = Table()

@@ -8,8 +8,8 @@ public enum StateLimits {
     /// Up to about this many tasks, assertions check all of them after every transaction; with more, they check less
     /// often.
     static let inspectedTasks = 32
-    /// Maximum number of revoked certificates and Raft members; a further one evicts the oldest certificate. A former
-    /// worker with that certificate still gets neither a session nor a new certificate. A former manager is kept out of
-    /// Raft by its member entry, unless it claims an unknown raft id.
+    /// Maximum number of revoked nodes and Raft members; a further one evicts the oldest revoked node. That node still
+    /// gets neither a session nor a new certificate. If it was a manager, its revoked member id keeps it out of Raft,
+    /// unless it claims an unknown raft id.
     public static let revocations = 4_096
 }

@@ -9,7 +9,7 @@ public struct ProposalAttempts: Sendable {
     public private(set) var uncertainty: Failure?
     private var applied: UInt64 = 0
 
-    /// - Parameter id: random, greater than 1.
+    /// - Parameter id: random and at least 2: `RecentOutcomes` overwrites the lowest bit, and 0 means no id.
     public init(_ transaction: Transaction, id: UInt64) {
         self.transaction = transaction
         self.transaction.id = id
@@ -21,12 +21,13 @@ public struct ProposalAttempts: Sendable {
         if uncertainty == nil { self.applied = applied }
     }
 
-    /// - Returns: whether to check the recent outcomes, because this attempt may have been refused only since an
-    ///   earlier one succeeded.
+    /// Records a failed attempt.
+    ///
+    /// - Returns: whether to call ``look(_:)``, because the success of an earlier attempt may have caused this refusal.
     public mutating func fail(_ failure: Failure) -> Bool {
         if failure.code == .unknown {
             uncertainty = failure
-            // If it was applied and undone in the meantime, it must not be applied again.
+            // If this attempt created an object that has been removed since, a retry must not create it again.
             transaction.earlierAttempt = applied
             return false
         }
@@ -34,8 +35,8 @@ public struct ProposalAttempts: Sendable {
     }
 
     /// - Parameter outcomes: from the same manager as in ``begin(applied:)``; they must include the refused entry.
-    /// - Returns: the outcome of the earlier attempts. If none succeeded, propose the transaction again as a new one:
-    ///   it may have been refused only because they might have.
+    /// - Returns: the outcome of the earlier attempts. After `notMade`, propose ``transaction`` again: it may have been
+    ///   refused only because it was marked as a retry, and that mark is now cleared.
     public mutating func look(_ outcomes: RecentOutcomes) -> RecentOutcomes.Outcome {
         let outcome = outcomes.outcome(of: transaction, after: applied)
         if outcome == .notMade {

@@ -44,7 +44,8 @@ public struct Roster: Sendable {
         guard cluster?.revocations.contains(revocation) == false else { return }
         cluster?.revocations.append(revocation)
         guard let known = cluster?.revocations, known.count > StateLimits.revocations else { return }
-        // Evict nodes before members: a removed node's certificate is of use only for acting as a Raft member.
+        // Evict nodes before members: a removed node gets no session or certificate anyway, but could still act as a
+        // Raft member.
         cluster?.revocations.remove(at: known.firstIndex { if case .node = $0 { true } else { false } } ?? 0)
     }
 }

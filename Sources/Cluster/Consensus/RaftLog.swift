@@ -38,7 +38,7 @@ struct RaftLog {
     var lastIndex: LogIndex { compactedIndex + LogIndex(entries.count) }
     var lastTerm: Term { entries.last?.term ?? compactedTerm }
 
-    /// The term of the entry at `index`; nil if it is compacted or does not exist yet.
+    /// The term of the entry at `index`; nil below `compactedIndex` or above `lastIndex`.
     func term(at index: LogIndex) -> Term? {
         if index == compactedIndex { return compactedTerm }
         return entry(at: index)?.term
@@ -85,11 +85,11 @@ struct RaftLog {
         return false
     }
 
-    /// The highest index up to `index` whose term is at most `term`, and its term. Returns `index` with term 0 if it is
-    /// compacted.
+    /// The highest index up to `index` whose term is at most `term`, and its term; `compactedIndex` if there is none.
+    /// An `index` below `compactedIndex` is returned with term 0.
     func lastIndex(upTo index: LogIndex, termAtMost term: Term) -> (index: LogIndex, term: Term) {
         if index < compactedIndex { return (index, 0) }
-        // Terms never decrease along a log: binary search for the first entry above `term`.
+        // Terms never decrease along a log, so binary search works.
         var low = compactedIndex
         var high = min(index, lastIndex)
         while low < high {

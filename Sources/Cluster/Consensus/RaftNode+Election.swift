@@ -3,7 +3,8 @@ import Primitives
 // Elections: paper §5.2 and §5.4.1, pre-vote and check-quorum: thesis §9.6 and §6.2.
 
 extension RaftNode {
-    /// Campaigns now instead of after the election timeout. Does nothing on a leader or on a member that may not lead.
+    /// Campaigns now instead of after the election timeout. Does nothing on a leader, or on a member that may not lead,
+    /// is bound by a lease, or has a committed membership still to apply.
     public mutating func campaign() {
         if !isBoundByLease { campaign(isTransfer: false) }
     }

@@ -142,7 +142,7 @@ public struct RaftNode: Sendable {
         log.slice(from: log.applied + 1, through: log.lastIndex, maximumBytes: .max)
     }
 
-    /// The term of the entry at `index`; nil if it is compacted or does not exist yet. For checkers.
+    /// The term of the entry at `index`; nil if it is compacted or does not exist yet. For invariant checks.
     package func term(at index: LogIndex) -> Term? { log.term(at: index) }
 
     /// The metadata for a snapshot of the state machine taken now; nil while a received snapshot is being installed.
@@ -262,7 +262,7 @@ extension RaftNode {
             // Otherwise a deposed leader would never learn the new term: with pre-vote, no campaign raises its term.
             send(.heartbeatResponse(HeartbeatResponse(readRound: 0)), to: message.from)
         case .requestVote(let request) where request.isPreVote:
-            // The same goes for a candidate with a more complete log but a lower term.
+            // Otherwise a candidate with a more complete log but a lower term would never learn the current term.
             let refusal = VoteResponse(isPreVote: true, isGranted: false, known: knownCommit)
             hold(.voteResponse(refusal), to: message.from, term: term)
         default:

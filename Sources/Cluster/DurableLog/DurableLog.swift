@@ -2,7 +2,7 @@ public import Primitives
 
 /// The on-disk log of a Raft member: segments of sealed batches, and the latest snapshot, also sealed.
 ///
-/// Every change is durable when its call returns. It knows nothing of Raft: entries are bytes with an index.
+/// Every change is durable when its call returns. Entries are opaque: bytes with an index.
 public struct SegmentedLog<Files: LogFiles> {
     /// The contents found when the log was opened.
     public struct Recovered {
@@ -253,7 +253,7 @@ public struct SegmentedLog<Files: LogFiles> {
     private mutating func openSnapshot() throws(Failure) -> SnapshotReader<Files>? {
         let names = try files.list().filter { $0.hasPrefix("snapshot-") }.sorted()
         snapshotName = names.last
-        // Validate first: nothing is removed from a directory that is rejected.
+        // Validate the newest snapshot first: if it is rejected, the older ones are kept.
         let snapshot = try snapshotReader()
         for name in names.dropLast() { try files.remove(name) }
         return snapshot

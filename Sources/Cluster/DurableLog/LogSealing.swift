@@ -3,8 +3,8 @@ import Sealing
 
 /// The key and salt that seal all writes from one opening of the log.
 ///
-/// Nonces are the salt plus a counter, so two openings with the same salt would reuse nonces: a torn tail is discarded,
-/// and another batch with the same number replaces it.
+/// Each opening needs a new salt: a nonce is the salt and a counter that restarts at every opening. The batch number
+/// cannot serve as the counter, because a batch that replaces a torn one gets the same number.
 public struct LogSealing: Sendable {
     let key: LogKey
     let salt: UInt128

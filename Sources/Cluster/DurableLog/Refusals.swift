@@ -16,7 +16,7 @@ func noSegments(beside snapshot: String) -> Failure {
         "\(snapshot) has no log beside it: its segments are gone, and with them what this member promised; \(remedy)")
 }
 
-/// For data that fails authentication although its checksums are correct, which rules out a disk fault.
+/// The error for data that fails authentication although its checksums are correct, which rules out a disk fault.
 func notSealedHere(_ path: String, _ offset: Int) -> Failure {
     Failure(
         .dataLoss,

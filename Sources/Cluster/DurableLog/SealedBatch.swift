@@ -94,7 +94,8 @@ struct SealedBatch {
         bytes.replaceSubrange(..<BatchHeader.bytes, with: header.encoded)
     }
 
-    /// Decrypts a batch whose checksums are correct. Returns nil if it was not sealed with this key for this position.
+    /// Decrypts a batch whose checksums are correct. Returns nil if it was not sealed with this key for this position,
+    /// or if its records are malformed.
     static func open(
         _ sealed: ArraySlice<UInt8>, _ header: BatchHeader, in segment: Segment, with key: SecretBytes
     ) -> [LogRecord]? {

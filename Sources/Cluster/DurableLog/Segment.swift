@@ -150,8 +150,8 @@ struct SegmentReader {
         return false
     }
 
-    /// A write starts only after the previous one is durable, so a later batch proves that the damaged one was
-    /// complete.
+    /// Whether a batch numbered above `last` follows. That proves that the damaged one was complete, because a write
+    /// starts only after the previous one is durable.
     private func hasBatch(after last: UInt64, from start: Int) -> Bool {
         var position = start
         while position + BatchHeader.bytes <= bytes.count {

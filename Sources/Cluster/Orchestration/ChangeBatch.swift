@@ -4,7 +4,8 @@ import Primitives
 
 /// Collects changes and packs them into transactions. Changes added together stay in one transaction.
 ///
-/// A round changes each object at most once, since a second change would be based on a stale version.
+/// A round changes each object at most once, since a second change would be based on a stale version. `add` silently
+/// drops a unit with such a change.
 struct ChangeBatch {
     private var units: [[Change]] = []
     private var changed: Set<ObjectKey> = []

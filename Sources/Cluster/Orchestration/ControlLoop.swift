@@ -24,7 +24,7 @@ public import Primitives
 /// | `desiredState` remove of tasks without a service; every task deletion | Reaping |
 ///
 /// A successor is a new task in the same slot. A loop that creates one also writes the predecessor in the same
-/// transaction. Its version is checked, so two loops can never both fill one slot.
+/// transaction. The predecessor's version is checked, so two loops can never both fill one slot.
 public protocol ControlLoop: Sendable {
     /// Processes the changes, or rescans everything if `changes` is nil (the first run of a term).
     ///

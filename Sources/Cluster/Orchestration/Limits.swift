@@ -76,7 +76,7 @@ public enum OrchestrationLimits {
     static let ingressPrefixLength: UInt8 = 20
     /// One in this many addresses of a network is reserved for tasks when virtual IPs are allocated.
     static let taskReserveDivisor = 8
-    /// The same for a service's additional virtual IPs.
+    /// Like `taskReserveDivisor`, for a service's further virtual IPs in a network.
     static let extraVirtualIPReserveDivisor = 2
     /// The range for published ports without a requested number.
     public static let dynamicPorts: ClosedRange<UInt16> = 30_000...32_767

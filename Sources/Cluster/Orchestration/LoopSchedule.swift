@@ -97,7 +97,7 @@ public struct LoopSchedule: Sendable {
     public mutating func work(
         _ tables: ClusterTables, now: Timestamp, instant: Instant, random: inout SeededRandom
     ) -> Work? {
-        // The clock was set back, which would delay the loops' timers by as much.
+        // Rescan if the clock was set back, which would otherwise delay the loops' timers by as much.
         if now < lastNow { onChanges(nil) }
         lastNow = now
         while !isUnderWay, next < entries.count {

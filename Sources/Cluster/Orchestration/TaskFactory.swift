@@ -20,7 +20,7 @@ enum TaskFactory {
             notBefore: notBefore, isOfJob: service.spec.mode.isJob)
     }
 
-    /// A task that needs no addresses or ports starts as pending and skips Allocation.
+    /// A task that needs no addresses or ports starts as pending and skips `AllocationLoop`.
     private static func status(of spec: TaskSpec, ports: [PortConfig], now: Timestamp) -> TaskStatus {
         let isAllocated = ports.isEmpty && spec.networks.allSatisfy { PredefinedNetwork($0.network) != nil }
         return isAllocated

@@ -194,7 +194,7 @@ extension Service {
     public func isOutdated(_ task: ClusterTask, on node: Node?) -> Bool {
         if task.serviceVersion == taskVersion { return false }
         if task.endpointMode != spec.endpointMode { return true }
-        // A new task gets its ports with its addresses.
+        // A task in the state `new` has no ports to compare yet: it gets them with its addresses.
         if task.status.state > .new, !PortConfig.isChoice(task.ports, for: spec.taskPorts) { return true }
         var wanted = spec.task
         var relaxed = task.spec

@@ -107,7 +107,8 @@ public struct CronExpression: Hashable, Sendable {
     private static let minutesPerDay: Int64 = 1440
     /// Search limit: 29 February falls on the same day of the week again after at most 40 years.
     private static let daysMax: Int64 = 41 * 366
-    /// Longer than any backward clock change.
+    /// How many minutes are tried one by one for a schedule that covers every hour; longer than any backward clock
+    /// change.
     private static let minutesInStep: Int64 = 180
 
     /// Returns the next due time.
@@ -126,7 +127,7 @@ public struct CronExpression: Hashable, Sendable {
         let before = offset(minute)
         guard let local = nextMinute(behind: minute + before) else { return nil }
         let found = local - before
-        // The UTC offset may change before then.
+        // The UTC offset may change before the due time.
         let after = offset(found)
         let changed = local - after
         return Timestamp(minute: offset(changed) == after ? changed : found)

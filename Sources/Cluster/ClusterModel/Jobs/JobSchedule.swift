@@ -23,7 +23,7 @@ public struct JobSchedule: Hashable, Sendable {
         case history = "swarm.job.history"
     }
 
-    /// Also true for unknown labels with the prefix, so that they are rejected.
+    /// Whether the name has the prefix of job labels. Unknown labels count too, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool { name.hasPrefix("swarm.job.") }
 
     public var times: CronExpression
@@ -70,6 +70,6 @@ public struct JobSchedule: Hashable, Sendable {
 }
 
 extension ServiceSpec {
-    /// Ignores errors, because stored specs have been validated.
+    /// Nil unless the service is a scheduled job. Ignores errors, because stored specs have been validated.
     public var schedule: JobSchedule? { mode.isJob ? try? JobSchedule(labels: labels) : nil }
 }

@@ -3,7 +3,8 @@ public import Primitives
 /// The managers' state of a job, apart from its tasks. The tasks of a run carry the service's `taskVersion` at the time
 /// of that run.
 public struct JobStatus: Hashable, Sendable {
-    /// Start of the latest run; nil if the job has never run and is waiting for its schedule.
+    /// Start of the run of the current `taskVersion`; nil if there is none, as while a new job waits for its schedule,
+    /// or after a rollback with its stack.
     public var startedAt: Timestamp?
     /// All runs due up to this time have been started or skipped.
     public var decidedUntil: Timestamp

@@ -2,8 +2,8 @@ import Primitives
 
 /// The validated form of a container's log driver and its options.
 ///
-/// With every driver, lines are first written to a file on the node, from which `logs` reads them and from which they
-/// are forwarded. An unreachable collector therefore blocks no container, and gets the lines later.
+/// With every driver except `none`, lines are first written to a file on the node, from which `logs` reads them and
+/// from which they are forwarded. An unreachable collector therefore blocks no container, and gets the lines later.
 public struct LogSettings: Hashable, Sendable {
     public enum Destination: Hashable, Sendable {
         /// Only the local file.

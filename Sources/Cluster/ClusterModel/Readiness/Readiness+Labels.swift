@@ -21,7 +21,7 @@ extension Readiness {
         public static let probes: [Label] = [.http, .tcp, .command]
     }
 
-    /// Also true for unknown labels with the prefix, so that they are rejected.
+    /// Whether the name has the prefix of readiness labels. Unknown labels count too, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool { name.hasPrefix("swarm.readiness.") }
 
     /// - Returns: nil for a service without readiness labels.

@@ -41,7 +41,7 @@ struct OwnAssignments: Hashable, Sendable {
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
             if let logins { $0.logins = logins }
-            // The node keeps the volumes of a service that is scaled down.
+            // The service is only scaled down: send `shutdown` instead of `remove`, so that the node keeps the volumes.
             if spec != nil, task.desiredState == .remove { $0.desiredState = .shutdown }
             if isHeld { $0.desiredState = .running }
         }
@@ -221,7 +221,6 @@ extension Service {
 }
 
 extension Node {
-    /// Whether the node is down, so that its tasks are replaced.
     var isLost: Bool { status.state == .down }
 
     /// A demoted node stays a manager until it has been removed from Raft.

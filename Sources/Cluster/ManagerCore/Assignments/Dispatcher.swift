@@ -208,7 +208,8 @@ public struct Dispatcher: Sendable {
         let own = statuses.compactMap { report -> (task: TaskID, status: TaskStatus)? in
             guard let task = tables.tasks[report.task], task.nodeID == node else { return nil }
             #if !MUTANT_LOST_END_REPORTED_AGAIN
-                // An agent that lost a task's exit record in a power failure reports the task as lost.
+                // Keep the stored terminal state: an agent that lost the exit record in a power failure reports the
+                // task as lost.
                 guard !task.status.state.isTerminal || report.status.state == task.status.state else { return nil }
             #endif
             return (report.task, report.status.bounded.timed(behind: task.status, now: wallClock))
@@ -359,7 +360,7 @@ struct ManagerList: Hashable, Sendable {
 }
 
 extension Node {
-    /// Whether a clone presents this node's identity. That is the only status message a ready node can have.
+    /// Whether a clone presents this node's identity. A ready node has a status message only in that case.
     fileprivate var hasKnownCopy: Bool { status.state == .ready && !status.message.isEmpty }
 }
 

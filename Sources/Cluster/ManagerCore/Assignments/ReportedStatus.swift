@@ -21,7 +21,7 @@ extension TaskStatus {
         status.timestamp = stored.timestamp
         if status == stored { return stored }
         let isByOtherClock = timestamp < stored.timestamp || timestamp > now
-        // If only the health or a message changed, the state keeps its old timestamp.
+        // With a wrong clock, a change of only the health or a message keeps the stored timestamp.
         let isNews = state != stored.state || isServing != stored.isServing
         status.timestamp = !isByOtherClock ? timestamp : isNews ? now : stored.timestamp
         if runsOn, status.timestamp != stored.timestamp { status.container?.runningSince = stored.stateSince }

@@ -69,7 +69,7 @@ struct SharedView: Sendable {
             if before.overlayPeer != after.overlayPeer || before.attachments != after.attachments {
                 changedNodes.insert(after.id)
             }
-            // Task names may contain the hostname, and tasks on a down node stop serving.
+            // A task's DNS names may contain its node's hostname, and tasks on a down node stop serving.
             if before.hostname != after.hostname || before.isLost != after.isLost {
                 noteTasks(on: after.id, tables)
             }
@@ -104,7 +104,7 @@ struct SharedView: Sendable {
         for service in Set(tasks.filter(\.isServer).map(\.serviceID)) { noteLeaving(service, tables) }
     }
 
-    /// Whether clients are routed to a stopping task depends on the service's other tasks.
+    /// Notes the service's stopping tasks: whether clients are routed to them depends on its other tasks.
     private mutating func noteLeaving(_ service: ServiceID, _ tables: ClusterTables) {
         for task in tables.leavingTasks(of: service) { changedTasks.insert(task.id) }
     }

@@ -57,7 +57,8 @@ struct Withdrawals: Sendable {
         switch (change.before, change.after) {
         case (.task(let before), .task(let after)):
             if tables.isMissed(after) {
-                // A task that starts serving when it should already stop has been told to stop, so it is not held.
+                // Hold a task only when its desired state changes: one that starts serving later has already been told
+                // to stop.
                 if before.desiredState <= .running { hold(after) }
             } else if tasks[after.id] != nil {
                 letGo(after.id)

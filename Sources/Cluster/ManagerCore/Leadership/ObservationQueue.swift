@@ -5,8 +5,8 @@ import Primitives
 
 /// Agent reports that are not in the log yet: the newest per task and node, in order of first arrival.
 ///
-/// Reports that a task is being prepared are delayed briefly. Most tasks have started by then, and nothing acts on such
-/// a report unless another task runs until this one is ready.
+/// Reports that a task is being prepared are delayed briefly: nothing acts on them, and most tasks have started by
+/// then. Errors are not delayed, nor is the `ready` of a task whose predecessor keeps running until then.
 struct ObservationQueue {
     private enum Subject: Hashable {
         case task(TaskID)
@@ -19,7 +19,7 @@ struct ObservationQueue {
     private var underWay: Set<Subject> = []
     /// Subjects whose report is delayed: in `newest` but not in `order`.
     private var resting: Set<Subject> = []
-    /// Subjects delayed since the last turn, and between the last two turns.
+    /// Subjects delayed in the current turn and in the previous one. A turn lasts `preparationReportDelay`.
     private var restingSince: (thisTurn: [Subject], lastTurn: [Subject]) = ([], [])
     private var nextTurn = Instant(nanoseconds: 0)
     /// Reduced after a batch that was too large.
@@ -29,7 +29,7 @@ struct ObservationQueue {
     var isEmpty: Bool { order.isEmpty }
     var count: Int { order.count }
 
-    /// - Parameter isAwaited: whether another task runs until this one is ready.
+    /// - Parameter isAwaited: whether the task's predecessor keeps running until the task is `ready`.
     mutating func add(_ changes: [Change], isAwaited: (TaskID) -> Bool = { _ in false }) {
         for change in changes {
             guard let subject = Self.subject(of: change) else { continue }
@@ -53,8 +53,8 @@ struct ObservationQueue {
         restingSince = ([], restingSince.thisTurn)
     }
 
-    /// Whether a change differs from the stored state. Agents begin a session by reporting every task's status, so a
-    /// new leader receives all statuses at once.
+    /// Whether a change must be written; false for a task status that is already stored. Agents begin a session by
+    /// reporting every task's status, so a new leader receives all statuses at once.
     func isNews(_ change: Change, _ tables: ClusterTables) -> Bool {
         guard case .observeTask(let id, let status) = change, tables.tasks[id]?.status == status else { return true }
         // A different status may be queued or in flight.
@@ -114,7 +114,7 @@ struct ObservationQueue {
         }
     }
 
-    /// Whether the report is about a task that has not started yet, has no error, and is not awaited.
+    /// Whether the report may be delayed: its task has not started yet, has no error, and is not an awaited `ready`.
     private static func isOfPreparation(_ change: Change, isAwaited: (TaskID) -> Bool) -> Bool {
         guard case .observeTask(let id, let status) = change else { return false }
         return status.state < .starting && status.error.isEmpty && !(status.state == .ready && isAwaited(id))

@@ -14,5 +14,5 @@ public struct Proposal: Sendable {
     }
 }
 
-/// Called once, synchronously, by the member's owner in the middle of its work.
+/// Called once, synchronously, from within a method of ``RaftMember``.
 public typealias RaftCompletion<Value> = @Sendable (Result<Value, Failure>) -> Void

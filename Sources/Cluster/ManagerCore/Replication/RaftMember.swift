@@ -264,7 +264,7 @@ extension RaftMember {
         try storage.compact(through: node.compact(through: through, snapshot: metadata))
     }
 
-    /// A snapshot received in the meantime, already stored or about to be, may be newer.
+    /// False if a snapshot received in the meantime, already stored or about to be, supersedes this one.
     private func isNewest(_ metadata: SnapshotMetadata) -> Bool {
         metadata.index > snapshotIndex && !wantsReceived
     }
@@ -318,7 +318,7 @@ extension RaftMember {
         guard let snapshot = received, let outcome = snapshot.outcome, snapshot.isInstalled || !snapshot.isWanted else {
             return
         }
-        // The snapshot may be outdated by now.
+        // Raft did not accept the snapshot because it is outdated by now, or its write failed.
         if !snapshot.isWanted { try storage.discardSnapshot(snapshot.metadata) }
         received = nil
         if case .failure(let problem) = outcome { warn("a snapshot of the leader's could not be kept: \(problem)") }

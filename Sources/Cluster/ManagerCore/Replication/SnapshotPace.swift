@@ -5,7 +5,7 @@ public struct SnapshotPace: Sendable {
     /// Minimum number of applied entries between two snapshots, unless their size reaches
     /// ``MemberLimits/logBytesBetweenSnapshots``.
     private let entries: UInt64
-    /// Their size must also reach this multiple of the last snapshot's size.
+    /// The size of those entries must also reach this multiple of the last snapshot's size.
     private let growth: Int
     /// Entries kept below a snapshot's index for slow followers.
     private let entriesKept: UInt64
@@ -13,8 +13,8 @@ public struct SnapshotPace: Sendable {
     private var restsUntil = Instant(nanoseconds: 0)
 
     /// By default the log may grow to twice the last snapshot's size before a new snapshot is taken, so snapshots write
-    /// at most half as much as the log. Above a size limit this costs more memory than it saves in writes, and the log
-    /// grows only to the snapshot's size.
+    /// at most half as much as the log. Above ``MemberLimits/logBytesBetweenSnapshots`` this costs more memory than it
+    /// saves in writes, and the log grows only to the snapshot's size.
     public init(
         entries: UInt64 = MemberLimits.entriesBetweenSnapshots, growth: Int = 2,
         entriesKept: UInt64 = MemberLimits.entriesKeptBehindSnapshot

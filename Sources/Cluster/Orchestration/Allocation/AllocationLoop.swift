@@ -103,7 +103,7 @@ public struct AllocationLoop: ControlLoop {
         return failures
     }
 
-    /// Each node forwards published ports from an address of its own.
+    /// Gives each node the ingress address from which it forwards published ports, and frees those of removed nodes.
     private func addNodes(_ tables: ClusterTables, _ book: inout AddressBook, _ batch: inout ChangeBatch) {
         let nodes = tables.nodes.sorted.map(\.id)
         let members = Set(nodes)
@@ -160,7 +160,7 @@ public struct AllocationLoop: ControlLoop {
         for var service in undecided {
             do throws(Failure) {
                 let ports = try PublishedPorts.choose(for: service, in: book)
-                // Released ports are reconsidered in the next run, since the service's tasks may still hold them.
+                // The former ports stay in `book` for this run, since the service's tasks may still hold them.
                 service.ports = ports
                 book.add(ports, of: service)
                 batch.add(.update(.service(service), bySpec: false))
@@ -269,6 +269,6 @@ public struct AllocationLoop: ControlLoop {
 extension ClusterTask {
     var isUnallocated: Bool { status.state == .new && isActive }
 
-    /// Whether the task has addresses or ports, or capacity is reserved for them.
+    /// Whether the task has addresses or ports, or is new, so that ``TaskReserve`` keeps addresses free for it.
     fileprivate var mayHaveAllocation: Bool { !networks.isEmpty || !ports.isEmpty || status.state == .new }
 }

@@ -72,7 +72,8 @@ public struct NetworkAllocator: Sendable {
         return NetworkAllocation(vni: vni, subnet: subnet, gateway: gateway, mtu: mtu)
     }
 
-    /// Rejects an overlay's requested subnet if it contains a node or overlaps an unusable range.
+    /// Rejects an overlay's requested subnet if it contains a node's address, or overlaps a host route or an unusable
+    /// range.
     ///
     /// - Parameter host: the name of the node that the routes belong to.
     public func checkNodes(_ spec: NetworkSpec, host: String) throws(Failure) {

@@ -19,7 +19,7 @@ enum PublishedPorts {
         }
 
         private var owners: [Key: [Owner]] = [:]
-        /// Also includes ports that services request by number and do not have yet.
+        /// The ``Service/claimedPorts`` of all services, which include ports requested by number but not allocated yet.
         private var claimed: Set<Key> = []
 
         init(_ services: [Service]) {
@@ -76,7 +76,8 @@ enum PublishedPorts {
             return owners[key]?.isEmpty ?? true && !claimed.contains(key)
         }
 
-        /// A service whose ports are not allocated yet claims only the numbers in its spec, not its previous ones.
+        /// Whether any service claims the port. One whose ports are not allocated yet claims only the numbers in its
+        /// spec, not its previous ones.
         func isClaimed(_ port: PortConfig) -> Bool {
             claimed.contains(Key(port: port.publishedPort, protocol: port.protocol))
         }

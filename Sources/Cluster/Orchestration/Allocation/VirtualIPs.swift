@@ -51,7 +51,7 @@ extension AllocationLoop {
 }
 
 extension Network {
-    /// A macvlan network has none, since each address on a LAN belongs to one host. Names resolve to the tasks'
+    /// False for a macvlan network, since each address on a LAN belongs to one host. Names resolve to the tasks'
     /// addresses there.
     fileprivate var hasVirtualIPs: Bool { !isRemoved && spec.isOverlay }
 }
@@ -112,12 +112,12 @@ extension Service {
 
     fileprivate func networksOfVirtualIPs(ingress: Network?) -> [NetworkID] {
         if spec.virtualIPsPerNetwork == 0 { return [] }
-        // No names are resolved in the ingress network; a virtual IP there exists only because Docker clients expect
-        // one.
+        // Stable names need no virtual IP in the ingress network, where no names are resolved. The mode `vip` gets one
+        // there only because Docker clients expect it.
         return networksOfTasks(ingress: spec.hasStableNames ? nil : ingress)
     }
 
-    /// Without duplicates. As in Docker, the ingress network comes first.
+    /// The networks of the service's tasks, without duplicates. As in Docker, the ingress network comes first.
     fileprivate func networksOfTasks(ingress: Network?) -> [NetworkID] {
         let isPublished = spec.ports.contains { $0.mode == .ingress }
         var found: [NetworkID] = isPublished ? [ingress?.id].compactMap { $0 } : []

@@ -9,7 +9,7 @@ struct AutoscaleRecommendation: Hashable, Sendable {
     }
 
     var replicas: UInt64
-    /// For users: the resource that calls for the most replicas.
+    /// The explanation shown to users.
     var reason: String
 
     init(replicas: UInt64, reason: String) {
@@ -37,7 +37,7 @@ struct AutoscaleRecommendation: Hashable, Sendable {
     /// The recommendation for one resource.
     private init(_ target: Int64, _ used: [Int64], _ current: UInt64, _ text: (Double) -> String) {
         let sum = used.reduce(0.0) { $0 + Double(max(0, $1)) }
-        // The total usage, in tasks at the target.
+        // The number of tasks that the total usage needs if each uses the target amount.
         let needed = sum / Double(target)
         // Tasks without a report have just started, or their node is unreachable. They count as idle when scaling up
         // and as busy when scaling down.

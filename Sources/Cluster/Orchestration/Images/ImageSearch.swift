@@ -5,11 +5,11 @@ public import ClusterState
 public struct ImageSearch: Hashable, Sendable {
     /// The `sha256:…` digest that the name resolves to.
     public var digest: String
-    /// Whether the repository was pushed to the cluster, in which case no registry may have it.
+    /// Whether the repository was pushed to the cluster, so the image may not exist in any registry.
     public var isOfCluster: Bool
     /// Nodes that have had a container with this image, ordered by id.
     public var users: [NodeID]
-    /// The other managers, which keep images pushed to the cluster; ordered by id.
+    /// For an image pushed to the cluster: the managers not in ``users``, which keep copies of it. Ordered by id.
     public var keepers: [NodeID]
 
     /// Nil for a tag that was not pushed to the cluster, and for an image that the caller may not access. A digest
@@ -58,7 +58,7 @@ extension ClusterTables {
         guard let images = cluster?.images, !images.isEmpty else { return [] }
         var kept: [String: Set<String>] = [:]
         for image in images.filter(\.isReferrerTag) + images.filter({ !$0.isReferrerTag }) {
-            // Artifacts are listed first, since a repository may contain nothing else.
+            // The last entry wins, so an artifact counts as the last push only in a repository without images.
             kept[image.repository] = [image.digest]
         }
         for image in images where image.isReferrerTag { kept[image.repository]?.insert(image.digest) }

@@ -56,7 +56,7 @@ struct JobPass {
         var job = former
         if let zone = zones(schedule.timeZone) {
             job.obstacle = ""
-            // Written by a clock ahead of this one. Nothing would start until this clock caught up.
+            // `decidedUntil` comes from a clock ahead of this one. No run would start until this clock caught up.
             if job.decidedUntil > now + OrchestrationLimits.scheduleClockTolerance { job.decidedUntil = now }
             if let due = schedule.times.next(after: job.decidedUntil, in: zone) {
                 if due <= now {
@@ -88,7 +88,7 @@ struct JobPass {
         }
     }
 
-    /// Only a scheduled job's run may continue alongside the next one.
+    /// Whether an earlier run continues alongside the newest. Only an unfinished run of a scheduled job may.
     private func mayGoOn(_ run: JobRun) -> Bool {
         guard let schedule = service.spec.schedule, schedule.concurrency != .replace, service.job?.startedAt != nil
         else { return false }
@@ -168,7 +168,7 @@ struct JobPass {
         var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
         guard run != service.taskVersion else { return task }
         task.serviceVersion = run
-        // Allocation assigns ports only to tasks of the newest run.
+        // `AllocationLoop` assigns ports only to tasks of the newest run.
         task.ports = service.taskPorts
         return task
     }

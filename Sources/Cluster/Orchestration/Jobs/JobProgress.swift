@@ -12,11 +12,11 @@ public struct JobProgress: Hashable, Sendable {
     public var failure: ClusterTask?
     /// Whether no task of the run is running or will run.
     public var isOver = true
-    /// The same for all runs, including earlier ones that a schedule lets continue.
+    /// Like ``isOver``, but for all runs, including earlier ones that a schedule lets continue.
     public var areAllOver = true
 
     public init(_ service: Service, in tables: ClusterTables) {
-        // Whether a task is retried does not depend on the time.
+        // Any `now` will do: it decides when a task is retried, not whether.
         let runs = JobRuns(service, tables, now: .zero)
         if let newest = runs.newest {
             complete = newest.completeSlots

@@ -100,7 +100,7 @@ extension JobRun.Outcome {
 
 /// A job's newest run, and its earlier runs that are still active.
 struct JobRuns {
-    /// Nil if the job has never run.
+    /// The run of the current `taskVersion`; nil if none has started.
     let newest: JobRun?
     /// Oldest first.
     let earlier: [JobRun]

@@ -4,12 +4,12 @@ public import Primitives
 
 /// Starts scheduled jobs, and drives each run to completion.
 ///
-/// This is the only writer of jobs' tasks, except for what Nodes, Scheduling, Allocation and Reaping do with any task.
-/// It is also the only writer of `Service.job`, except for users' requests.
+/// This is the only writer of jobs' tasks, except for what `NodesLoop`, `SchedulingLoop`, `AllocationLoop` and
+/// `ReapingLoop` do with any task. It is also the only writer of `Service.job`, except for users' requests.
 public struct JobsLoop: ControlLoop {
     private var agenda = ServiceAgenda()
-    /// The runs in progress at the last pass. This only refines the stored state, in which a run whose tasks all lost
-    /// their nodes looks like a stopped one.
+    /// The runs in progress at the last pass. In the stored state alone, a run whose tasks all lost their nodes looks
+    /// like a stopped one.
     private var underWay: [ServiceID: Set<UInt64>] = [:]
     private let zones: TimeZones
 

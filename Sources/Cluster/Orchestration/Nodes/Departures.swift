@@ -10,8 +10,8 @@ struct Departures {
     private let now: Timestamp
     private let former: [TaskSlot: Timestamp]
     private let isFirstLook: Bool
-    /// When each slot began waiting for its successor. This only refines the stored state: a new leader counts from the
-    /// successor's creation.
+    /// When each slot began waiting for its successor. Kept only in memory: a new leader counts from the successor's
+    /// creation.
     private(set) var waiting: [TaskSlot: Timestamp] = [:]
     /// The earliest time at which one of these waits ends.
     private(set) var wakeAt: Timestamp?
@@ -100,7 +100,7 @@ struct Departures {
         return true
     }
 
-    /// If both tasks are on drained nodes, the newer one stays for now.
+    /// Whether `other` takes over from `task`. If `other` is leaving its node too, only if it is the newer one.
     private func isSuccessor(_ other: ClusterTask, of task: ClusterTask) -> Bool {
         !tables.isLeaving(other) || (other.meta.createdAt, other.id) > (task.meta.createdAt, task.id)
     }

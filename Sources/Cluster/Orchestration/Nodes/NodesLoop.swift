@@ -4,8 +4,9 @@ public import Primitives
 
 /// Stops tasks on nodes that are down, drained, removed or no longer fit, and orphans tasks that will never report.
 ///
-/// This is the only writer of that desired shutdown and of the state orphaned. Replicas creates the successors, except
-/// when a task keeps running until its successor serves: see ``Departures``.
+/// This is the only writer of the desired state `shutdown` for these reasons, and of the state `orphaned`.
+/// `ReplicasLoop` creates the successors, except when a task keeps running until its successor is ready or serves: see
+/// ``Departures``.
 public struct NodesLoop: ControlLoop {
     private var agenda = Agenda<NodeID>()
     /// For each node, the slots whose task waits for a successor, and since when.

@@ -26,7 +26,8 @@ public struct ReapingLoop: ControlLoop {
                 // A task that keeps running changes nothing. An additional task may close an empty slot, whose ended
                 // tasks can then be deleted.
                 if after?.standsForSlot == true, before?.standsForSlot ?? isFilled {
-                    // The previous task was kept until the new one had a container: ``awaitsVolumes(_:of:_:)``.
+                    // With a history limit of 0, the previous task is kept only until the new one has a container: see
+                    // ``awaitsVolumes(_:of:_:)``.
                     let hasTakenOver = before?.status.container == nil && after?.status.container != nil
                     guard hasTakenOver, isFilled, tables.taskHistoryLimit == 0 else { return false }
                 }

@@ -24,7 +24,7 @@ struct RebalancePass {
     mutating func run(_ random: inout SeededRandom) {
         guard case .replicated(let replicas) = service.spec.mode else { return end(.completed, "nothing to do") }
         if rebalance.startedAt > now {
-            // Written by a clock ahead of this one. No task would count as moved.
+            // `startedAt` comes from a clock ahead of this one. Reset it, or no task would count as moved.
             var updated = service
             updated.rebalance?.startedAt = now
             return batch.add(.update(.service(updated), bySpec: false))
@@ -72,7 +72,7 @@ struct RebalancePass {
     private mutating func isSettled(_ tasks: [ClusterTask]) -> Bool {
         let former = tasks.filter(\.awaitsSuccessor)
         guard let task = tasks.last(where: { !$0.awaitsSuccessor }) else {
-            // The successor's node is down or drained.
+            // No successor is left: its node is down or drained.
             endHandover(of: former)
             return false
         }
@@ -149,8 +149,8 @@ struct RebalancePass {
 }
 
 extension ClusterTask {
-    /// The task with its handover cancelled. Of two tasks in a slot, Replicas then keeps the better one, or an update
-    /// replaces both.
+    /// The task with its handover cancelled. Of two tasks in a slot, `ReplicasLoop` then keeps the better one, or an
+    /// update replaces both.
     var withoutSuccessor: ClusterTask {
         var copy = self
         copy.awaitsSuccessor = false

@@ -46,8 +46,8 @@ struct SpreadBalance: Sendable {
         places[to] = place
     }
 
-    /// The places to move tasks from: wrong places, and the fullest of each branch. A destination that is no better
-    /// than the fullest is no better than any other in that branch.
+    /// The nodes to move tasks from: those that violate an affinity rule, then the fullest of each branch. If no move
+    /// from the fullest node improves the spread, none from the rest of its branch does.
     private var sources: [Int] {
         let taken = places.indices.filter { places[$0].tasks > 0 }
         var fullest: [[String]: Int] = [:]

@@ -6,8 +6,8 @@ public import Primitives
 /// surplus ones.
 ///
 /// This is the only writer of tasks in slots without an active task, of the desired state in surplus slots, and of
-/// `Service.homes`. Restarts and Updates handle slots with an active task, whatever its state; Jobs handles all of a
-/// job.
+/// `Service.homes`. `RestartsLoop` and `UpdatesLoop` handle slots with an active task, whatever its state; `JobsLoop`
+/// handles jobs.
 public struct ReplicasLoop: ControlLoop {
     private var agenda = ServiceAgenda()
     /// Replicated services with one task per slot. Node changes do not affect how many tasks they need.
@@ -68,7 +68,7 @@ private struct Pass {
     let service: Service
     let now: Timestamp
     var batch: ChangeBatch
-    /// For ``ReplicasLoop/plain``.
+    /// Whether the service is replicated and has one task per slot; see ``ReplicasLoop/plain``.
     private(set) var isPlain = false
 
     mutating func run(_ random: inout SeededRandom) {
@@ -168,7 +168,7 @@ private struct Pass {
 
     private mutating func addNodes(_ active: SlotTable, _ random: inout SeededRandom) {
         for key in active.keys {
-            // Nodes orphans the tasks that have not ended first.
+            // On a removed node, remove only ended tasks. `NodesLoop` orphans the others first.
             guard case .node(let id) = key, tables.nodes[id] == nil else { continue }
             remove(active[key].filter(\.status.state.isTerminal))
         }

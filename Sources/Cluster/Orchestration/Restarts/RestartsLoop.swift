@@ -42,13 +42,14 @@ public struct RestartsLoop: ControlLoop {
     ) {
         let node = task.nodeID.flatMap { tables.nodes[$0] }
         let isOutdated = service.isOutdated(task, on: node)
-        // Tasks leaving a drained node wait for this task's outcome.
+        // Tasks that are leaving their node do not count as successors: they wait for this task's outcome.
         let active = slot.filter { $0.isActive && $0.id != task.id }
-        // An outdated task is restarted until its successor is ready.
+        // Nor does a prepared task that is not `ready` yet: an outdated task is restarted until its successor is.
         let others = active.filter { other in
             !tables.isLeaving(other) && !(isOutdated && other.awaitsPredecessor && other.status.state != .ready)
         }
-        // Updates handles an outdated task that has a successor; Replicas handles one that was about to leave its node.
+        // `UpdatesLoop` handles an outdated task that has a successor; `ReplicasLoop` handles one that was about to
+        // leave its node.
         if others.contains(where: { isOutdated || !service.isOutdated($0, on: $0.nodeID.flatMap { tables.nodes[$0] }) })
         {
             return
@@ -73,7 +74,8 @@ public struct RestartsLoop: ControlLoop {
         _ batch: inout ChangeBatch
     ) {
         if task.awaitsPredecessor {
-            // Updates or Nodes stops the old task, or the one just created in its place.
+            // Wait until `UpdatesLoop` or `NodesLoop` has stopped the old task, or the task that a restart put in its
+            // place.
             let isTaken = slot.contains { $0.isActive && !$0.status.state.isTerminal && !$0.awaitsPredecessor }
             if isTaken || task.status.state != .ready { return }
         }

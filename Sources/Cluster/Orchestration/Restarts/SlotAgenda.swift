@@ -18,7 +18,7 @@ struct SlotAgenda: Sendable {
             case (.task(let before), .task(let after)):
                 guard SlotAgenda.isNews(before, after, tables) else { continue }
                 touched.insert(TaskSlot(of: after))
-                // A slot of a global service is a node.
+                // In a global service the slot is the task's node, which this change may have set.
                 if before.slot == 0 { touched.insert(TaskSlot(of: before)) }
             case (nil, .task(let task)): if SlotAgenda.isNews(nil, task, tables) { touched.insert(TaskSlot(of: task)) }
             case (.task(let task), nil): touched.insert(TaskSlot(of: task))

@@ -157,8 +157,8 @@ extension Roster {
 
 /// Paces the steps that a leader takes from its plan.
 ///
-/// A membership change waits for one more check, since managers that join or leave together are requested and catch up
-/// one after the other.
+/// A membership change is delayed by one call, so that managers that join or leave together can share one change: their
+/// requests arrive, and they catch up, one after the other.
 public struct RolePace: Sendable {
     private var hasWaited = false
 

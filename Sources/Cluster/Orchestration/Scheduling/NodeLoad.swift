@@ -99,8 +99,8 @@ struct NodeLoad: Sendable {
     mutating func add(_ task: ClusterTask) {
         guard task.takesResources else {
             if task.hasFailed {
-                // A node that rejects a task will do so again, and backoff makes attempts rare, so try another node
-                // next.
+                // One rejection is enough to prefer other nodes: this node would reject the task again, and backoff
+                // makes attempts rare.
                 let weight = task.status.state == .rejected ? OrchestrationLimits.failuresPerNode : 1
                 failures.append(
                     Failure(version: ServiceVersion(of: task), at: task.status.timestamp, weight: weight))

@@ -63,7 +63,8 @@ public struct SchedulingLoop: ControlLoop {
             switch (change.before, change.after) {
             case (.task(let before), .task(let after)):
                 if after.isSchedulable {
-                    // An already pending task may have changed only by this loop's own explanation.
+                    // Only a newly pending task counts: the change of one already pending may be this loop's own
+                    // explanation.
                     if pending.insert(after.id).inserted { mayHaveRoom = true }
                 } else {
                     pending.remove(after.id)
@@ -79,7 +80,7 @@ public struct SchedulingLoop: ControlLoop {
                 mayHaveRoom = true
             case (.node, _), (_, .node), (.service, nil), (nil, .service): mayHaveRoom = true
             case (.service(let before), .service(let after)):
-                // These settings determine the tasks' affinities.
+                // These settings determine the tasks' affinities and their ties to volumes.
                 if before.spec.labels != after.spec.labels || before.spec.volumeTie != after.spec.volumeTie {
                     mayHaveRoom = true
                 }
@@ -187,7 +188,7 @@ struct SchedulingRound {
         let isAlone = groups.count < 2
         let ordered = isAlone ? Array(groups.keys) : groups.keys.map { (count($0.service), $0) }.sorted(by: <).map(\.1)
         var left = groups
-        // The share doubles, since each turn of a service scans all nodes.
+        // Tasks per service and turn. The share doubles, since each turn of a service scans all nodes.
         var share = isAlone ? Int.max : 1
         while !left.isEmpty {
             for version in ordered {
@@ -270,7 +271,8 @@ struct SchedulingRound {
         }
     }
 
-    /// Returns false if the task has no home or that node was removed.
+    /// Assigns the task to the node with its volumes, or records why it waits. Returns false if the task has no home or
+    /// that node was removed.
     private mutating func placeAtHome(_ task: ClusterTask) -> Bool {
         guard let index = homes[task.id].flatMap({ indexes[$0] }) else { return false }
         if let obstacle = obstacle(to: task, index) {
@@ -284,7 +286,8 @@ struct SchedulingRound {
         return true
     }
 
-    /// Returns false if the preferred node has no room, so that the task is placed normally.
+    /// Assigns the task to its preferred node, or lets it wait for its predecessor's resources there. Returns false if
+    /// it has no such node or cannot use it, so that the task is placed normally.
     private mutating func placePreferred(_ task: ClusterTask) -> Bool {
         guard let index = (task.preferredNode ?? preferredHomes[task.id]).flatMap({ indexes[$0] }) else { return false }
         if let obstacle = obstacle(to: task, index) {

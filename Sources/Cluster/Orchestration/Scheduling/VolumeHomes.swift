@@ -13,7 +13,7 @@ extension ClusterTables {
     /// named ones at the image's data paths. The previous task must then end first.
     func handsOnVolumes(_ service: Service) -> Bool {
         guard service.spec.handsOnVolumes else { return false }
-        // Replicas that share a volume always write to it concurrently anyway.
+        // Ignore the named volumes of a service with several replicas: those write to them concurrently anyway.
         let common =
             if case .replicated(2...) = service.spec.mode {
                 Set(service.spec.task.container.mounts.compactMap(\.folderName))
@@ -37,7 +37,7 @@ extension ClusterTables {
         guard task.slot > 0, let service = services[task.serviceID], volumeTie(of: service) == .firm else { return nil }
         let spec = service.spec
         if spec.isSticky {
-            // Use the home that Replicas is about to record.
+            // Use the home that `ReplicasLoop` is about to record.
             let home = lastContainer(in: TaskSlot(of: task))?.nodeID ?? services[task.serviceID]?.homes[task.slot]
             if let home, nodes[home] != nil { return home }
         }
@@ -129,7 +129,7 @@ extension ClusterTables {
 struct VolumeUsers {
     /// By `SERVICE.SLOT`.
     private var places: [String: [NodeID]] = [:]
-    /// Services that have anonymous volumes.
+    /// Services that own a volume; see ``NodeVolume/service``.
     private(set) var services: Set<ServiceID> = []
 
     init(_ tables: ClusterTables) {
@@ -173,7 +173,7 @@ extension ClusterTask {
 }
 
 extension [NodeVolume] {
-    /// Binary search; the volumes are sorted by name.
+    /// The volume with this name, if it is a local directory. Uses binary search: the volumes are sorted by name.
     fileprivate func folder(named name: String) -> NodeVolume? {
         var range = indices
         while let middle = range.isEmpty ? nil : range.lowerBound + range.count / 2 {

@@ -42,8 +42,9 @@ extension ServiceValidation {
         try checkLAN(spec, tables)
     }
 
-    /// A node cannot reach its own macvlan containers, and their replies to outside addresses would leave through the
-    /// LAN's router.
+    /// Rejects host-mode ports of a service with only macvlan networks, and the client address label with any. A node
+    /// cannot reach its own macvlan containers, and their replies to outside addresses would leave through the LAN's
+    /// router.
     private static func checkLAN(_ spec: ServiceSpec, _ tables: ClusterTables) throws(Failure) {
         let networks = spec.task.networks.compactMap { tables.networks[$0.network] }
         guard let macvlan = networks.first(where: { !$0.spec.isOverlay })?.spec.name else { return }

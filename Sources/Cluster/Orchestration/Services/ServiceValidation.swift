@@ -152,7 +152,8 @@ public enum ServiceValidation {
         try checkTargets(container.configs, "config")
     }
 
-    /// Unchanged values are accepted, since older versions stored them unchecked.
+    /// Checks the DNS settings and /etc/hosts lines. Unchanged values are accepted, since older versions stored them
+    /// unchecked.
     private static func checkNames(_ container: ContainerSpec, _ existing: ContainerSpec?) throws(Failure) {
         if container.dns != existing?.dns, let fault = container.dns.fault { throw refuse("ContainerSpec: \(fault)") }
         let lines = container.hosts.filter { $0.contains(where: \.isNewline) }
@@ -198,7 +199,7 @@ public enum ServiceValidation {
         }
     }
 
-    /// The path without doubled and trailing slashes.
+    /// The path without `.` components and doubled or trailing slashes.
     private static func normalized(_ path: String) -> String {
         (path.hasPrefix("/") ? "/" : "") + path.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
     }
@@ -284,7 +285,7 @@ public enum ServiceValidation {
         }
     }
 
-    /// A node would not publish a port whose address it cannot parse. An unchanged port is accepted.
+    /// Rejects a host address that nodes cannot parse: they would not publish the port. An unchanged port is accepted.
     private static func checkAddress(_ port: PortConfig, _ existing: Service?) throws(Failure) {
         if port.binding != nil || existing?.spec.ports.contains(port) == true { return }
         throw refuse(

@@ -29,7 +29,7 @@ public enum StackRollback {
                 if let present { removals.append(present) }
                 let former = present == nil ? tables.formerID(ofService: spec.name) : nil
                 var created = ServiceUpdates.created(former ?? id(), spec, now: now)
-                // A job already ran when it was first created.
+                // Do not start a recreated job: it already ran when it was first created.
                 created.job?.startedAt = nil
                 creations.append(.create(.service(created)))
                 continue
@@ -94,8 +94,8 @@ extension NodeVolume {
 }
 
 extension ServiceSpec {
-    /// Keeps the current registry credentials, since only the newest are valid, and the current force counter, so that
-    /// it replaces no tasks.
+    /// This spec with the present registry credentials, since only the newest are valid, and the present force counter,
+    /// since a different one would replace the tasks.
     public func keepingWhatIsNoRevision(of present: ServiceSpec) -> ServiceSpec {
         var spec = self
         spec.task.forceUpdate = present.task.forceUpdate

@@ -46,7 +46,8 @@ struct FormerVersion {
         return task
     }
 
-    /// A slot that was unused for a while may have tasks of an even older version.
+    /// The task itself, or the newest serving one if only other versions serve: a slot that was unused for a while may
+    /// have tasks of an even older version.
     private func current(_ task: ClusterTask) -> ClusterTask? {
         if serving.isEmpty || serving.contains(where: { $0.serviceVersion == task.serviceVersion }) { return task }
         return serving.max(by: isOlder)

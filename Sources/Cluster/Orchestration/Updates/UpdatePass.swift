@@ -30,7 +30,8 @@ struct UpdatePass {
             return
         }
         if let update = service.update, update.startedAt > now {
-            // Written by a clock ahead of this one. No task, and no failure, would count as part of this update.
+            // `startedAt` comes from a clock ahead of this one. Reset it, or no task and no failure would count as part
+            // of this update.
             return write(update.state, update.message, startedAt: now)
         }
         if let failed = progress.failures.first, isTooMuch(progress.failures.count), stop(because: failed) { return }
@@ -72,8 +73,8 @@ struct UpdatePass {
 
     // MARK: Replacing
 
-    /// If a newer spec arrived while a start-first slot had two tasks, keeps only the better one. Nodes handles a task
-    /// that is about to leave a drained node.
+    /// If a newer spec arrived while a start-first slot had two tasks, keeps only the better one. `NodesLoop` handles a
+    /// task that is about to leave a drained node.
     private mutating func dropSuperseded() {
         for slot in progress.slots where slot.current.isEmpty && slot.outdated.count > 1 {
             let staying = slot.outdated.filter { !tables.isLeaving($0) }
@@ -100,7 +101,7 @@ struct UpdatePass {
     private mutating func giveBack(
         _ slot: UpdateProgress.Slot, to former: FormerVersion, _ random: inout SeededRandom
     ) {
-        // With start-first the old task still runs.
+        // If the old task is still active, as with start-first, dropping the new one is enough.
         guard slot.outdated.isEmpty, let failed = slot.current.first else {
             for task in slot.current { batch.add(.update(task.dropped)) }
             return
@@ -329,6 +330,7 @@ struct UpdatePass {
 }
 
 extension ClusterTask {
-    /// The task, told to stop. One that never started is removed, so that it is never used as a fallback.
+    /// The task, told to stop. A task that still awaits its predecessor is removed instead, so that it is never used as
+    /// a fallback.
     fileprivate var dropped: ClusterTask { desiring(awaitsPredecessor ? .remove : .shutdown) }
 }

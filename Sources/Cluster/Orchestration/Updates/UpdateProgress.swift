@@ -2,7 +2,8 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// The leader's observations of an update's new tasks. They only refine what the stored state implies.
+/// The leader's observations of an update's new tasks. Kept only in memory: a new leader falls back to the stored
+/// state.
 struct UpdateMemory: Sendable {
     /// New tasks that outlived the monitoring period, so that a later failure does not count against the update. After
     /// a leader change such a failure does count, which errs on the safe side.
@@ -71,7 +72,7 @@ struct UpdateProgress {
                 for task in tasks[key] where known.survivors.contains(task.id) { memory.survivors.insert(task.id) }
             }
             if case .node(let id) = key {
-                // Nodes and Replicas handle tasks on ineligible nodes.
+                // `NodesLoop` and `ReplicasLoop` handle tasks on ineligible nodes.
                 guard let node = tables.nodes[id], node.isAvailable, node.satisfies(service.spec.task.placement) else {
                     continue
                 }
