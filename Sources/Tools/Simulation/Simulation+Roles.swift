@@ -81,7 +81,7 @@ extension Simulation {
             }
             guard machine.isNew(member) else { return }
             if let former = machine.manager {
-                // Promoted again before it noticed its removal from Raft. It notices after a random delay.
+                // The node was promoted again before it noticed its removal from Raft. It notices after a random delay.
                 guard isCalm || chance.percent(20) else { return }
                 coverage.note(.promotedAgainAtOnce)
                 machine.wipe()
@@ -90,7 +90,7 @@ extension Simulation {
             trace("node \(machine.node.value) is a manager now: \(member)")
             machine.begin(try addManager(member, founders: []))
         } else if node.manager == nil, let manager = machine.manager, isCalm || chance.percent(20) {
-            // It may have kept running as a removed member for a while.
+            // A demoted manager may keep running as a removed member for a while before it notices.
             trace("manager \(manager.id) is a worker now")
             machine.wipe()
             retire(manager)

@@ -120,7 +120,7 @@ public final class Simulation {
         try comeToRest()
         coverage.note(.clusterConverged)
         if !agents.isEmpty { coverage.note(.servicesConverged) }
-        // End containers in the quiet cluster, where no other event could trigger their replacement.
+        // Make containers exit in the converged cluster, where no other event could trigger their replacement.
         if !agents.filter({ $0.endContainer() }).isEmpty { try comeToRest() }
         try history.check(coverage)
     }

@@ -68,7 +68,7 @@ struct ControlBench: AsyncParsableCommand {
     }
 }
 
-/// Handles commands from standard input on a dedicated thread, because the nodes need the others.
+/// Handles commands from standard input on a dedicated thread, so that reading blocks no thread that runs the nodes.
 private struct Commands: Sendable {
     let nodes: [SimulatedNode]
     let score: Score

@@ -10,7 +10,7 @@ struct NameLoad {
     private let questions: [[UInt8]]
     private var asked = 0
     private var answered = 0
-    /// Responses without a record.
+    /// Responses with an error or without a record.
     private var empty = 0
     private var lost = 0
 

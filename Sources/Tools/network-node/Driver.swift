@@ -48,8 +48,8 @@ final class Driver {
     private func perform(_ command: String, _ words: [String]) async throws -> String {
         switch command {
         case "start": try await network.start()
-        // Without a cluster: `open` starts the machine's own part, and `alone` declares that no cluster network
-        // follows.
+        // For a machine without a cluster: `open` starts its local networking, and `alone` declares that no cluster
+        // network will be started.
         case "open": try await machine.start()
         case "alone": try await machine.leave()
         case "local":

@@ -1,12 +1,12 @@
 import Glibc
 
 /// A stream of acknowledged UDP datagrams. The data in flight stays below the capacity of the queues on the path, so
-/// any loss is a bug. Each datagram starts with an eight-byte sequence number, and ends with its lowest byte.
+/// any loss is a bug. Each datagram starts with an eight-byte sequence number, and ends with that number's lowest byte.
 private enum Stream {
     static let bytes = 1_370
     /// Maximum datagrams in flight.
     static let window: UInt64 = 256
-    /// Every nth datagram is acknowledged with its number.
+    /// The receiver acknowledges one datagram in this many, by returning its number.
     static let answered: UInt64 = 64
     static let end = UInt64.max
 }
@@ -17,7 +17,7 @@ private func datagramSocket(waiting seconds: Int) -> Int32 {
     var timeout = timeval(tv_sec: seconds, tv_usec: 0)
     setsockopt(result, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
     var size: Int32 = 8 << 20
-    // 33: SO_RCVBUFFORCE, above the system's limit.
+    // Option 33 is SO_RCVBUFFORCE, which may exceed the system's limit.
     setsockopt(result, SOL_SOCKET, 33, &size, 4)
     return result
 }

@@ -64,7 +64,7 @@ private func report(_ side: Side, _ results: [SideResult]) {
             + " \(Int(used * 1e6 / Double(max(bytes, 1)) * 1e9)) us/GB")
 }
 
-/// Both nodes' instances, with session keys on every track.
+/// Both nodes' instances, one per thread, with their session keys established.
 private func connected(_ threads: Int, _ tables: OverlayTables) throws(Failure) -> [[OverlayInstance]] {
     var random = SystemRandomNumberGenerator()
     var nodes: [[OverlayInstance]] = []
@@ -78,7 +78,7 @@ private func connected(_ threads: Int, _ tables: OverlayTables) throws(Failure) 
                 return instance
             })
     }
-    // The first node starts its handshake within 200 ms.
+    // Advance the clock by a second: the first node starts its handshake within 200 ms.
     let now = Clock.now + .seconds(1)
     var directives = nodes[0][0].onTick(now: now, wall: Clock.wallTime, using: &random)
     var receiver = 1

@@ -56,7 +56,7 @@ final class LoadClient<Spoken: Conversation>: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         let channel = context.channel
-        // If the connection has closed by then, that has already been reported.
+        // Fail a client that is still waiting at the deadline. A closed connection has been reported by then.
         let patience = context.eventLoop.scheduleTask(deadline: journal.givesUp) {
             channel.pipeline.fireErrorCaught(ConversationError(description: "no answer 30 s after the end of the run"))
         }

@@ -69,7 +69,7 @@ struct ClientReport: Sendable {
 
 /// The timing and results of one client.
 struct ClientJournal {
-    /// A manager without a leader responds within 20 s, so a longer wait would never end.
+    /// How long to wait for responses after the run. A manager responds within 20 s even without a leader.
     private static let patience = TimeAmount.seconds(30)
 
     private(set) var report: ClientReport

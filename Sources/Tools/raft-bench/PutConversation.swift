@@ -109,8 +109,8 @@ struct PutConversation: Conversation {
             let fields = try decoder.decodeHeaders(from: &payload)
             guard flags & Flags.endsStream != 0 else { return nil }
             let status = fields.first(name: "grpc-status")
-            // The server has read every request that it answered, and refills the window long before only a quarter is
-            // left.
+            // Fail instead of waiting for a window update: the server has read every request that it answered, and
+            // refills the window long before only a quarter is left.
             guard window >= Self.frameBytes else {
                 throw ConversationError(description: "the server's flow-control window is exhausted")
             }

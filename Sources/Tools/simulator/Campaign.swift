@@ -115,7 +115,8 @@ struct Campaign {
         if seed + 1 < child.end { start(from: seed + 1, to: child.end) } else { startNext() }
     }
 
-    /// The path of the running executable, since another build would produce a different run.
+    /// The path of this executable, for the command that reproduces a failure: another build would produce a different
+    /// run.
     private static let program = Self.path(of: "/proc/self/exe") ?? "simulator"
 
     private static func path(of link: String) -> String? {

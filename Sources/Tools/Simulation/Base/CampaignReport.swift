@@ -1,6 +1,6 @@
 /// The combined result of many seeds.
 public struct CampaignReport: Sendable {
-    /// Why a seed failed; the values are the program's exit codes, the worst one first.
+    /// Why a seed failed. The raw values are exit codes; if several occur, the program exits with the lowest.
     public enum Failure: Int32, Sendable {
         /// A safety invariant was violated.
         case safety = 1

@@ -82,7 +82,7 @@ public struct SimulationOptions: Sendable {
     public let networkPercent: Int
     /// The percentage of new services that are jobs.
     public let jobPercent: Int
-    /// The percentage of the other services that have one task with a volume.
+    /// The percentage of new services, other than jobs, that have one task with a volume.
     public let volumePercent: Int
     /// The percentage of endpoint withdrawals that a machine applies seconds late.
     public let lateWithdrawalPercent: Int

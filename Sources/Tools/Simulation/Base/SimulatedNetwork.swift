@@ -34,13 +34,13 @@ final class SimulatedNetwork {
     private let coverage: CoverageCounter
     private var blocked: Set<Link> = []
     private var lastArrival: [Link: Microseconds] = [:]
-    /// Messages are numbered in the order in which they are sent.
+    /// The number of messages sent on each link. Messages are numbered to detect reordering.
     private var numbersSent: [Link: Int] = [:]
     private var newestNumber: [Link: Int] = [:]
     var isCalm = false
     /// The number of partitions so far.
     private(set) var partitions = 0
-    /// The current partition, until it has blocked its first message.
+    /// The fault to count when the current partition blocks its first message; nil afterwards.
     private var partitionUnmet: Fault?
 
     init(

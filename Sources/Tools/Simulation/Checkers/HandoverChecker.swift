@@ -11,7 +11,8 @@ struct HandoverChecker {
     /// False after a clock jump, which makes timeouts expire early or late.
     private var isClockSteady = true
     private static let steadyPause = Duration.seconds(60)
-    /// Well below the timeout for a successor that never comes.
+    /// A stop this soon after a drain cannot be due to the timeout for a successor that never comes, which is much
+    /// longer.
     private static let earlyStop = Duration.seconds(100)
 
     mutating func note(_ change: StateChange, _ tables: ClusterTables) {
@@ -21,7 +22,7 @@ struct HandoverChecker {
         case (.task(let task), nil): servingSince[task.id] = nil
         default: break
         }
-        // An observation keeps the time of an earlier transaction.
+        // Skip status observations: they keep the timestamp of an earlier transaction.
         guard let meta = change.after?.meta, meta.version == tables.index else { return }
         let pause = meta.updatedAt - (lastTime ?? meta.updatedAt)
         if max(pause, .zero - pause) > HandoverChecker.steadyPause { isClockSteady = false }
@@ -66,7 +67,7 @@ struct HandoverChecker {
         else { return }
         let others = tables.tasks(in: TaskSlot(of: new)).filter { $0.id != new.id && $0.desiredState <= .running }
         if others.isEmpty { return }
-        // A task without an address may be waiting for the old task's.
+        // A successor that is still `new` with an error may be waiting for the old task's address.
         let isDue = others.contains { $0.status.state >= .ready || $0.status.state == .new && !$0.status.error.isEmpty }
         guard isDue else {
             throw .safety("task \(new.id) serves and is to stop, and the next one of its slot is not ready to start")

@@ -39,7 +39,7 @@ public struct Operation: Hashable, Sendable {
 public enum Linearizability {
     public enum Verdict: Hashable, Sendable {
         case linearizable
-        /// The longest order that was found; nothing can follow it.
+        /// `longest` is the longest valid order that was found; none of the operations in `stuckAt` can follow it.
         case violated(longest: [Operation], stuckAt: [Operation])
         /// The search reached its limit.
         case undecided

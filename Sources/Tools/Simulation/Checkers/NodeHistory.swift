@@ -29,13 +29,13 @@ struct NodeHistory {
         return NodeHistory.isLongAgo(lastDown[node.id], tables)
     }
 
-    /// Whether the node has accepted new tasks for a while.
+    /// Whether the node has been ready and active for the last `inFlight` entries.
     func isSteadilyOpen(_ id: NodeID?, _ tables: ClusterTables) -> Bool {
         guard let node = id.flatMap({ tables.nodes[$0] }), NodeHistory.isOpen(node) else { return false }
         return NodeHistory.isLongAgo(lastClosed[node.id], tables)
     }
 
-    /// Whether any node has accepted new tasks for a while.
+    /// Whether any node has been ready and active for the last `inFlight` entries.
     func hasRoom(_ tables: ClusterTables) -> Bool {
         tables.nodes.sorted.contains { NodeHistory.isOpen($0) && NodeHistory.isLongAgo(lastClosed[$0.id], tables) }
     }

@@ -77,9 +77,8 @@ struct RaftChecker {
         return false
     }
 
-    /// Checks leader completeness before an election tests it: no member that lacks an applied entry could win an
-    /// election now, regardless of which asks first (paper §5.4.2: figure 8 needs crashes in the right order to
-    /// actually lose the entry).
+    /// Checks leader completeness without waiting for an election: no member that lacks an applied entry could win one
+    /// now. Actually losing the entry would need crashes in just the right order (paper §5.4.2, figure 8).
     ///
     /// - Parameter nodes: the running managers. Votes from the others could only help a rival.
     func requireNoRival(

@@ -4,7 +4,8 @@ import Primitives
 
 /// Checks that clients are routed away from a task before it is stopped for replacement.
 struct WithdrawalChecker {
-    /// How long an exception still excuses a stop, since the task's own node may have been unreachable.
+    /// How long stops stay exempt from the check after a node was down or a service wanted no replacements. The task's
+    /// own node may have been unreachable, and stop the task late.
     static let memory: Microseconds = 30_000_000
 
     private var lost: Set<NodeID> = []
@@ -53,7 +54,7 @@ struct WithdrawalChecker {
         leaving[task.serviceID]?.remove(task.id)
     }
 
-    /// Checks the stop of a task that still receives clients.
+    /// Checks that a task which is stopped while still serving was its service's last serving one.
     func checkLast(_ task: ClusterTask, on host: String) throws(Violation) {
         if last.contains(task.id) { return }
         throw .safety("task \(task.id) is stopped on \(host) with its clients, and others of its service serve")

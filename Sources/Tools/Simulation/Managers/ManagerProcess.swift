@@ -41,7 +41,7 @@ final class ManagerProcess {
     var suspendedUntil: Microseconds = 0
     /// Directives left until the process crashes; nil for never.
     var directivesLeft: Int?
-    /// Whether that crash was scheduled for its first moments as leader.
+    /// Whether the crash in `directivesLeft` was scheduled because this manager had just become leader.
     var isDoomedAsLeader = false
 
     /// Reads whose index is not applied yet.
@@ -502,7 +502,7 @@ extension ManagerProcess {
             try performAll()
             if case .success = outcome, !member.wantsReceived { world.coverage.note(.receivedSnapshotDiscarded) }
         }
-        // An asynchronous state machine may install it later.
+        // Called on every tick, because an asynchronous state machine may install the snapshot later.
         try member.endReceived(in: &storage, warn: warn)
     }
 

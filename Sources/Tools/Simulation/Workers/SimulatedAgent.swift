@@ -17,7 +17,7 @@ final class SimulatedAgent {
     /// Nil while the daemon is down.
     var daemon: Agent?
     private var records: [TaskID: TaskRecord] = [:]
-    /// The previous records, to which a power loss reverts records younger than ``unsynced``.
+    /// Each task's last synced record. A power loss reverts a record younger than ``unsynced`` to it.
     private var earlierRecords: [TaskID: TaskRecord] = [:]
     var containers: [TaskID: Container] = [:]
     private var session: AgentSession?
@@ -175,7 +175,8 @@ final class SimulatedAgent {
         }
     }
 
-    /// Counts only for the current leader: a deposed one may not know it yet, and does not pass on what it hears.
+    /// Updates `lastHeard`, but only for the current leader: a deposed one, which may not know it yet, does not pass on
+    /// what it hears.
     private func heard(by duties: SimulatedLeader) {
         if world.leader?.duties === duties { lastHeard = world.now }
     }
@@ -201,7 +202,8 @@ final class SimulatedAgent {
         }
     }
 
-    /// A machine with hundreds of containers to stop takes seconds to update its tables. Managers must wait for it.
+    /// Randomly delays the withdrawal of endpoints, as on a machine with hundreds of containers to stop. Managers must
+    /// wait for it.
     private func delayWithdrawal() {
         guard let daemon, world.options.lateWithdrawalPercent > 0, !world.isCalm, !led.isSubset(of: daemon.ledTasks),
             world.chance.percent(world.options.lateWithdrawalPercent)
