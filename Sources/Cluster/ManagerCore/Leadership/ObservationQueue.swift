@@ -6,7 +6,7 @@ import Primitives
 /// Agent reports that are not in the log yet: the newest per task and node, in order of first arrival.
 ///
 /// Reports that a task is being prepared are delayed briefly: nothing acts on them, and most tasks have started by
-/// then. Errors are not delayed, nor is the `ready` of a task whose predecessor keeps running until then.
+/// then. Errors are not delayed, nor is the `ready` report that lets a task's predecessor stop.
 struct ObservationQueue {
     private enum Subject: Hashable {
         case task(TaskID)
@@ -53,8 +53,8 @@ struct ObservationQueue {
         restingSince = ([], restingSince.thisTurn)
     }
 
-    /// Whether a change must be written; false for a task status that is already stored. Agents begin a session by
-    /// reporting every task's status, so a new leader receives all statuses at once.
+    /// Whether a change must be written; false for a task status that is already stored, unless another is pending.
+    /// Agents begin a session by reporting every task's status, so a new leader receives all statuses at once.
     func isNews(_ change: Change, _ tables: ClusterTables) -> Bool {
         guard case .observeTask(let id, let status) = change, tables.tasks[id]?.status == status else { return true }
         // A different status may be queued or in flight.
