@@ -146,7 +146,10 @@ extension ComposeLoader {
         environment.merge(added) { own, _ in own }
     }
 
-    /// - Returns: nil if `.env` is missing or is a directory, such as a Python virtual environment.
+    /// Reads the `.env` file in `folder`.
+    ///
+    /// - Returns: nil if it cannot be read. That causes a warning, unless it is missing or is a directory, such as a
+    ///   Python virtual environment.
     func dotEnvironment(
         in folder: String, shown project: ProjectFolder, _ diagnostics: inout Diagnostics
     ) -> ComposeFile? {

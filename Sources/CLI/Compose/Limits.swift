@@ -12,7 +12,7 @@ enum ComposeLimits {
     static let fileValues = 200_000
     /// All text of one file after interpolation.
     static let interpolatedBytes = 16 << 20
-    /// `${A:-${B:-…}}`.
+    /// Nesting depth of variables: `${A:-${B:-…}}`.
     static let nestedVariables = 16
     /// Hexadecimal digits of a content's hash in an object's name.
     static let versionDigits = 8

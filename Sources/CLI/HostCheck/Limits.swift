@@ -15,7 +15,7 @@ enum CheckLimits {
     /// Recommended free space for image pulls and container writes.
     static let recommendedFreeBytes: UInt64 = 4 << 30
     static let freeFilesPercent: UInt64 = 5
-    /// Shared by all containers that run as root.
+    /// Minimum number of inotify instances. The limit is per user, so all containers that run as root share it.
     static let watchInstances: Int64 = 1024
     static let watches: Int64 = 65_536
     static let processes: Int64 = 65_536

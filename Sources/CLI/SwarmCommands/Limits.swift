@@ -5,11 +5,11 @@ enum CommandLimits {
     static let connectSeconds: Int64 = 10
     /// Time without output before a command says what it is waiting for.
     static let silenceSeconds = 3
-    /// The same delay for a registry lookup, which times out after ``imageAnswerSeconds``.
+    /// Time before a command says that it waits for a registry lookup, which times out after ``imageAnswerSeconds``.
     static let imageSilenceSeconds = 1
     /// Poll interval while a command waits for a service.
     static let pollMilliseconds = 200
-    /// How long a new service must keep running before the command calls it done.
+    /// How long a service or stack must stay converged before the command reports success.
     static let settleMilliseconds = 1000
     /// How long a command waits unless `--timeout` says otherwise.
     static let waitSeconds = 300

@@ -118,7 +118,7 @@ public struct Swarmctl: AsyncParsableCommand {
             let (given, words) = try spelling.arranged(rest)
             return given.contains("--help") ? ["help"] + command : command + options + given + words
         } catch var failure as CommandFailure where type is any ProgramCommand.Type {
-            // Lower exit codes are reserved for the program.
+            // Exit codes below 125 are reserved for the container's program.
             failure.status = .notStarted
             throw failure
         }
@@ -147,7 +147,7 @@ public struct Swarmctl: AsyncParsableCommand {
             Foundation.exit(CommandFailure.Status.refused.rawValue)
         }
         let given = Array(CommandLine.arguments.dropFirst())
-        // Not ArgumentParser's `--version`, which would also match in a program's arguments.
+        // ArgumentParser's own `--version` is not used, because it would also match in a program's arguments.
         if [["-v"], ["--version"]].contains(given) {
             Console.line("swarmctl version \(VersionCommand.client)")
             Foundation.exit(0)
@@ -175,7 +175,7 @@ public struct Swarmctl: AsyncParsableCommand {
                 exit(withError: ValidationError(fault))
             }
             guard isWrong, type is any ProgramCommand.Type else { exit(withError: error) }
-            // Lower exit codes are reserved for the program.
+            // Exit codes below 125 are reserved for the container's program.
             Console.error(fullMessage(for: error))
             Foundation.exit(CommandFailure.Status.notStarted.rawValue)
         }
@@ -199,7 +199,7 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
     var status: Status
     /// One line per problem, followed by any steps to take.
     var message: String
-    /// ArgumentParser also prints this.
+    /// The text that ArgumentParser prints for this error.
     var description: String { message }
     /// The HTTP status, if the daemon rejected the request.
     var httpStatus: Int?

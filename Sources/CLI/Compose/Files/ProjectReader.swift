@@ -100,7 +100,7 @@ struct ProjectReader {
 }
 
 extension ComposeLoader {
-    /// - Parameter field: the setting that contains the path. `~` expands to the caller's home directory.
+    /// Makes `path` absolute, and expands `~` to the caller's home directory. Errors refer to `field`.
     func absolutePath(_ path: String, from folder: String, of field: Field) throws(ComposeError) -> String {
         guard path == "~" || path.hasPrefix("~/") else { return ProjectFolder.absolute(path, in: folder) }
         guard let home = environment["HOME"], home.hasPrefix("/") else {
@@ -145,7 +145,7 @@ extension ProjectReader {
         try service.change(["environment"]) { complete(&$0, from: known) }
     }
 
-    /// Fills in the names without a value from `variables`, the variables of their own project.
+    /// Gives each name without a value its value from `variables`, if it has one there.
     static func complete(_ environment: inout Element, from variables: [String: String]) {
         switch environment.content {
         case .map(var entries):
@@ -251,7 +251,8 @@ extension ProjectReader {
 
     private static let sections: Set<String> = ["services", "networks", "volumes", "secrets", "configs"]
 
-    /// Removes definitions that `known` already has, so that a file included twice counts once.
+    /// Returns the sections of `model` that define objects, without the definitions that are identical in `known`. A
+    /// file that is included twice thus counts once.
     private static func without(what known: Element, in model: Element) -> Element {
         guard case .map(let sections) = model.content else { return model }
         var result = model

@@ -49,7 +49,7 @@ enum RelativePaths {
         if let text = context.text, isFolder(text) { resolve(&context, from: folder) }
     }
 
-    /// `resources=../resources`
+    /// Resolves the path in an item such as `resources=../resources`.
     private static func resolve(namedContext item: inout Element, from folder: String) {
         guard case .scalar(var scalar) = item.content, let sign = scalar.text.firstIndex(of: "=") else { return }
         let start = scalar.text.index(after: sign)
@@ -82,7 +82,7 @@ enum RelativePaths {
         value.content = .scalar(scalar)
     }
 
-    /// `seccomp:./profile.json`
+    /// Resolves the path in an option such as `seccomp:./profile.json`.
     private static func resolve(profile option: inout Element, from folder: String) {
         guard case .scalar(var scalar) = option.content else { return }
         let name = scalar.text.prefix(8)

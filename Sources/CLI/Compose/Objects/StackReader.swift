@@ -310,8 +310,8 @@ extension StackReader {
         return networks
     }
 
-    /// Other options are only a warning: single-host files often have bridge options such as
-    /// `com.docker.network.bridge.name`.
+    /// Reads `encrypted` and the MTU. Other options only cause a warning, because single-host files often have bridge
+    /// options such as `com.docker.network.bridge.name`.
     private mutating func readOptions(_ options: Field, into spec: inout NetworkSpec) throws(ComposeError) {
         for pair in try options.pairs() {
             switch pair.key {
@@ -359,7 +359,8 @@ extension StackReader {
                 return
             }
             spec.ipv6Subnet = subnet
-            // The IPv6 gateway is the subnet's first address, unless the IPv4 gateway is not the first of its subnet.
+            // The IPv6 gateway cannot be chosen: it has the host number of the IPv4 gateway, by default 1. Only that
+            // default passes without a warning.
             let gateway = IPv6Address(value: subnet.address.value + 1)
             for other in try item.members() where other.key != "subnet" {
                 if other.key == "gateway", IPv6Address(try other.text()) == gateway { continue }

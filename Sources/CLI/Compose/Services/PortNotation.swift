@@ -112,7 +112,7 @@ enum PortNotation {
     /// `8080` or `8080-8090`; an empty value lets the cluster choose a port.
     private static func publishedPorts(_ field: Field) throws(ComposeError) -> ClosedRange<UInt16> {
         let text = try field.text()
-        // The value of an unset variable.
+        // An unset variable leaves the value empty.
         if text.isEmpty { return 0...0 }
         if let range = range(text[...]) { return range }
         let port: UInt16 = try field.integer()

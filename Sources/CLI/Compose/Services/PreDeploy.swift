@@ -25,7 +25,7 @@ extension PreDeploy {
         return [image ?? "", words].filter { !$0.isEmpty }.joined(separator: " ")
     }
 
-    /// - Parameter parts: the entrypoint and the command, if given.
+    /// Sets ``written`` if any of `parts`, the entrypoint and the command, contains variables.
     fileprivate mutating func note(_ parts: [Field]) {
         guard parts.contains(where: { $0.element.written != nil }) else { return }
         written = parts.map { $0.element.written ?? $0.element.words }.joined(separator: " ")

@@ -10,7 +10,7 @@ extension ServiceReader {
         switch field.key {
         case "command":
             spec.task.container.arguments = try field.command()
-            // Setting an entrypoint also clears the image's command.
+            // An empty command only takes effect together with an entrypoint, which clears the image's command.
             if spec.task.container.arguments.isEmpty, try service.written("entrypoint")?.command().isEmpty ?? true {
                 stack.diagnostics.warn("\(field.path) is empty: the image's own command stays", at: field.keyPlace)
             }
@@ -109,7 +109,7 @@ extension ServiceReader {
         return limits.sorted { $0.name < $1.name }
     }
 
-    /// `NAME:ADDRESS` or `NAME=ADDRESS` as a line of /etc/hosts.
+    /// Converts each `NAME:ADDRESS` or `NAME=ADDRESS` to a line of /etc/hosts.
     private func extraHosts(_ field: Field) throws(ComposeError) -> [String] {
         var lines: [String] = []
         for pair in try field.pairs(separators: [":", "="]) {

@@ -63,11 +63,11 @@ extension ServiceReader {
 
     /// Reads `endpoint_mode`. Needs the labels and the mode to be read first.
     ///
-    /// - Returns: whether the file sets the endpoint mode explicitly.
+    /// - Returns: whether the file sets the endpoint mode explicitly, with this key or with a label.
     mutating func readEndpointMode() throws(ComposeError) -> Bool {
         guard let field = service["deploy"]?.written("endpoint_mode") else {
             if spec.labels[StableNames.label] != nil { return true }
-            // Jobs rarely receive connections.
+            // Stable names are the default, except for jobs, which rarely receive connections.
             if !spec.mode.isJob { spec.hasStableNames = true }
             return false
         }

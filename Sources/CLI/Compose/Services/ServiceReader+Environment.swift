@@ -1,8 +1,8 @@
 import ClusterModel
 
 extension ServiceReader {
-    /// Returns `KEY=VALUE` sorted by key, merged from the env_files in order and then `environment`. A bare `KEY`
-    /// unsets the image's value.
+    /// Returns `KEY=VALUE` sorted by key, merged from the env_files in order and then `environment`. A name without a
+    /// value takes the caller's value. If there is none, it stays a bare `KEY`, which unsets the image's value.
     mutating func environment() throws(ComposeError) -> [String] {
         let pairs = try service["environment"]?.pairs() ?? []
         var known: [String: String] = [:]
@@ -71,7 +71,7 @@ extension ServiceReader {
         return labels
     }
 
-    /// - Returns: nil if the file is missing and not required.
+    /// - Returns: nil if the file cannot be read, and either is not required or the stack is only printed.
     private mutating func text(
         ofFile path: Field, isRequired: Bool
     ) throws(ComposeError) -> (name: String, text: String)? {

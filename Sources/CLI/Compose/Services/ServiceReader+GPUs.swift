@@ -41,7 +41,7 @@ extension ServiceReader {
         gpus += found ?? one(request)
     }
 
-    /// -1 is `all`.
+    /// Reads a number of GPUs. `all` and -1 count as one, with a warning.
     private mutating func count(_ field: Field) throws(ComposeError) -> Int64 {
         if try ["all", "-1"].contains(field.text()) { return one(field) }
         return try field.integer(in: 0...Int64(UInt16.max))

@@ -156,7 +156,7 @@ extension ServiceReader {
         private var mode = ServiceReader.temporaryMode
         private(set) var isReadOnly = false
         private var restrictions = ["noexec", "nosuid", "nodev"]
-        /// `uid=1000`
+        /// The `uid=` and `gid=` options as written.
         private var owners: [String] = []
 
         /// - Returns: false for an unknown or invalid option.

@@ -2,7 +2,8 @@ import ClusterModel
 import Primitives
 
 extension ServiceReader {
-    /// The service's networks, each with the service's key as an alias; `default` where none is named.
+    /// The service's networks, or `default` if it names none. The service's key is an alias in each, except in the
+    /// predefined networks.
     mutating func networks(_ field: Field?) throws(ComposeError) -> [NetworkUse] {
         var uses: [NetworkUse] = []
         var named: [(field: Field, name: String, settings: Field?)] = []
@@ -54,7 +55,7 @@ extension ServiceReader {
     /// An unusable address is only a warning, so that existing files with such addresses still deploy.
     private mutating func address(_ field: Field, in network: NetworkPlan) throws(ComposeError) -> IPv4Address? {
         let text = try field.text()
-        // The value of an unset variable.
+        // An unset variable leaves the value empty.
         if text.isEmpty { return nil }
         guard let address = IPv4Address(text) else {
             ignore(field, because: "\"\(text)\" is not an IPv4 address")
@@ -74,7 +75,8 @@ extension ServiceReader {
         stack.diagnostics.warn("\(field.path) is ignored: \(why)", at: field.keyPlace)
     }
 
-    /// Checks network settings that the managers would also reject, but without a line number.
+    /// Rejects or drops conflicting network settings. The managers check them too, but cannot name the line in the
+    /// file.
     mutating func checkNetworks() throws(ComposeError) {
         if let why = spec.reasonForSeveralTasks { try ignoreAddresses(because: why) }
         let predefined = uses.lazy.compactMap { PredefinedNetwork(rawValue: $0.network) }.first { $0 != .bridge }

@@ -24,7 +24,8 @@ extension ServiceReader {
         try readAutoscaling()
     }
 
-    /// Turns `linux/arm64` into a constraint, because the recorded platforms of the image change with the image.
+    /// Turns `linux/arm64` into an architecture constraint. The spec's list of platforms would not do, because it is
+    /// replaced when the image changes.
     private mutating func readPlatform(_ field: Field) throws(ComposeError) {
         let parts = try field.text().lowercased().split(separator: "/").map(String.init)
         guard parts.first == "linux" else {

@@ -83,7 +83,7 @@ struct ServiceReader {
 
     /// Checks that no part is empty, like the tag in `web:`. The nodes check the other rules.
     private static func isImageName(_ text: String) -> Bool {
-        // `[::1]:5000/web`
+        // Skips an IPv6 registry address, as in `[::1]:5000/web`.
         let rest = text.firstIndex(of: "]").map { text[$0...].dropFirst(2) } ?? text[...]
         return !text.contains(where: \.isWhitespace)
             && rest.split(omittingEmptySubsequences: false) { "/:@".contains($0) }.allSatisfy { !$0.isEmpty }

@@ -39,7 +39,7 @@ struct Element: Hashable, Sendable {
     /// Whether this is a map with an `&anchor`.
     var isAnchored = false
 
-    /// For messages: `a list`.
+    /// The kind of value, for messages: `a list`.
     var kind: String {
         switch content {
         case .null: "empty"

@@ -84,7 +84,8 @@ enum MergedLists {
         return result
     }
 
-    /// Keeps the ports of an earlier range that the later list does not publish.
+    /// Appends the later ports, and removes the earlier ones that they repeat or collide with. An earlier range keeps
+    /// its other ports.
     private static func ports(_ first: [Element], _ second: [Element]) -> [Element] {
         func read(_ item: Element) -> [PortConfig]? { try? PortNotation.ports(Field(root: item)) }
         let later = second.compactMap(read).joined()

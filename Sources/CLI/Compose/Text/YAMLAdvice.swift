@@ -64,9 +64,8 @@ struct YAMLAdvice {
     static let otherSpaces =
         "the line begins with no-break spaces, as text from web pages has them: indent with common spaces"
 
-    /// Does not show the value, which may be a password.
-    ///
-    /// - Parameter line: `image:busybox`
+    /// Returns advice for a line such as `image:busybox`, which lacks a normal space after the colon; nil for other
+    /// lines. The advice omits the value, which may be a password.
     static func missingSpace(in line: some StringProtocol) -> String? {
         let text = line.drop { $0.isWhitespace }
         let key = text.prefix { $0.isASCII && ($0.isLetter || $0.isNumber || "_.-".contains($0)) }

@@ -12,7 +12,7 @@ struct YAMLReader {
         self.interpolation = interpolation
     }
 
-    /// Multiple documents are merged in order, as Compose does.
+    /// Parses the file. Multiple documents are merged in order, as Compose does.
     ///
     /// - Throws: ``ComposeError`` with line and column if the text is not YAML or exceeds a limit.
     mutating func read(_ bytes: [UInt8]) throws(ComposeError) -> Element {
@@ -23,7 +23,7 @@ struct YAMLReader {
         var result: Element?
         var documents = 0
         do {
-            // The encoding is named because Yams' default asks the environment for it.
+            // The encoding is explicit, because Yams otherwise reads it from an environment variable.
             let parser = try Parser(yaml: try text(bytes), encoding: .utf8)
             while let root = try parser.nextRoot() {
                 documents += 1

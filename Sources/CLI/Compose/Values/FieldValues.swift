@@ -100,9 +100,9 @@ extension Field {
         return words
     }
 
-    /// A map, or a list of `KEY=VALUE`; a later one of the same key wins.
+    /// Reads a map, or a list of `KEY=VALUE`, in which a key may repeat.
     ///
-    /// - Returns: in the order of the file; a nil value where only the key is written.
+    /// - Returns: the pairs in the order of the file. The value is nil if only the key is written.
     func pairs(separators: [Character] = ["="]) throws(ComposeError) -> [(field: Field, key: String, value: String?)] {
         var pairs: [(field: Field, key: String, value: String?)] = []
         if case .map = element.content {

@@ -33,7 +33,7 @@ enum Scalars {
         return mode
     }
 
-    /// A whole number in decimal, or as YAML writes octal and hexadecimal ones.
+    /// An integer: decimal, octal with `0o`, or hexadecimal with `0x`.
     static func integer(_ text: String) -> Int64? {
         let isNegative = text.hasPrefix("-")
         let digits = text.drop { $0 == "-" || $0 == "+" }

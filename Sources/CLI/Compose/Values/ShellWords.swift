@@ -1,6 +1,7 @@
 /// Shell-style word splitting.
 public enum ShellWords {
-    /// Splits a command line as a shell does, without its expansions; nil for a quote that is not closed.
+    /// Splits a command line as a shell does, without its expansions; nil for an unclosed quote or a trailing
+    /// backslash.
     ///
     /// - Parameter hasComments: whether a word that begins with # starts a comment.
     public static func split(_ line: String, hasComments: Bool = true) -> [String]? {

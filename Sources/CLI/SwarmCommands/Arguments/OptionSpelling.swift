@@ -77,7 +77,7 @@ struct OptionSpelling: Hashable, Sendable {
         return options + arguments[end...]
     }
 
-    /// Whether it may be a switch with a value: `--name=true`, `-n=0`.
+    /// Whether the argument looks like a switch with a boolean value: `--name=true`, `-n=0`.
     static func hasTruth(_ argument: String) -> Bool {
         let parts = argument.split(separator: "=", maxSplits: 1)
         return argument.hasPrefix("-") && parts.count == 2 && truth(String(parts[1])) != nil

@@ -37,7 +37,8 @@ struct BuildCommand: EngineCommand {
     @Option(help: "Write the image's names and digests to this file (JSON)") var metadataFile: String?
     @Flag(help: "Check the Dockerfile for likely mistakes, without building") var check = false
     @OptionGroup var credentials: CredentialOptions
-    /// Accepted without effect: images always go to the node's store, and steps leave no containers.
+    /// `--load`, `--rm` and `--force-rm` have no effect: images always go to the node's store, and steps leave no
+    /// containers.
     @Flag(help: .hidden) var load = false
     @Flag(help: .hidden) var rm = false
     @Flag(help: .hidden) var forceRm = false
@@ -199,7 +200,7 @@ struct BuildCommand: EngineCommand {
 }
 
 extension ImagePush {
-    /// Also used by builds and deployments.
+    /// Pushes an image, and prints the progress to standard error.
     static func push(
         _ image: String, _ engine: EngineClient, _ credentials: CredentialOptions, isQuiet: Bool
     ) async throws {

@@ -34,7 +34,7 @@ struct BuildContentOptions: ParsableArguments {
             let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             if let value = parts.count > 1 ? parts[1] : environment[parts[0]] { options.arguments[parts[0]] = value }
         }
-        // As Docker's clients do.
+        // Docker's clients also pass this variable as a build argument.
         if let time = environment["SOURCE_DATE_EPOCH"], options.arguments["SOURCE_DATE_EPOCH"] == nil {
             options.arguments["SOURCE_DATE_EPOCH"] = time
         }
@@ -85,7 +85,8 @@ struct BuildContentOptions: ParsableArguments {
         return secrets
     }
 
-    /// The daemon mounts the agent's socket, so it must run on the same machine.
+    /// Returns the socket paths of the SSH agents by ID. The daemon mounts these sockets, so it must run on this
+    /// machine.
     func agents(_ engine: EngineClient) throws -> [String: String] {
         guard !ssh.isEmpty else { return [:] }
         guard case .socket = engine.endpoint else {
@@ -108,7 +109,7 @@ struct BuildContentOptions: ParsableArguments {
         return agents
     }
 
-    /// `nofile=1024:2048`
+    /// Parses `nofile=1024:2048`.
     static func ulimit(_ text: String) throws -> Docker.Ulimit {
         guard let limit = Docker.Ulimit(parsing: text) else {
             throw CommandFailure("--ulimit \(text) is not NAME=SOFT[:HARD], such as nofile=1024:2048")

@@ -27,7 +27,7 @@ struct BuildOutput: Hashable {
     var takesStandardOutput: Bool { destination == nil && (kind == .tar || kind == .archive) }
 
     init(_ text: String) throws {
-        // Docker's short forms.
+        // Docker's short forms: a directory, or `-` for a tar archive on standard output.
         if !text.contains("=") {
             kind = text == "-" ? .tar : .local
             destination = text == "-" ? nil : text

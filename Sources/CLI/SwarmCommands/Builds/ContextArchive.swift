@@ -109,7 +109,8 @@ struct PrefacedArchive: AsyncSequence, Sendable {
                         path: item.path + "/" + name, name: item.name + "/" + name,
                         place: item.place.isEmpty ? name : item.place + "/" + name, rules: item.rules)
                 }
-                // The directory is only walked for entries that are included again; those imply it.
+                // An ignored directory gets no entry of its own. It is only walked for files that a `!` rule includes
+                // again.
                 if isExcluded { return }
             case S_IFLNK: entry.kind = .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: item.path))
             case S_IFREG:

@@ -161,8 +161,8 @@ extension HostReader {
         "cali", "cni", "docker", "flannel", "lxcbr", "lxdbr", "podman", "swarm", "veth", "virbr", "vnet",
     ]
 
-    /// Docker's bridges are named `br-` plus 12 digits of an ID. Other bridges, such as `br-lan`, may carry the
-    /// machine's address.
+    /// Whether the interface belongs to containers or VMs. Docker's bridges are named `br-` plus 12 digits of an ID.
+    /// Other bridges, such as `br-lan`, may carry the machine's address.
     static func isInner(_ link: String) -> Bool {
         inner.contains { link.hasPrefix($0) }
             || link.hasPrefix("br-") && link.count == 15 && link.dropFirst(3).allSatisfy(\.isHexDigit)

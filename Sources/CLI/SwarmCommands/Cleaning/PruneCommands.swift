@@ -93,7 +93,7 @@ struct SystemPrune: EngineCommand {
             throw CommandFailure("the \"until\" filter is not supported with \"--volumes\"")
         }
         guard try options.isWanted(warning) else { return }
-        // The order matters: objects removed earlier may have used the later ones.
+        // Containers come first, because removing them leaves networks, volumes and images unused.
         var pruning = Pruning(engine, filter: options.filter)
         try await pruning.containers()
         try await pruning.networks()

@@ -135,7 +135,7 @@ enum BackupKey {
         guard FileManager.default.fileExists(atPath: path) else { return nil }
         do {
             let text = try String(contentsOfFile: path, encoding: .utf8).trimmingCharacters(in: .whitespacesAndNewlines)
-            // The file was created in advance, or the disk was full.
+            // The file can be empty if the user created it in advance, or the disk was full.
             return text.isEmpty ? nil : text
         } catch { throw CommandFailure("cannot read the key in \(path): \(error.localizedDescription)") }
     }

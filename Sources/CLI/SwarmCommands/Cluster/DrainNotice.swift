@@ -4,7 +4,7 @@ import DockerSchema
 /// Warns about services that a drain interrupts, because all their tasks stop on the node before the replacements
 /// start.
 enum DrainNotice {
-    /// Must be called before the tasks move.
+    /// Prints the warning, if any. Must be called before the node is drained.
     static func show(of node: String, _ engine: EngineClient) async {
         do {
             if let notice = try await text(of: node, engine) { Console.error(notice) }
@@ -14,7 +14,7 @@ enum DrainNotice {
         }
     }
 
-    /// Must be called before the tasks move. Returns nil if no service is affected.
+    /// Returns the warning; nil if no service is affected. Must be called before the node is drained.
     static func text(of node: String, _ engine: EngineClient) async throws -> String? {
         let name = try await engine.nodeName(node)
         let filters = try EngineClient.filters([("node", name), ("desired-state", "running")])

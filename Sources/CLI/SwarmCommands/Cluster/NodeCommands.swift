@@ -56,7 +56,7 @@ struct NodeList: EngineCommand {
 }
 
 extension NodeList {
-    /// Uses the wording of Docker's client.
+    /// Whether the node's certificate is from the current root, in the wording of Docker's client.
     private static func tlsStatus(_ node: Docker.Node, _ desired: Docker.TLSInfo?) -> String {
         guard let desired, node.Description?.TLSInfo?.CertIssuerPublicKey != nil else { return "Unknown" }
         return RotationProgress.isCurrent(node, desired) ? "Ready" : "Needs Rotation"

@@ -3,7 +3,7 @@ import DockerSchema
 /// Warns about services that wait for a node because their volumes are there. Once it is removed, they start elsewhere
 /// with empty volumes.
 enum RemovalNotice {
-    /// Must be called before the node is removed. Returns nil if no service is affected.
+    /// Returns the warning; nil if no service is affected. Must be called before the node is removed.
     static func text(of node: String, _ engine: EngineClient) async throws -> String? {
         let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)

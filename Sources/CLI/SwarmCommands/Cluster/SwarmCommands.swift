@@ -180,8 +180,8 @@ struct TokenCommand: EngineCommand {
     }
 }
 
-/// Rejects a duration of 0 in the cluster's settings. The daemon reads it as the default, because Docker's CLI sends it
-/// that way.
+/// Rejects a duration of 0 in the cluster's settings. The daemon would read it as the default, because Docker's CLI
+/// sends 0 for an unset duration.
 enum ClusterDurations {
     static func check(certExpiry: String?, heartbeat: String?) throws {
         for (flag, text) in [("--cert-expiry", certExpiry), ("--dispatcher-heartbeat", heartbeat)] {

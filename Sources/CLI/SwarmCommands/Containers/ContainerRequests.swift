@@ -3,8 +3,7 @@ import AsyncHTTPClient
 import DockerSchema
 import NIOCore
 
-/// A container on the command line: its ID, an ID prefix, or its name. The only place that builds a container's API
-/// paths.
+/// A container on the command line: its ID, an ID prefix, or its name.
 struct ContainerName: ExpressibleByArgument, Hashable, Sendable {
     let text: String
 
@@ -28,7 +27,7 @@ extension EngineClient {
         try await answer("POST", name.path("wait"), [("condition", condition)])
     }
 
-    /// - Returns: the container's exit code.
+    /// Waits for the body of a response from ``waiting(for:_:)``, and returns the container's exit code.
     func end(_ waiting: HTTPClientResponse) async throws -> Int32 {
         let end = try await decoded(waiting, as: Docker.ContainerWait.self)
         if let message = end.Error?.Message, !message.isEmpty { throw CommandFailure(message) }

@@ -12,7 +12,7 @@ actor DashboardBackend {
 
     func picture() async throws -> DashboardOverview {
         if let underWay { return try await underWay.value }
-        // Needs no cancellation, because requests to nodes have a timeout.
+        // The task is never cancelled. It ends anyway, because requests to nodes have a timeout.
         let task = Task { try await look() }
         underWay = task
         defer { underWay = nil }
@@ -79,7 +79,7 @@ actor DashboardBackend {
         case .rollBack(let id):
             var known: Docker.ServiceSpec?
             return try await changeService(id) { service in
-                // A retry would undo the concurrent change.
+                // If the spec changed between attempts, a rollback would undo the other client's change.
                 guard known == nil || known == service.Spec else {
                     throw CommandFailure(
                         "the service was just changed by another client: review it before you roll back")

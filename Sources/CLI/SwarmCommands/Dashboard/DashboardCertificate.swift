@@ -43,8 +43,8 @@ final class DashboardCertificate: Sendable {
     }
 
     /// - Returns: whether there is a new certificate.
-    /// - Throws: ``CommandFailure`` for unreadable files, and once for unusable ones. One of the two files may not have
-    ///   been written yet.
+    /// - Throws: ``CommandFailure`` on every call while a file is unreadable, but only once per change for invalid
+    ///   content. During a renewal, one file may be written before the other.
     func readAgain() throws -> Bool {
         let files = try DashboardCertificate.read(certificate, key)
         let isNew = state.withLock { state in

@@ -63,12 +63,12 @@ struct DashboardCommand: EngineCommand {
         if let passwordFile {
             // Other dashboards on this machine may also use port 0, so the cookie name must be random.
             let name = place.port == 0 ? String(DashboardGuard.secret().prefix(8)) : "\(place.port)"
-            // If the daemon is not up yet, the page reports it.
+            // The daemon is not contacted here, because it may not be up yet. The page reports that.
             server = DashboardServer(
                 engine, name: name, password: try DashboardPassword(file: passwordFile), hostNames: hostNames,
                 certificate: security)
         } else {
-            // Report an error here at once, rather than in the browser.
+            // Fail now, rather than in the browser, if the daemon is unreachable or not a manager.
             _ = try await engine.get(["nodes"], as: [Docker.Node].self)
             server = DashboardServer(engine, hostNames: hostNames, certificate: security)
         }

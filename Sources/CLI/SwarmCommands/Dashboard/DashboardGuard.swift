@@ -93,7 +93,7 @@ struct DashboardGuard {
                 "use an IP address or localhost in the URL, or a name that `swarmctl dashboard --host-name` allows: "
                     + "other host names are refused, as others may control them")
         }
-        // Links on other pages may lead here.
+        // With a password login, static files are public, so that links from other sites can open the login page.
         if hasLogin, caller.wish == .file { return .admitted }
         // `same-site` is rejected too, because it includes other ports of this machine.
         guard caller.site.map({ ["same-origin", "none"].contains($0) }) ?? true,

@@ -6,7 +6,7 @@ import Primitives
 
 /// A line of a stream to the page. It is JSON, so that container output cannot imitate other content.
 struct DashboardLine: Codable, Hashable {
-    /// The RFC 3339 time at which the next stream resumes. Nil for the daemon's own messages.
+    /// The line's RFC 3339 time, from which the page resumes an interrupted stream. Nil for the daemon's own messages.
     var time: String?
     var text: String?
     /// Why the stream ends.
@@ -88,7 +88,7 @@ extension EngineClient {
                     ? plain.add(bytes).map { LogDemultiplexer.Frame(stream: 1, bytes: $0 + [UInt8(ascii: "\n")]) }
                     : frames.add(bytes)
                 for frame in new {
-                    // A task that was created after the names were fetched.
+                    // Fetch the names again for a task that was created since the last fetch.
                     if let task = printer.unknownTask(of: frame), asked.insert(task).inserted {
                         printer.names = try await logNames(ofService: service.ID)
                     }
@@ -113,7 +113,7 @@ extension EngineClient {
         _ makeConversion: @escaping @Sendable () -> (ByteBuffer) async throws -> [UInt8]
     ) -> AsyncThrowingStream<[UInt8], any Error> {
         AsyncThrowingStream(bufferingPolicy: .bufferingOldest(CommandLimits.dashboardPieces)) { continuation in
-            // Ends with the stream, or when the consumer stops.
+            // The task ends with the response body, or when the consumer stops reading.
             let work = Task {
                 let convert = makeConversion()
                 do {

@@ -53,7 +53,7 @@ struct CredentialHelper {
         return RegistryAccount(username: answer.Username, password: answer.Secret)
     }
 
-    /// The helper inherits standard error.
+    /// Runs the helper, and returns its wait status and standard output. It inherits standard error.
     private static func run(_ arguments: [String], input: String) throws -> (status: Int32, output: String) {
         var (toProgram, fromProgram): ([Int32], [Int32]) = ([0, 0], [0, 0])
         guard pipe(&toProgram) == 0 else { throw CommandFailure("no pipe for \(arguments[0])") }

@@ -122,7 +122,7 @@ struct EngineClient: Sendable {
         } catch let error as HTTPClientError where error == .deadlineExceeded {
             throw CommandFailure("the daemon did not answer within \(seconds ?? 0) s", status: .timedOut)
         } catch let failure as CommandFailure {
-            // Thrown by the request body, as for an unreadable file.
+            // The stream of the request body threw this, for example for an unreadable file.
             throw failure
         } catch {
             throw unreachable(error)

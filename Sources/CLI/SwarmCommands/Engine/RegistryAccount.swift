@@ -68,7 +68,8 @@ struct RegistryAccount: Hashable {
 
     static func registry(of image: String) -> String { RegistryLogin.registry(ofImage: image) }
 
-    /// Sends all accounts stored by `docker login`, because only the Dockerfile determines which ones a build needs.
+    /// Returns the header with all accounts that `docker login` stored, because only the Dockerfile determines which
+    /// ones a build needs.
     ///
     /// - Parameter given: explicitly given accounts, by registry.
     static func headersForBuilds(

@@ -41,7 +41,7 @@ struct ReadinessOptions: ParsableArguments {
         }
         if given.isEmpty { return current }
         var labels = current ?? [:]
-        // A new kind of probe replaces the previous one and its settings.
+        // A new probe replaces the previous one, including its headers and status codes. The timing and retries stay.
         if Readiness.Label.probes.contains(where: { given[$0] != nil }) {
             for label in Readiness.Label.probes + [.headers, .statuses] { labels[label.rawValue] = nil }
         }

@@ -101,7 +101,7 @@ enum HostFlag {
         return "\(host.address) \(host.name)"
     }
 
-    /// Also `NAME=ADDRESS`; the address may be `host-gateway`.
+    /// Splits `NAME:ADDRESS` or `NAME=ADDRESS`. The address is not validated, and may be `host-gateway`.
     static func entry(_ text: String) throws -> (name: String, address: String) {
         let parts = text.split(maxSplits: 1) { ":=".contains($0) }.map(String.init)
         guard parts.count == 2 else { throw CommandFailure("host \"\(text)\" is not NAME:ADDRESS") }

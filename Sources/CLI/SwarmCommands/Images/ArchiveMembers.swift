@@ -89,7 +89,8 @@ enum ArchivedLayer {
 }
 
 extension LayerFile {
-    /// Returns nil for a layer's metadata entries (OCI image spec, layer.md, "Whiteouts").
+    /// Converts a tar entry, including whiteouts (OCI image spec, layer.md, "Whiteouts"). Returns nil for `.wh..wh.*`
+    /// metadata entries other than the opaque marker.
     init?(_ entry: TarEntry) {
         var parts = entry.path.split(separator: "/").filter { $0 != "." }
         var kind: Kind

@@ -22,12 +22,12 @@ struct LabControl {
         supervisor = pid
     }
 
-    /// The command that runs something on a host of the lab.
+    /// Returns the command line that runs `arguments` on a host of the lab.
     func command(on host: String, _ arguments: [String]) throws -> [String] {
         inLab(try entry(to: host) + arguments)
     }
 
-    /// Runs something on a host of the lab with this process's own terminal and signals, and returns its exit code.
+    /// Runs a command on a host of the lab with this process's own terminal and signals, and returns its exit code.
     func run(on host: String, _ arguments: [String]) throws -> Int32 {
         let command = try entry(to: host) + arguments
         let namespaces = "/proc/\(supervisor)/ns"
@@ -54,10 +54,11 @@ struct LabControl {
         return ["nsenter", "--target", holder, "--mount", "--uts", "--net", "--"] + LabControl.ownDaemon
     }
 
-    /// Unsets these variables, so that clients on a host use that host's daemon and not the user's.
+    /// A command prefix that unsets these variables, so that clients on a host use that host's daemon and not the
+    /// user's.
     private static let ownDaemon = ["env"] + ["SWARM_HOST", "DOCKER_HOST", "DOCKER_CONTEXT"].flatMap { ["-u", $0] }
 
-    /// Runs a command in the lab's PID and mount namespaces, where the lab's PIDs are valid.
+    /// Returns the command line that runs `arguments` in the supervisor's namespaces, where the lab's PIDs are valid.
     private func inLab(_ arguments: [String]) -> [String] {
         ["nsenter", "--target", String(supervisor), "--mount", "--pid", "--net", "--"] + arguments
     }

@@ -58,7 +58,7 @@ struct LabUp {
         return try LabControl(folder)
     }
 
-    /// One link leads from the machine into the lab's switch, so that published ports can be tried from here.
+    /// Connects the machine to the lab's switch with a veth pair, so that the machine reaches published ports.
     private func connectToMachine(_ control: LabControl) throws {
         let name = "lab\(control.supervisor)"
         try Tool.run(
@@ -133,7 +133,7 @@ struct LabUp {
     }
 }
 
-/// Whether the user pressed ^C. A handler may only set a flag (signal-safety(7)).
+/// Records whether SIGINT or SIGTERM arrived. A handler may only set a flag (signal-safety(7)).
 enum LabInterrupt {
     private static let flag = LabFlag()
 

@@ -4,7 +4,7 @@ import Synchronization
 /// Forwards signals to a child, so that a wrapper exits with the program it runs and not before it.
 enum PassedSignals {
     private static let numbers = [SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGTERM]
-    /// A lock-free load is async-signal-safe.
+    /// The child's PID. It is atomic because the signal handler reads it, and a lock-free load is async-signal-safe.
     private static let child = Atomic<pid_t>(0)
 
     /// Starts the child and forwards the signals to it from then on.

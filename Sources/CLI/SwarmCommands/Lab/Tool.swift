@@ -102,7 +102,7 @@ enum Tool {
     static func waitForEnd(_ pid: pid_t) -> Int32 {
         var status: Int32 = 0
         while waitpid(pid, &status, 0) < 0 { if errno != EINTR { return -1 } }
-        // WIFEXITED and WEXITSTATUS are macros.
+        // The exit code, or 128 plus the signal. Swift cannot import the macros WIFEXITED and WEXITSTATUS.
         return status & 0x7f == 0 ? status >> 8 & 0xff : 128 + status & 0x7f
     }
 

@@ -20,7 +20,7 @@ extension OutputOptions {
     /// Whether the output is a table for humans. Other formats may be read by programs.
     var isTable: Bool { format == nil || format?.hasPrefix("table") == true }
 
-    /// For commands that have their own options.
+    /// Creates the options for a command that declares its own output flags.
     static func with(format: String? = nil, isWhole: Bool = false) throws -> OutputOptions {
         var options = try parse([])
         options.format = format
@@ -89,7 +89,7 @@ extension Listing {
             if isTooWide(), !rows.isEmpty {
                 columns.removeAll { column in rows.allSatisfy { ($0[column.field] ?? "").isEmpty } }
             }
-            // Names are accepted wherever IDs are.
+            // The ID column can be dropped, because commands accept names wherever they accept IDs.
             if isTooWide(), columns.contains(where: { ["Name", "Names"].contains($0.field) }) {
                 columns.removeAll { $0.field == "ID" }
             }

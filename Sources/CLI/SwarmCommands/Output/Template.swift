@@ -61,7 +61,7 @@ struct Template: Sendable {
         }
     }
 
-    /// The template with every expression replaced: a table's heading.
+    /// Returns a table's heading: the template with each expression replaced by the titles of its fields.
     func heading(_ title: (String) -> String) -> String {
         nodes.map { node in
             switch node {
@@ -152,7 +152,7 @@ struct Template: Sendable {
         }
     }
 
-    /// As Go prints a value.
+    /// Formats a value as Go does.
     static func text(of value: JSONValue) -> String {
         switch value {
         case .null: "<no value>"

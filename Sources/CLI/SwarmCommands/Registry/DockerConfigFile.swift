@@ -57,7 +57,7 @@ struct DockerConfigFile {
 
     private func key(of registry: String) -> String {
         if registry == RegistryLogin.hub { return DockerConfigFile.hubKey }
-        // Old clients wrote `https://registry:5000/v1/`.
+        // Reuse an existing key, which may be a URL that an old client wrote, such as `https://registry:5000/v1/`.
         return accounts.keys.sorted().first { RegistryLogin.registry(ofServer: $0) == registry } ?? registry
     }
 

@@ -82,7 +82,8 @@ struct KnownAccounts {
             // The helper takes precedence: it renews tokens, while the file's may have expired.
             if let account = try helper.account(at: server) { return account }
         } catch {
-            // Ignore the error unless the configuration mentions this registry, because most images are public.
+            // Most images are public, so fail only if the configuration mentions this registry and the file has no
+            // account to fall back on.
             if own != nil || entry != nil, entry?.account == nil { throw error }
         }
         return entry?.account
@@ -102,7 +103,7 @@ struct KnownAccounts {
         return accounts
     }
 
-    /// Old clients wrote `https://registry:5000/v1/`.
+    /// Looks up the registry, also under URL keys that old clients wrote, such as `https://registry:5000/v1/`.
     private static func value<Value>(of registry: String, in table: [String: Value]?) -> Value? {
         table?[registry]
             ?? table?.filter { RegistryLogin.registry(ofServer: $0.key) == registry }.min { $0.key < $1.key }?.value

@@ -39,7 +39,8 @@ extension Docker.ServiceSpec {
 }
 
 extension Docker.AutoscaleStatus {
-    /// `web: from 2 to 4 replicas: its tasks use … (3 minutes ago)`; nil if the service was never autoscaled.
+    /// `web: autoscaled from 2 to 4 replicas: its tasks use … (3 minutes ago)`; nil if the service was never
+    /// autoscaled.
     func text(of service: String, now: Timestamp) -> String? {
         guard let message = Message, let changedAt = ChangedAt else { return nil }
         return "\(service): autoscaled \(message) (\(Humanize.ago(changedAt, now: now)))"

@@ -224,7 +224,7 @@ struct ServiceRollback: EngineCommand {
 }
 
 extension EngineClient {
-    /// Prints the daemon's warnings.
+    /// Replaces the service's spec, and prints the daemon's warnings.
     ///
     /// - Parameter scales: whether the spec's replica count overrides the one that autoscaling chose.
     @discardableResult
@@ -272,8 +272,8 @@ extension Docker.ServiceSpec {
         return spec
     }
 
-    /// Clears omitted addresses explicitly, because the service would otherwise keep them. A service without addresses
-    /// sends none, for older managers.
+    /// Sets omitted static addresses to the empty string, because the service would otherwise keep them. If the service
+    /// has none, the field stays absent, for compatibility with older managers.
     func clearingOmittedAddresses(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
         guard current.hasOwnAddress else { return self }
         var spec = self

@@ -65,7 +65,7 @@ struct ServiceCreate: EngineCommand {
         case "global-job": spec.Mode = Docker.ServiceMode(GlobalJob: Docker.Empty())
         default: throw CommandFailure("--mode \"\(mode)\": use replicated, global, replicated-job or global-job")
         }
-        // Jobs rarely receive connections.
+        // Stable names are the default, except for jobs, which rarely receive connections.
         spec.setEndpointMode(mode.hasSuffix("-job") ? "dnsrr" : StableNames.mode)
         try options.apply(to: &spec)
         if let job = spec.Mode?.ReplicatedJob, job.MaxConcurrent == nil {
@@ -73,7 +73,7 @@ struct ServiceCreate: EngineCommand {
         }
         try lists.apply(to: &spec, environment: environment)
         autoscaling.apply(to: &spec)
-        // The managers start with the minimum.
+        // Without a replica count, the managers start with the autoscaling minimum.
         if spec.isAutoscaled, options.replicas == nil { spec.Mode?.Replicated?.Replicas = nil }
         spec.TaskTemplate?.ContainerSpec?.Image = image
         let words = command.first == "--" ? Array(command.dropFirst()) : command
@@ -81,7 +81,7 @@ struct ServiceCreate: EngineCommand {
         return spec
     }
 
-    /// `registry:5000/team/web:1` is `web`.
+    /// Derives a service name from the image: `web` from `registry:5000/team/web:1`.
     ///
     /// - Returns: nil if that is not a valid service name (`web.app`); the daemon then chooses one.
     static func name(from image: String) -> String? {

@@ -28,7 +28,7 @@ struct ServiceLogs: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let (path, isTerminal) = try await target(engine)
-        // A 0.1.0 daemon only knows `tail`, which applies per task.
+        // `newest` limits the lines of all tasks together. A 0.1.0 daemon only knows `tail`, which applies per task.
         var query = [("stdout", "1"), ("stderr", "1"), ("tail", tail), ("newest", tail)]
         if follow { query.append(("follow", "1")) }
         if timestamps { query.append(("timestamps", "1")) }
@@ -44,7 +44,7 @@ struct ServiceLogs: EngineCommand {
         do {
             for try await piece in body {
                 for frame in frames.add(piece.readableBytesView) {
-                    // A task that was created after the names were fetched.
+                    // Fetch the names again for a task that was created since the last fetch.
                     if !noResolve, let task = printer.unknownTask(of: frame), asked.insert(task).inserted {
                         printer.names = try await names(engine)
                     }

@@ -40,7 +40,7 @@ struct ComposeOptions: ParsableArguments {
 
     /// Prints the warnings about the files.
     ///
-    /// - Parameter refusal: the start of the error under `--strict`, such as `nothing is deployed`.
+    /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
     /// - Throws: ``CommandFailure`` for a warning under `--strict`.
     func report(_ warnings: [ComposeWarning], strictly refusal: String) throws {
         for line in WarningSummary.lines(warnings) { Console.error("WARNING: \(line)") }

@@ -14,7 +14,8 @@ struct ImageLookup {
 
     enum Answer {
         case found(StackDeployment.PinnedImage)
-        /// The registry does not have the image, or denies access.
+        /// The registry does not have the image or denies access, or the lookup failed for another reason than
+        /// `silent`.
         case refused(String)
         /// The registry does not respond.
         case silent(String)
@@ -77,7 +78,7 @@ struct ImageLookup {
             return .found(
                 StackDeployment.PinnedImage(
                     name: "\(question.image)@\(found.Descriptor.digest)",
-                    // The same filter as on the managers.
+                    // Skip entries with the OS `unknown`, such as attestations, as the managers do.
                     platforms: found.Platforms.filter { $0.os != "unknown" }.map {
                         Platform(architecture: $0.architecture, os: $0.os)
                     }))

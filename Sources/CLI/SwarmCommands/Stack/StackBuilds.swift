@@ -20,7 +20,7 @@ extension StackDeployment {
                     say("Building \(image)")
                     _ = try await BuildJob(build, image: image).run(engine, BuildView(wait.quiet ? .quiet : .auto))
                 } else {
-                    // A local image without a registry may exist only on this node, so it is still pushed.
+                    // No build is due, but push a local image that names no registry: other nodes may lack it.
                     guard isOfCluster, await has("images", image, []) else { continue }
                 }
                 if isOfCluster {
@@ -76,7 +76,7 @@ extension StackDeployment {
         (try? await engine.send("GET", [kind, image, "json"], headers: headers)) != nil
     }
 
-    /// `registry.example.com/web:1`, `localhost:5000/web:1`
+    /// Whether the image name includes a registry, as in `registry.example.com/web:1` or `localhost:5000/web:1`.
     private static func namesRegistry(_ image: String) -> Bool {
         image.hasPrefix("docker.io/") || RegistryAccount.registry(of: image) != "docker.io"
     }

@@ -30,8 +30,8 @@ extension StackDeployment {
         }
     }
 
-    /// Saves the result, so that the history shows the time of the deployment. Otherwise the next deployment would save
-    /// it.
+    /// Saves the deployed state as a revision, so that the history shows the time of this deployment. If that fails,
+    /// the next deployment saves it.
     func rememberOutcome() async {
         if case .revision = memory { _ = try? await engine.rememberStack(plan.name) }
     }

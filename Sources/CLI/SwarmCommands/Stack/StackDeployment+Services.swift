@@ -67,7 +67,8 @@ extension StackDeployment {
             || service.dependencies.contains { $0.restarts && changed.contains($0.service) }
     }
 
-    /// Whether all dependencies of the service are met. An unchanged service does not wait.
+    /// Whether the service may be deployed now. Its dependencies must have been deployed. Their conditions are not
+    /// awaited for an unchanged service, or with `--detach`.
     ///
     /// - Throws: ``CommandFailure`` where another command has changed a service that was deployed before.
     private func isReady(_ service: ServicePlan, _ progress: inout Progress) async throws -> Bool {
@@ -169,7 +170,7 @@ extension StackDeployment {
 
     private mutating func createOrUpdate(_ service: ServicePlan, restarts: Bool) async throws -> Bool {
         let resolution = resolution(for: service)
-        // Otherwise the tag is already resolved, or must not be.
+        // Only with `changed` do the managers resolve the tag. With `always`, `resolveImages` has already looked it up.
         let asksRegistry = resolution == .changed ? [("resolveImage", "true")] : []
         let headers = try registry.headers(for: service.spec.task.container.image)
         let name = service.spec.name
@@ -191,7 +192,8 @@ extension StackDeployment {
             say("Unchanged service \(name)")
             requested[existing.ID] = RequestedSpec(existing)
             return false
-        // The stored registry account never leaves the managers, so only they can tell whether it changed.
+        // An unchanged service is also updated if the request has a registry account. The stored account never leaves
+        // the managers, so only they can tell whether it changed.
         case .update(let existing, let spec), .keep(let existing, let spec):
             await warnOfVolumes(of: spec, existing)
             try await remember()
@@ -233,8 +235,9 @@ extension StackDeployment {
         )
     }
 
-    /// Whether a service has a port or volume that the plan needs. If the deployment may be rolled back, other surplus
-    /// services are removed last: a database would be down meanwhile, and a migration would run again.
+    /// Whether a service has a port or volume that the plan needs. A deployment that may be rolled back removes only
+    /// these surplus services first, and the others after it succeeds. Otherwise a database would be down until the
+    /// rollback, and a migration would run again.
     func isInTheWay(_ service: Docker.Service) -> Bool {
         let mounts = service.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
         let volumes = Set(mounts.compactMap { $0.mountType == "volume" ? $0.Source : nil })

@@ -70,7 +70,8 @@ struct StackDeployment {
         if !undoes { try await finish(prunes: prunes) }
     }
 
-    /// The last steps of a deployment. If it may be rolled back, they run only once its tasks run.
+    /// Prunes, and saves the new revision. A deployment that may be rolled back does this only after its services have
+    /// converged.
     mutating func finish(prunes: Bool) async throws {
         if prunes { try await prune(surplusServices) }
         await rememberOutcome()

@@ -52,7 +52,7 @@ struct StackTarget: ParsableArguments {
 
     /// Loads the plan from the files and prints their warnings.
     ///
-    /// - Parameter refusal: the start of the error under `--strict`, such as `nothing is deployed`.
+    /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
     func plan(_ files: ComposeOptions, strictly refusal: String) throws -> StackPlan {
         let plan = try files.plan(stack: name)
         try files.report(plan.warnings, strictly: refusal)

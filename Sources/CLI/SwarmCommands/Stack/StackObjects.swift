@@ -3,7 +3,7 @@ import Compose
 import DockerSchema
 import Primitives
 
-/// A snapshot of the cluster's objects, and the steps that a plan requires for them. Pure.
+/// A snapshot of the cluster's objects, and the steps that a plan requires for them. Only ``look(_:)`` does I/O.
 struct StackObjects {
     enum PayloadKind: String {
         case secrets
@@ -94,7 +94,7 @@ struct StackObjects {
         {
             return "IPv6 subnet"
         }
-        // The engine adds options of its own.
+        // Compare only the requested options, because the daemon adds its own.
         for (name, value) in spec.driverOptions
         where name != NetworkSpec.ipv6Option && network.Options[name] != value { return "driver option" }
         return nil
@@ -251,8 +251,9 @@ extension ServiceSpec {
             }
             return
         }
-        // A tag that was looked up has a digest by now, or the registry returned none. Otherwise compare with the
-        // label, which has the file's previous image: another command may have changed the service's image since.
+        // The stored image matches. Keep it if the digest is known, or with `always`, where a missing digest means that
+        // the lookup failed. Otherwise keep it only if the label shows that the files named the same image last time:
+        // another command may have changed the service's image since.
         let isKnown = asked.digest != nil || resolution == .always
         guard isKnown || existing.Labels?[StackLabels.image] == task.container.image else { return }
         task.container.image = stored

@@ -43,7 +43,7 @@ struct StackProgress {
     var complete: [String] { services.filter(\.isDone).map(\.name) }
     /// IDs of the services that have not converged.
     var open: [String] { services.filter { !$0.isDone }.map(\.id) }
-    /// `app_web: 3 running, 1 of 3 updated`
+    /// A summary of each service that has not converged: `app_web: 3 running, 1 of 3 updated`.
     var incomplete: [String] { services.filter { !$0.isDone }.map { "\($0.name): \($0.progress.summary)" } }
     var problems: [String] { services.filter { !$0.isDone }.flatMap(\.progress.problems) }
 

@@ -31,7 +31,8 @@ struct StackRemove: EngineCommand {
         }
         if !wait.detach { try await waitForTasks(of: removed, engine) }
         for name in names {
-            // Removing the last service deletes the history. Without services, an aborted deployment may have left one.
+            // Removing the last service deletes the stack's history. An aborted deployment may leave a history without
+            // services, so delete that explicitly.
             if !found.contains(name) { _ = try? await engine.send("DELETE", ["stacks", name, "revisions"]) }
             let count = try await removeObjects(of: name, engine)
             if !found.contains(name), count == 0 { Console.error("Nothing found in stack: \(name)") }

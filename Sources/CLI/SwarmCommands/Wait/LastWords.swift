@@ -23,7 +23,7 @@ extension EngineClient {
     func explained(_ failure: CommandFailure, by services: [String]) async -> CommandFailure {
         await withTaskGroup(of: CommandFailure.self) { group in
             group.addTask { await withLastLines(failure, of: services) }
-            // Time out: the task's node may hang, and a rollback waits for this.
+            // Give up after a timeout: the task's node may hang, and that would delay a rollback.
             group.addTask {
                 try? await Task.sleep(for: .seconds(CommandLimits.nodeAnswerSeconds))
                 return failure

@@ -11,7 +11,7 @@ final class ServiceNotes: Sendable {
     }
 
     let service: String
-    /// `update`
+    /// `update` or `rollback`.
     let change: String
     private let step = Mutex(Step.notBegun)
 

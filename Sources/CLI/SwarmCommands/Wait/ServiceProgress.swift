@@ -57,7 +57,7 @@ struct ServiceProgress: Hashable {
             completed = min(ended.count, goal - running.count)
             outcome += ", \(completed) complete"
         }
-        // Some nodes of a global service may have an old task only.
+        // For a global service, also count the nodes that only have an outdated task.
         let places = service.Spec.Mode?.Replicated == nil ? Set(wanted.map(ServiceProgress.placeKey)).count : goal
         summary =
             TaskCounts(
@@ -125,7 +125,7 @@ struct ServiceProgress: Hashable {
     private static func causeOfRollback(
         of service: Docker.Service, _ tasks: [Docker.Task], current: Set<String>
     ) -> String? {
-        // A manual rollback leaves a previous spec.
+        // Only an automatic rollback has a cause. A manual one leaves a previous spec.
         guard service.UpdateStatus?.State == "rollback_completed", service.PreviousSpec == nil else { return nil }
         let outdated = tasks.filter { !current.contains($0.ID) }.sorted { $0.CreatedAt < $1.CreatedAt }
         // The tasks of the failed version are the newest outdated ones.

@@ -5,7 +5,7 @@ enum CopyEndpoint: Hashable {
     /// A tar archive on standard input or output.
     case stream
 
-    /// `CONTAINER:PATH`, `PATH` or `-`; a path with a colon begins with `/` or `.`.
+    /// Parses `CONTAINER:PATH`, `PATH` or `-`. A local path with a colon must begin with `/` or `.`.
     init(_ text: String) {
         guard text != "-" else {
             self = .stream
@@ -24,9 +24,9 @@ enum CopyEndpoint: Hashable {
 struct CopyPlan: Hashable {
     enum Existing { case nothing, file, folder }
 
-    /// An existing folder, or one that must exist.
+    /// The directory to copy into. It must exist.
     var folder: String
-    /// Empty: the source's content goes straight into the folder.
+    /// The copy's name in ``folder``. If empty, the source's content goes straight into ``folder``.
     var name: String
 
     /// - Throws: ``CommandFailure`` if source and destination are incompatible.
@@ -53,7 +53,7 @@ struct CopyPlan: Hashable {
 enum PathText {
     private static func parts(_ path: String) -> [Substring] { path.split(separator: "/").filter { $0 != "." } }
 
-    /// `/a/b/` is in `/a`; a name alone is in `.`.
+    /// The parent directory: `/a` for `/a/b/`, and `.` for a bare name.
     static func parent(_ path: String) -> String {
         let parent = parts(path).dropLast().joined(separator: "/")
         return path.hasPrefix("/") ? "/" + parent : parent.isEmpty ? "." : parent

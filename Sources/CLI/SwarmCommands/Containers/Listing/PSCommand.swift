@@ -90,7 +90,7 @@ extension Docker.ContainerSummary {
         return "\"\(escaped)\""
     }
 
-    /// `2026-01-31 12:00:00 +0100 CET`.
+    /// Formats a Unix time in the local time zone: `2026-01-31 12:00:00 +0100 CET`.
     static func time(_ seconds: Int64) -> String {
         var time = time_t(seconds)
         var parts = tm()
@@ -101,7 +101,7 @@ extension Docker.ContainerSummary {
     }
 }
 
-/// `0.0.0.0:8080->80/tcp, 90-92/udp`.
+/// Formats a container's ports: `0.0.0.0:8080->80/tcp, 90-92/udp`.
 enum PublishedPortText {
     static func text(_ ports: [Docker.Port]) -> String {
         let sorted = ports.sorted { a, b in

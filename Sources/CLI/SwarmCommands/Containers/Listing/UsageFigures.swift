@@ -32,7 +32,7 @@ struct UsageFigures {
         ]
     }
 
-    /// 1 is one busy CPU.
+    /// CPU usage between the two samples; 1 is one fully used CPU.
     var cpuShare: Double {
         guard let sample else { return 0 }
         let sent = (sample.precpu_stats.system_cpu_usage ?? 0) > 0 ? sample.precpu_stats : nil

@@ -11,7 +11,7 @@ struct IsolationOptions: ParsableArguments {
     @Option(help: "Add a host device: HOST-PATH[:CONTAINER-PATH][:rwm]; repeatable") var device: [String] = []
     @Option(help: "Allow access to devices: 'TYPE MAJOR:MINOR ACCESS', such as 'c 1:3 rwm'; repeatable")
     var deviceCgroupRule: [String] = []
-    /// Like the other hidden options, passed on so that the daemon rejects it with a specific error.
+    /// The hidden options are passed on, so that the daemon rejects unsupported values with a specific error.
     @Option(help: .hidden) var gpus: [String] = []
     @Option(help: "Kernel parameter: KEY=VALUE; repeatable") var sysctl: [String] = []
     @Option(help: "IPC namespace: private, shareable, host, none or container:NAME") var ipc: String?

@@ -11,10 +11,10 @@ struct AttachedContainer {
     var detachKeys: DetachKeys
     var passesSignals: Bool
 
-    /// Attaches, starts the container if it is not running yet, and copies the streams until the program exits.
+    /// Attaches, calls `start`, and copies the streams until the program exits or the user detaches.
     ///
     /// - Parameter condition: what to wait for; see ``EngineClient/waiting(for:_:)``.
-    /// - Returns: the program's exit code; nil if the client detached.
+    /// - Returns: the program's exit code; nil if the user detached, or no output stream is attached.
     func run(until condition: String, start: () async throws -> Void) async throws -> Int32? {
         let target = SignalForwarder.Target(
             engine: engine, resizing: name.path("resize"), signalling: passesSignals ? name.path("kill") : nil)

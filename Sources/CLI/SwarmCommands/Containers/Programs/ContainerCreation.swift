@@ -49,7 +49,8 @@ struct ContainerCreation {
         }
     }
 
-    /// Prints progress to standard error. Standard output is reserved for the program or the container ID.
+    /// Pulls the image. Progress goes to standard error, because standard output is for the program or the container
+    /// ID.
     private func pull(_ image: String) async throws {
         let platform = options.platform.map { [("platform", $0)] } ?? []
         let body = try await engine.stream(

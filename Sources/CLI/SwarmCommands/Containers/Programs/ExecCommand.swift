@@ -56,7 +56,7 @@ struct ExecCommand: ProgramCommand {
         if ending == .ended { try ExitCode.pass(try await exitCode(id, engine)) }
     }
 
-    /// The name of a service with a single running task refers to that task.
+    /// Creates the exec and returns its ID. `name` may also be a service with a single running task.
     private func create(_ request: Docker.ExecCreate, in name: ContainerName, _ engine: EngineClient) async throws
         -> String
     {

@@ -32,7 +32,7 @@ struct RunCommand: ProgramCommand {
         do {
             try ExitCode.pass(try await runProgram(engine))
         } catch var failure as CommandFailure {
-            // Lower exit codes are reserved for the program.
+            // Exit codes below 125 are reserved for the program.
             if failure.status.rawValue < CommandFailure.Status.notStarted.rawValue { failure.status = .notStarted }
             throw failure
         }

@@ -5,7 +5,7 @@ import NIOCore
 /// Connects this process's standard streams to those of a remote program.
 struct ClientStreams {
     enum Ending: Hashable, Sendable {
-        /// The program closed its output.
+        /// The program closed its output or, if no output is awaited, the input ended.
         case ended
         /// The user pressed the detach keys.
         case detached
@@ -17,7 +17,8 @@ struct ClientStreams {
     var input: Bool
     /// Whether to wait for output after our input has ended.
     var output: Bool
-    /// nil for a program without a terminal. A program with one receives raw keystrokes.
+    /// The keys that detach; nil if the program has no terminal. If set, a local terminal that supplies the input is
+    /// put into raw mode.
     var detachKeys: DetachKeys?
 
     func copy(_ connection: inout EngineConnection) async throws -> Ending {
@@ -63,7 +64,7 @@ struct ClientStreams {
         } catch let failure as CommandFailure {
             throw failure
         } catch let error as ChannelError where error == .alreadyClosed || error == .ioOnClosedChannel {
-            // We closed it ourselves.
+            // `sendInput` closed the connection, because the user detached.
         } catch {
             throw CommandFailure("the connection to the container was lost: \(error)")
         }

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// `[ADDRESS:][LOCAL:]REMOTE`: the local listen address, and the container port it forwards to.
+/// `[[ADDRESS:]LOCAL:]REMOTE`: the local listen address, and the container port it forwards to.
 struct ForwardedPort: ExpressibleByArgument, Hashable, Sendable {
     var address = "127.0.0.1"
     /// 0 selects a free port.

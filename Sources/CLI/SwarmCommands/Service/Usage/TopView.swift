@@ -24,7 +24,7 @@ struct TopView: Hashable, Sendable {
         case UInt8(ascii: "o"): subject = .node
         case UInt8(ascii: "s"): subject = .service
         case UInt8(ascii: "t"): subject = .task
-        // Also Ctrl-C and Ctrl-D, which the terminal does not handle in raw mode.
+        // 3 and 4 are Ctrl-C and Ctrl-D, which the terminal does not handle in raw mode.
         case UInt8(ascii: "q"), 3, 4: return false
         default: break
         }

@@ -5,7 +5,7 @@ import NIOCore
 /// Queries the nodes through a manager for their tasks' usage, and shows it. A slow node does not delay the others.
 struct UsageWatch: Sendable {
     private enum Event: Sendable {
-        /// All nodes, and those that run the selected services' tasks.
+        /// All nodes, and the IDs of those that run the selected services' tasks; nil if no services are selected.
         case nodes([Docker.Node], Set<String>?)
         case answer(String, Result<[Docker.ContainerStats], CommandFailure>)
         case turn

@@ -65,7 +65,7 @@ enum DependencyState: Hashable {
     private static func hasStarted(_ task: Docker.Task) -> Bool {
         switch task.Status.State {
         case "running", "complete", "failed": true
-        // Its health is not known yet.
+        // A task stays `starting` until its health check passes. If it reports a health status, its container runs.
         case "starting": task.Status.ContainerStatus?.Health != nil
         default: false
         }
@@ -83,7 +83,7 @@ extension ServiceDependency.Condition {
         }
     }
 
-    /// `app_db to be healthy`
+    /// The wording after `waits for app_db`.
     var infinitive: String {
         switch self {
         case .started: "to start"
@@ -92,7 +92,7 @@ extension ServiceDependency.Condition {
         }
     }
 
-    /// `app_db is not healthy`
+    /// The wording after the service's name if the condition is not met: `app_db is not healthy`.
     var denial: String {
         switch self {
         case .started: "has not started"

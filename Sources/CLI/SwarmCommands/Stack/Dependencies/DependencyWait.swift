@@ -61,7 +61,8 @@ struct DependencyWait {
                 reason = "after \(Humanize.seconds(limit)) \(progress)"
             }
             let text = "\(dependency.place.lineDescription): \(other) \(dependency.condition.denial): \(reason)"
-            // `docker stack deploy` never waits, so existing files declare dependencies that need not start first.
+            // An unmet `service_started` is only a warning: `docker stack deploy` never waits, so existing files
+            // declare dependencies that need not start first.
             guard dependency.isRequired, dependency.condition != .started else {
                 givenUp.insert(key)
                 warnings.append("\(text); \(name) is deployed anyway")
@@ -80,7 +81,7 @@ struct DependencyWait {
 }
 
 extension StackPlan {
-    /// The managers read this label to roll back in the same order.
+    /// The label that lists a service's dependencies. The managers read it to roll back in dependency order.
     static let dependenciesLabel = "swarm.depends-on"
 
     mutating func labelDependencies() {

@@ -40,7 +40,7 @@ extension PreDeploy {
         container.arguments = command
         if let image {
             container.image = image
-            // These settings belong to the service's own image.
+            // The entrypoint, user and working directory were meant for the service's own image.
             (container.command, container.user, container.workingDirectory) = ([], "", "")
         }
         if !entrypoint.isEmpty { container.command = entrypoint }

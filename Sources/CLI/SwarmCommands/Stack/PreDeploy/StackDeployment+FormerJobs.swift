@@ -19,7 +19,7 @@ extension StackDeployment {
         }
     }
 
-    /// Waits even with `--detach`.
+    /// Waits until the stack has no x-pre-deploy job, even with `--detach`.
     ///
     /// - Throws: ``CommandFailure`` if a job still runs after `--timeout`.
     mutating func awaitConcurrentJobs() async throws {
@@ -36,7 +36,8 @@ extension StackDeployment {
             for job in jobs where look.hasEnded(job) {
                 let end = ends[job.ID] ?? clock.now
                 ends[job.ID] = end
-                // The deployment that created the job reads its result and removes it, unless it was killed.
+                // The deployment that created the job normally reads its result and removes it. Remove it here only
+                // after a grace period, in case that deployment was killed.
                 guard clock.now - end >= .seconds(CommandLimits.jobRemovalSeconds) else { continue }
                 await removeJob(job.ID, job.Spec.Name ?? job.ID)
             }

@@ -165,7 +165,7 @@ extension FieldChange {
             }
         func hidden(_ value: String) -> String {
             if isSecret { return value.isEmpty ? "" : "***" }
-            // `postgres://user:password@db/shop`
+            // Mask the password in a URL such as `postgres://user:password@db/shop`.
             guard let start = value.firstRange(of: "://")?.upperBound,
                 case let authority = value[start...].prefix(while: { $0 != "/" }),
                 let end = authority.lastIndex(of: "@"), let colon = authority[..<end].firstIndex(of: ":")
