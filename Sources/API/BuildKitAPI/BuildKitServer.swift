@@ -23,7 +23,7 @@ public final class BuildKitServer: BuildKitPort {
     private let folder: String
     private let sessions = Mutex<[String: Announcement<ClientSession>]>([:])
     let table = Mutex(BuildTable())
-    /// The tasks of session builds without gRPC calls, by build id.
+    /// The running builds that were requested with `POST /build` instead of gRPC, by build id.
     let cancellable = Mutex<[String: Task<String?, any Error>]>([:])
 
     /// Pushes an image to the destination in its name, as `docker push` does.
@@ -92,7 +92,7 @@ public final class BuildKitServer: BuildKitPort {
         let near = pair.first
         let session = try await ClientSession(pair.second, folder: folder)
         guard announced(id).announce(session) else { throw Failure(.conflict, "session \(id) already exists") }
-        // Finishes when the connection closes.
+        // The task finishes when the client closes the connection.
         Task { [self] in
             await session.run()
             sessions.withLock { $0[id] = nil }
@@ -109,9 +109,9 @@ public final class BuildKitServer: BuildKitPort {
         }
     }
 
-    /// Waits for a session that the client opens concurrently.
+    /// Returns the session with this id. Waits for it, because the client opens it concurrently.
     func session(_ id: String) async throws -> ClientSession {
-        // A prefix before the colon only distinguishes the directories of several contexts.
+        // Drop the prefix before a colon: it only distinguishes the directories of several contexts.
         let id = id.split(separator: ":", maxSplits: 1).last.map(String.init) ?? id
         let session = announced(id)
         do {
@@ -208,7 +208,8 @@ extension BuildKitServer {
         return CheckReport(text, name: name, wanted.options, platform, environments: environments)
     }
 
-    /// Finds a named context: the image of another build, which may still run, or the files of a repository.
+    /// Resolves a named context that is given as an LLB definition: to a repository or URL, or to the image of another
+    /// build, which may still be running.
     private func place(of input: BuildKitDefinition?, for context: String) async throws -> DockerfileRequest.Place {
         guard let input else { throw Failure(.invalidArgument, "the context \(context) is missing") }
         guard let result = ResultReference(input) else { return .remote(try RemoteFilesRequest(input).address) }
@@ -271,7 +272,8 @@ extension BuildKitServer {
         return image
     }
 
-    /// Since buildx 0.22, clients leave the push to the builder. Older ones push again, which transfers nothing.
+    /// Pushes the image under each name. Since buildx 0.22, clients leave that to the builder. Older ones push again,
+    /// which transfers nothing.
     private func push(_ names: [String], _ build: ClientBuild, for client: ClientSession) async throws {
         for (index, name) in names.enumerated() {
             let step = BuildStatus.firstPush - index
@@ -285,7 +287,7 @@ extension BuildKitServer {
         }
     }
 
-    // MARK: Session builds without gRPC calls
+    // MARK: Builds requested with `POST /build`
 
     public func build(
         _ order: SessionBuild, tell: @escaping @Sendable ([UInt8]) async throws -> Void

@@ -3,7 +3,7 @@ enum BuildKitLimits {
     /// Timeout for the other calls and connections that a client opens concurrently for a build. Also how long late
     /// calls are answered after the build's end.
     static let relatedCallTimeout = Duration.seconds(20)
-    /// Files up to this size are prefetched and buffered until it is their turn.
+    /// Files up to this size are prefetched, and buffered until they are next in the archive.
     static let smallFileBytes: Int64 = 1 << 20
     /// Limits for prefetched files that are not written yet.
     static let aheadBytes: Int64 = 8 << 20
@@ -12,7 +12,7 @@ enum BuildKitLimits {
     static let files = 10_000_000
     /// Maximum number of unreadable files named in a warning.
     static let namedFiles = 10
-    /// Maximum size of a Dockerfile and its ignore rules.
+    /// Maximum combined size of a Dockerfile and its ignore file.
     static let textBytes: Int64 = 1 << 20
     /// Maximum bytes of a result's file per response, which is one message. Older clients accept messages of up to 4
     /// MiB.
@@ -39,7 +39,8 @@ enum BuildKitLimits {
     /// Idle time before a keepalive ping. A client may vanish without closing the connection while its build waits for
     /// it.
     static let keepaliveTime = Duration.seconds(60)
-    /// Generous, because the reply queues behind the peer's other data, possibly on a slow connection.
+    /// Timeout for the reply to a keepalive ping. Generous, because the reply queues behind the peer's other data,
+    /// possibly on a slow connection.
     static let keepaliveTimeout = Duration.seconds(120)
     /// Maximum ping acknowledgements queued while the peer does not read.
     static let pendingPings = 1_000

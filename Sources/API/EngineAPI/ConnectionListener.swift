@@ -4,8 +4,8 @@ import Synchronization
 
 /// Accepts connections on a socket, and handles each in its own task.
 ///
-/// NIO's own sequence of accepted connections drops the queued ones when its reader is cancelled. A dropped connection
-/// crashes the process: "Deinited NIOAsyncWriter without calling finish()".
+/// NIO's own sequence of accepted connections is not used, because it drops the queued ones when its reader is
+/// cancelled. A dropped connection crashes the process: "Deinited NIOAsyncWriter without calling finish()".
 public struct ConnectionListener: Sendable {
     private let listener: any Channel
     private let connections: ConnectionTasks
@@ -78,7 +78,7 @@ private final class ConnectionTasks: Sendable {
                 self.state.withLock { $0.tasks[number] = nil }
             }
             state.tasks[number] = task
-            // Accepted while the listener was shutting down.
+            // The connection was accepted while the listener was shutting down.
             if state.isOver { task.cancel() }
         }
     }

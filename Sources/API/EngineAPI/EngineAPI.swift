@@ -12,8 +12,8 @@ import Primitives
 /// - Throws: ``Failure`` with the status the client is to get; `invalidArgument` names the field.
 public typealias ServiceCheck = @Sendable (_ spec: ServiceSpec, _ tables: ClusterTables) throws -> [String]
 
-/// The Engine API's operations, implemented on the node's ports. Its own state is limited to caches and bookkeeping,
-/// such as the nodes of remote execs and request metrics.
+/// The Engine API's operations, implemented on the port protocols, such as ``ClusterPort``. Its own state is limited to
+/// caches and bookkeeping, such as the nodes of remote execs and request metrics.
 public struct EngineAPI: Sendable {
     let cluster: any ClusterPort
     let images: any ImagePort
@@ -102,7 +102,7 @@ public struct EngineAPI: Sendable {
     }
 
     /// Proposes a new object that depends on no other. Name conflicts are detected when the transaction is applied, so
-    /// no read is needed first.
+    /// the state need not be read first.
     func create(_ object: ClusterObject) async throws {
         if let refusal = DockerTexts.refusal(of: await cluster.membership()) { throw refusal }
         _ = try await cluster.propose(Transaction([.create(object)], time: cluster.now()))

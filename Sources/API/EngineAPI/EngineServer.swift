@@ -20,7 +20,8 @@ public struct EngineServer: Sendable {
     /// The requests that a server accepts.
     public enum Scope: Sendable {
         case all
-        /// For managers: only requests about one existing container, or for information that only this node has.
+        /// For the socket that managers reach: only requests about one existing container, or for information that only
+        /// this node has.
         case containers
 
         func allows(_ target: RequestTarget) -> Bool { self == .all || target.isForManagers }
@@ -92,7 +93,8 @@ struct EngineResponder: HTTPResponder {
         }
         api.requests.route(request.method, path).note(status: response.status.code, after: Clock.now - begun)
         for (name, value) in CommonFields.all { response.headers[name] = value }
-        // The manager forwards this header to its client, whose next request may be for another node.
+        // Close the connection after each response. The manager forwards this header to its client, whose next request
+        // may be for another node.
         if scope == .containers { response.headers[.connection] = "close" }
         return request.method == .head ? response.createHeadResponse() : response
     }

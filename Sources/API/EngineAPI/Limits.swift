@@ -12,7 +12,8 @@ public enum EngineLimits {
     /// Retry interval for binding the metrics address, while its port is in use or the machine does not have the
     /// address yet.
     public static let metricsRetryPause = Duration.seconds(10)
-    /// Timeout for the cluster's part of `GET /info`, which users request when something is wrong.
+    /// Timeout for reading the cluster state in requests that also work without it, such as `GET /info`, which users
+    /// send when something is wrong.
     public static let infoWait = Duration.seconds(3)
     /// Timeout for a demoted manager to leave Raft before its node is removed.
     static let demotionWait = Duration.seconds(10)
@@ -23,19 +24,20 @@ public enum EngineLimits {
     public static let briefBodyBytes = 64 << 10
     /// Size of the JSON cache for services, tasks and nodes. A task takes about 1 KiB.
     static let encodedObjectsBytes = 32 << 20
-    /// Maximum number of registry logins, and size of a user name plus password. They are all stored in the cluster
-    /// object.
+    /// Maximum number of registry logins, and maximum size of a user name plus password. Both are limited because all
+    /// logins are stored in the cluster object.
     static let registryLogins = 100
     static let registryLoginBytes = 8 << 10
     /// Maximum concurrent blob uploads to the cluster's registry. Each keeps a file open.
     static let registryUploads = 256
     /// Idle timeout of an upload.
     static let registryUploadIdleTimeout = Duration.seconds(900)
-    /// The manifest size that the distribution spec asks registries to support.
+    /// Maximum manifest size: the size that the distribution spec asks registries to support.
     static let manifestBytes = 4 << 20
     /// Maximum tags in one manifest push; the number that the distribution spec asks registries to support.
     static let manifestTags = 10
-    /// Nodes store an image as `docker.io/library/NAME`, which is limited to 255 characters.
+    /// Maximum length of a repository name. Nodes store an image as `docker.io/library/NAME`, which is limited to 255
+    /// characters.
     static let repositoryNameCharacters = 237
     /// How long a push waits for a copy on another manager. Must not exceed the response timeouts of proxies and
     /// clients.
@@ -44,7 +46,7 @@ public enum EngineLimits {
     static let unsentBytes = 1 << 20
     /// Default page size for lists of tags and repositories.
     static let registryListItems = 1_000
-    /// Maximum number of image names pushed to the cluster. They are stored in the cluster object too.
+    /// Maximum number of image names pushed to the cluster. They are all stored in the cluster object.
     static let clusterImages = 200
     /// Maximum attempts for a write that conflicts with the cluster's own writes.
     public static let writeAttempts = 8
@@ -66,8 +68,8 @@ public enum EngineLimits {
     /// How long to wait for EOF after an exec exits, because its children may keep the output open. Docker waits as
     /// long.
     static let execEndWait = Duration.seconds(2)
-    /// How long to wait for the exit code after EOF, since a busy machine reports it late. A program that closes its
-    /// output and keeps running is then no longer waited for.
+    /// How long to wait for the exit code after EOF, since a busy machine reports it late. The timeout expires if a
+    /// program closes its output and keeps running.
     static let exitCodeWait = Duration.seconds(10)
     /// Maximum unread output that a program can leave behind when it exits: the default pipe size on Linux.
     static let execLeftBytes = 64 << 10
@@ -79,16 +81,16 @@ public enum EngineLimits {
     static let lastInputWait = Duration.seconds(10)
     /// Polling interval for whether attached clients have read all output of an exited container.
     static let outputPollInterval = Duration.milliseconds(20)
-    /// Polls for a client that reads nothing: two seconds, as Docker waits for a container's streams. Counted in polls,
-    /// not in time, because on a busy machine the client is delayed too.
+    /// Maximum polls while a client reads nothing: two seconds, as long as Docker waits for a container's streams.
+    /// Counted in polls, not in time, because on a busy machine the client is delayed too.
     static let idleOutputPolls = 100
-    /// Polls for a client that reads slowly: half a minute.
+    /// Maximum polls in total, for a client that reads slowly: half a minute.
     static let maxOutputPolls = 1_500
     /// Time for clients to display the last output they have read.
     static let lastOutputWait = Duration.milliseconds(100)
     /// Number of past events retained, as in Docker.
     static let rememberedEvents = 256
-    /// Maximum moves listed in a rebalance response. Further tasks are moved too.
+    /// Maximum moves listed in a rebalance response. It does not limit the number of tasks that are moved.
     static let listedMoves = 100
     /// Maximum events buffered for one reader of a node's events.
     static let waitingEvents = 1024

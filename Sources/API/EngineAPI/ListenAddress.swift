@@ -2,7 +2,7 @@ import Primitives
 
 /// A `HOST:PORT` to listen on, with IPv6 addresses in brackets.
 struct ListenAddress: Hashable, Sendable {
-    /// Without brackets.
+    /// An IPv6 address is stored without its brackets.
     let host: String
     let port: Int
 

@@ -68,10 +68,10 @@ struct BuildExport: Hashable {
         }
     }
 
-    /// Unknown options only cause a warning: each client version adds new ones, and BuildKit ignores those it does not
-    /// know.
+    /// Checks one exporter option. An unknown option only causes a warning: each client version adds new ones, and
+    /// BuildKit ignores those it does not know.
     private mutating func take(_ key: String, _ value: String) throws(Failure) {
-        // The client itself removes its directory's previous content.
+        // `mode` needs no action here: the client itself clears its directory.
         if key == "mode", kind == .folder { return }
         let value = BuildExport.bool(value)
         if let refused = BuildExport.refused[key] {
@@ -117,6 +117,6 @@ struct BuildExport: Hashable {
 
 struct ExportedBuild: Hashable {
     var id: String
-    /// The manifest digest if the image was pushed, otherwise its id.
+    /// The manifest digest if the image was pushed, otherwise the image's id.
     var digest: String
 }

@@ -10,10 +10,10 @@ struct BuildStatus: Sendable {
     static let definition = -1
     static let ignoreRules = -2
     static let context = -3
-    /// The pushes of an image's further names count down from here.
+    /// The step that pushes an image's first name. The steps for further names count down from it.
     static let firstPush = -4
 
-    /// Clients match on this text.
+    /// The error message of a cancelled step or call. Clients match on this text.
     static let cancelled = "context canceled"
 
     /// The build's reference. It makes step digests unique, since clients may show several builds together.

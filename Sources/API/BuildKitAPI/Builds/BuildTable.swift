@@ -12,7 +12,7 @@ struct BuildTable {
 
     var count: Int { builds.count }
 
-    /// Returns the build for a reference, creating it if necessary.
+    /// Returns the build for a reference, creating it if necessary. Also removes expired builds.
     mutating func build(_ reference: String, at now: Instant = Clock.now) throws(Failure) -> ClientBuild {
         for (key, old) in builds where old.isOver(at: now) {
             builds[key] = nil
@@ -29,7 +29,7 @@ struct BuildTable {
         return new
     }
 
-    /// nil if the result has not been built.
+    /// Returns the id of the result's image; nil if it has not been built or is no longer remembered.
     func image(of result: ResultReference) -> String? {
         builds[result.build]?.images[result.id]
             ?? results.last { $0.build == result.build }?.images[result.id]

@@ -76,7 +76,9 @@ struct BuildUpload: Sendable {
         if let other = wanted.sessions[folder] { try await session(other) } else { client }
     }
 
-    /// - Returns: the ignore rules in the Dockerfile's own ignore file; nil if there is none.
+    /// Fetches the Dockerfile into `preface`, unless it lies in a remote or uploaded context.
+    ///
+    /// - Returns: the rules in the Dockerfile's own ignore file; nil if there is none.
     func readDockerfile(
         _ wanted: DockerfileRequest, _ client: ClientSession, into preface: inout Docker.BuildPreface
     ) async throws -> String? {
@@ -158,7 +160,8 @@ struct BuildUpload: Sendable {
         return Folder(session: session, name: name, place: place + "/", ignored: try IgnoreRules(text ?? ""))
     }
 
-    /// Recurses, because each directory is readable only inside its own call, so the calls have to nest.
+    /// Passes the directories to the builder as one archive. Recursive, because each directory is readable only inside
+    /// its `withFolder` call.
     private func upload(
         _ order: BuildOrder, _ first: ByteBuffer, _ folders: ArraySlice<Folder>, _ parts: [UploadBody],
         _ transfer: Transfer

@@ -39,7 +39,7 @@ struct CheckReport: Codable, Hashable {
     struct Source: Codable, Hashable {
         var filename: String
         var language = "Dockerfile"
-        /// Base64.
+        /// The Dockerfile's content in base64.
         var data: String
     }
 

@@ -67,7 +67,8 @@ final class ClientBuild: Sendable {
 
     var hasEnded: Bool { state.withLock { if case .ended = $0.phase { true } else { false } } }
 
-    /// Whether no further call can arrive for this build.
+    /// Whether the build has expired: it ended, or began to wait for `Control.Solve`, more than `relatedCallTimeout`
+    /// ago.
     func isOver(at now: Instant) -> Bool {
         state.withLock { state in
             switch state.phase {
@@ -85,7 +86,9 @@ final class ClientBuild: Sendable {
         throw reason ?? Failure(.failedPrecondition, "the build \(reference) has ended")
     }
 
-    /// - Returns: the id of the prepared build's result.
+    /// Stores a prepared build until its result is needed.
+    ///
+    /// - Returns: the result's id.
     func keep(_ build: any ReadyBuild) throws(Failure) -> String {
         try state.withLock { state throws(Failure) in
             try check(state.phase)
@@ -162,7 +165,8 @@ final class ClientBuild: Sendable {
 
     // MARK: Status messages
 
-    /// Waits for messages, and returns all since the last call in as few as possible; nil after the end.
+    /// Waits for status messages, and returns all since the last call, joined into as few as possible; nil after the
+    /// build's end.
     func nextMessages() async -> [BuildKitStatusResponse]? {
         await messages.next().map(BuildKitStatusResponse.joining)
     }

@@ -27,7 +27,7 @@ struct DockerfileRequest {
     var dockerfileFolder: String? = "dockerfile"
     /// `--build-context`
     var contexts: [String: Place] = [:]
-    /// Maps directories that another session of the client serves to that session's id.
+    /// Session ids by directory name, for directories that another session of the client serves.
     var sessions: [String: String] = [:]
 
     static let otherDefinition = Failure(
@@ -39,8 +39,8 @@ struct DockerfileRequest {
         case "dockerfile.v0": return
         case "": throw otherDefinition
         case "gateway.v0":
-            // A frontend image, as named by BUILDKIT_SYNTAX. The standard Dockerfile frontend is accepted and not
-            // needed.
+            // The client names a frontend image, as with BUILDKIT_SYNTAX. The standard Dockerfile frontend is accepted,
+            // and the built-in one runs in its place.
             let source = attributes["source"] ?? ""
             let name = (source.split(separator: "/").last ?? "").prefix { $0 != ":" && $0 != "@" }
             guard !["dockerfile", "dockerfile-upstream"].contains(name) else { return }
@@ -134,7 +134,7 @@ struct DockerfileRequest {
         }
     }
 
-    /// `--resource`, `--shm-size` and `--ulimit`, for the containers of commands.
+    /// Parses `--resource`, `--shm-size` and `--ulimit`, which apply to the containers of `RUN` commands.
     ///
     /// - Returns: false if `key` is not a resource limit.
     private mutating func takeLimit(_ key: String, _ value: String) throws(Failure) -> Bool {
@@ -178,7 +178,7 @@ struct DockerfileRequest {
         return .remote(address)
     }
 
-    /// nil for 0, which means no limit.
+    /// Parses a limit; nil for 0, which means unlimited.
     private static func limit(_ text: String, _ name: String) throws(Failure) -> Int64? {
         guard let number = Int64(text) else {
             throw Failure(.invalidArgument, "\(name): \"\(text)\" is not a number")
@@ -194,7 +194,7 @@ struct DockerfileRequest {
         }
     }
 
-    /// `nofile=1024:2048,nproc=64`
+    /// Parses a list such as `nofile=1024:2048,nproc=64`.
     private static func ulimits(_ text: String) throws(Failure) -> [Docker.Ulimit] {
         var limits: [Docker.Ulimit] = []
         for entry in text.split(separator: ",") {

@@ -36,7 +36,8 @@ struct RemoteFilesRequest: Hashable {
         try self.init(end.digest, operations, depth: 0)
     }
 
-    /// Parses a source, or a copy operation from one, which `bake` uses to select a repository's subdirectories.
+    /// Parses the operation `digest`: a source, or a copy from a source, with which `bake` selects a subdirectory or
+    /// unpacks a download.
     private init(_ digest: String, _ operations: [String: BuildKitOperation], depth: Int) throws(Failure) {
         guard depth < RemoteFilesRequest.mostCopies, let operation = operations[digest] else {
             throw DockerfileRequest.otherDefinition
@@ -71,7 +72,8 @@ struct RemoteFilesRequest: Hashable {
         if source.identifier.hasPrefix(git) {
             let parts = source.identifier.split(separator: "#", maxSplits: 1).map(String.init)
             let remote = source.attributes["git.fullurl"] ?? parts[0]
-            // `ADD` tells a repository from a download by this suffix. Servers accept the address with and without it.
+            // `ADD` distinguishes a repository from a download by the suffix `.git`. Git servers accept the address
+            // with and without it.
             let isBare = web.contains(where: remote.hasPrefix) && !remote.hasSuffix(".git")
             self.remote = isBare ? remote + ".git" : remote
             if parts.count > 1 {

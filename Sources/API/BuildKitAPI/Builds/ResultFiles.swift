@@ -7,7 +7,7 @@ import LinuxSystem
 import NIOCore
 import Primitives
 
-/// The files of a result, for clients that read some of them.
+/// The file listing of a build result, for the `StatFile` and `ReadFile` calls.
 struct ResultFiles: Sendable {
     private var entries: [String: TarEntry] = [:]
 
@@ -24,7 +24,7 @@ struct ResultFiles: Sendable {
         text.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
     }
 
-    /// Follows links within the result.
+    /// Returns the entry at `path`, following links within the result.
     ///
     /// - Throws: ``Failure`` `notFound`. Clients match on its text to distinguish a missing file from other errors.
     func find(_ path: String) throws(Failure) -> TarEntry {
@@ -49,7 +49,7 @@ struct ResultFiles: Sendable {
         status.mode = FileReception.Mode.of(entry.mode)
         if case .folder = entry.kind { status.mode |= FileReception.Mode.folder }
         status.size = entry.sizeBytes
-        // Clamp the time: servers can give downloads any time, but nanoseconds in 64 bits end in the year 2262.
+        // Clamp the time: a download may carry any modification time, but 64-bit nanoseconds overflow in the year 2262.
         let latest = Int64.max / 1_000_000_000
         status.modifiedNanoseconds = max(-latest, min(entry.modified, latest)) * 1_000_000_000
         return status
@@ -58,7 +58,7 @@ struct ResultFiles: Sendable {
     /// Part of a file's content.
     ///
     /// - Parameters:
-    ///   - archive: the same files with their content.
+    ///   - archive: the archive that this listing was made from.
     ///   - length: 0 reads to the end of the file.
     func content(of path: String, from offset: Int64, length: Int64, in archive: ArchiveBody) async throws -> Data {
         let wanted = try find(path)

@@ -34,7 +34,7 @@ final class TemporaryImages: Sendable {
         self.remove = remove
     }
 
-    /// Nothing is removed while a build is under way.
+    /// Runs `build` after any removal in progress, and blocks further removals until it ends.
     func during<Result>(_ build: () async throws -> Result) async throws -> Result {
         while let removal = begin() { try await removal.value() }
         defer { end() }
@@ -86,7 +86,7 @@ final class TemporaryImages: Sendable {
         let images: TemporaryImages
 
         func run(_ report: @escaping @Sendable (BuildEvent) -> Void) async throws -> (id: String, names: [String]) {
-            // An identical image may already exist, and must then be kept.
+            // The build may yield an image that already exists on the node. That one must not be removed.
             let others = isKept ? [] : try await images.others()
             let image = try await build.run(report)
             images.note(image.id, isKept: isKept || others.contains(image.id))

@@ -11,7 +11,8 @@ struct FrontendService: RegistrableRPCService {
     let server: BuildKitServer
 
     private static let name = "moby.buildkit.v1.frontend.LLBBridge"
-    /// Results are returned as references, through the separate `Return` call.
+    /// The advertised frontend capabilities. With them, clients pass results as references, through the separate
+    /// `Return` call.
     private static let capabilities = [
         "solve.base", "return", "proto.refarray", "reference.output", "gateway.evaluate", "readfile", "statfile",
     ]
@@ -91,8 +92,8 @@ extension BuildKitWorker {
     static let own = BuildKitWorker.with { worker in
         worker.id = "swarmd"
         worker.version = .own
-        // Clients export archives and caches only if a snapshotter is reported. Since buildx 0.22 they then also leave
-        // pushes to the builder.
+        // Clients export archives and caches only if the worker reports a snapshotter. Since buildx 0.22 they then also
+        // leave pushes to the builder.
         worker.labels = ["org.mobyproject.buildkit.worker.snapshotter": "overlayfs"]
         worker.platforms = [
             .with { platform in

@@ -88,7 +88,7 @@ private func cancellable<Result: Sendable>(_ body: @escaping @Sendable () async 
     } catch is CancellationError {
         throw RPCError(code: .cancelled, message: BuildStatus.cancelled)
     } catch {
-        // Clients print any other code in front of the message.
+        // Use `unknown`: clients print any other code in front of the message.
         throw RPCError(code: .unknown, message: ErrorText.fitting("\(error)"))
     }
 }

@@ -12,7 +12,7 @@ struct UsageFilter: Sendable {
     private struct Condition: Sendable {
         var field: Field
         var isWanted: Bool
-        /// Compares the field's value; nil asks only whether the record has the property.
+        /// Tests the field's value. If nil, the condition only tests whether the record has the field.
         var matches: (@Sendable (String) -> Bool)?
     }
 
@@ -59,7 +59,7 @@ struct UsageFilter: Sendable {
         }
     }
 
-    /// Commas separate conditions, but not within quotation marks.
+    /// Splits a filter into conditions at the commas outside quotation marks.
     private static func parts(of text: String) -> [String] {
         var parts = [""]
         var isQuoted = false
@@ -113,6 +113,6 @@ struct UsageFilter: Sendable {
 }
 
 extension BuildCacheRecord {
-    /// The directory of a `RUN --mount=type=cache`, which commands can modify.
+    /// Whether the record is the directory of a `RUN --mount=type=cache`, which commands can modify.
     fileprivate var isMount: Bool { kind == "exec.cachemount" }
 }

@@ -1,7 +1,8 @@
 import LinuxSystem
 import Synchronization
 
-/// The files that a client has requested. The sender waits for each request, with an idle timeout.
+/// The numbers of the files that the client has requested. The sender waits here for each, and fails after `silence`
+/// without a request.
 final class AskedFiles: Sendable {
     private struct State {
         var numbers: Set<UInt32> = []

@@ -21,7 +21,7 @@ final class ClientSession: Sendable {
     private let client: Client
     /// The directory for the agent sockets.
     private let folder: String
-    /// Nil once the session has ended.
+    /// The forwarding sockets by SSH agent id; nil once the session has ended.
     private let agents = Mutex<[String: Task<AgentSocket, any Error>]?>([:])
 
     /// - Parameter socket: the session takes ownership.
@@ -31,7 +31,7 @@ final class ClientSession: Sendable {
         let transport = try await HTTP2ClientTransport.WrappedChannel.wrapping(
             config: .defaults { config in
                 config.http2.targetWindowSize = BuildKitLimits.windowBytes
-                // A command may run for hours without any call to the client.
+                // No idle timeout: a `RUN` command may take hours without any call to the client.
                 config.connection.maxIdleTime = nil
                 config.connection.keepalive = .init(
                     time: BuildKitLimits.keepaliveTime, timeout: BuildKitLimits.keepaliveTimeout,
@@ -88,7 +88,7 @@ final class ClientSession: Sendable {
         } catch is RuntimeError { throw ClientSession.gone }
     }
 
-    /// Replaces the library's error, which only describes its internal state.
+    /// Thrown instead of gRPC's `RuntimeError`, which only describes the library's internal state.
     private static let gone = Failure(.unavailable, "the client has closed its session")
 
     /// Makes a bidirectional streaming call.
@@ -179,7 +179,7 @@ final class ClientSession: Sendable {
         }
     }
 
-    /// An archive that the client has on its standard input.
+    /// Passes `body` the archive that the client reads from its standard input.
     func withUpload<Result: Sendable>(
         _ path: String, _ body: @escaping @Sendable (RPCAsyncSequence<BuildKitPiece, any Error>) async throws -> Result
     ) async throws -> Result {
@@ -274,7 +274,7 @@ extension MethodDescriptor {
 }
 
 extension Metadata {
-    /// As in BuildKit: if any value is not printable ASCII, all are percent-encoded.
+    /// Adds values as BuildKit does: if any is not printable ASCII, all are percent-encoded.
     mutating func add(_ values: [String], as key: String) {
         let isPlain = values.allSatisfy { $0.utf8.allSatisfy { (0x20..<0x7f).contains($0) } }
         for value in values { addString(isPlain ? value : value.percentEncoded, forKey: key) }
@@ -310,7 +310,7 @@ extension ClientSession {
 
     /// Sends files to a directory on the client, which requests them after it has received the listing.
     ///
-    /// - Parameter archive: must return the same files on every call.
+    /// - Parameter archive: called twice, and must return the same files each time.
     func sendFiles(of archive: @escaping @Sendable () async throws -> ArchiveBody) async throws {
         let listing = try await ClientSession.listing(of: try await archive())
         let asked = AskedFiles()

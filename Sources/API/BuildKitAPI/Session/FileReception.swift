@@ -16,7 +16,7 @@ struct FileReception {
         /// Files that were listed as non-empty but arrived empty, which is how clients send unreadable or deleted
         /// files. They are omitted from the archive.
         var unread: [String] = []
-        /// Everything is written. The client is waiting to be told so.
+        /// Whether the archive is complete. The client then waits for an `end` packet.
         var isComplete = false
     }
 
@@ -220,7 +220,7 @@ struct FileReception {
 
     private func header(of status: BuildKitFileStatus, size: Int64) -> [UInt8] { header(status, .file, size: size) }
 
-    /// nil for sockets, which tar cannot store, and for devices.
+    /// The header of an entry without content; nil for sockets, which tar cannot store, and for devices.
     private func header(of status: BuildKitFileStatus) -> [UInt8]? {
         switch status.mode & Mode.kinds {
         case Mode.folder: header(status, .folder)
@@ -235,8 +235,8 @@ struct FileReception {
         var entry = TarEntry(
             path: prefix + status.path, kind: kind, mode: Mode.permissions(status.mode), user: status.user,
             group: status.group, sizeBytes: size, modified: status.modifiedNanoseconds / 1_000_000_000)
-        // Access control lists name users of the client's machine, and would replace the file's mode. Which of the others go into an image
-        // is decided where the archive is unpacked.
+        // Drop the `system.` attributes: access control lists name users of the client's machine, and would replace the
+        // file's mode. The code that unpacks the archive decides which other attributes go into an image.
         if kind == .file {
             entry.attributes = status.attributes.filter { !$0.key.hasPrefix("system.") }.mapValues { Array($0) }
         }

@@ -43,7 +43,8 @@ struct FolderListing {
                     numbers[origin] = UInt32(statuses.count)
                     status.size = file?.sizeBytes ?? 0
                 }
-            // Skip devices, which matter only when the image runs, and hard links without a target.
+            // Skip special files such as devices, which matter only when the image runs, and hard links without a
+            // target.
             case .other, .hardLink, nil: continue
             }
             statuses.append(status)
@@ -52,7 +53,7 @@ struct FolderListing {
         self.numbers = numbers
     }
 
-    /// nil unless the entry is a regular file.
+    /// The number under which the client requests the entry's content; nil unless it is a regular file.
     func number(of entry: TarEntry) -> UInt32? {
         guard case .file = entry.kind else { return nil }
         return numbers[FolderListing.path(entry.path)]

@@ -1,8 +1,9 @@
 import NIOCore
 
-/// Answers the other end's pings, so that the HTTP/2 library does not see them: it ends a connection with more than 200 of them in 30 seconds.
+/// Answers the peer's pings before the HTTP/2 library sees them, because the library closes a connection after 200
+/// pings in 30 seconds.
 ///
-/// gRPC's Go library measures the bandwidth with one ping for nearly each message that it receives.
+/// Go's gRPC library exceeds that: it measures the bandwidth with one ping for nearly every message that it receives.
 final class PingResponder: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -65,10 +66,10 @@ struct PingSeparation {
 
     /// Remaining bytes of the preface or of a non-ping frame.
     private var passing: Int
-    /// The beginning of a frame whose kind is unknown yet, or of a ping.
+    /// Input kept for the next call: an incomplete frame header or ping.
     private var held = ByteBuffer()
 
-    /// - Parameter hasPreface: clients send one before their first frame.
+    /// - Parameter hasPreface: whether the input starts with the connection preface, which only clients send.
     init(hasPreface: Bool) { passing = hasPreface ? PingSeparation.prefaceBytes : 0 }
 
     /// - Returns: the other frames, never with a partial header, and the pings.

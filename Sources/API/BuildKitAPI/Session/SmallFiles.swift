@@ -65,7 +65,8 @@ struct SmallFiles {
         }
     }
 
-    /// Helps to explain a missing file: clients do not send link targets outside the directory.
+    /// Whether `path` is a link. That can explain a missing file: clients do not send link targets outside the
+    /// directory.
     func isLink(_ path: String) -> Bool { links[path] != nil }
 
     /// nil if the file does not exist.

@@ -5,7 +5,8 @@ import Hummingbird
 import NIOCore
 import Primitives
 
-/// Routes that wait only for Raft and never scan the state, which may be large.
+/// Routes that are cheap enough for an event loop: they wait only for Raft and never scan the cluster state, which may
+/// be large.
 enum BriefRoute: Hashable, Sendable, CaseIterable {
     case ping
     case secretCreate, configCreate

@@ -41,7 +41,7 @@ final class BriefRequests: ChannelDuplexHandler {
     /// Writes raw bytes, bypassing the HTTP encoder. Set while this handler is in the pipeline.
     private var socket: ChannelHandlerContext?
     private var state = State.idle
-    /// Requests that Hummingbird has not answered yet.
+    /// The number of requests that Hummingbird has not answered yet.
     private var others = 0
     private var held = CircularBuffer<Held>()
     private var isResuming = false
@@ -104,13 +104,13 @@ final class BriefRequests: ChannelDuplexHandler {
         }
     }
 
-    /// Returns nil if Hummingbird has to answer, which includes requests without keep-alive and bodies that are long or
-    /// of unknown length.
+    /// Returns the request's brief route; nil if it has none or cannot take the fast path, e.g. without keep-alive, or
+    /// with a body that is long or of unknown length.
     private func route(of head: HTTPRequestHead) -> BriefRoute? {
         guard scope == .all, head.isKeepAlive, head.version == .http1_1, isShort(head.headers) else { return nil }
         if let last, last.method == head.method, last.uri == head.uri { return last.route }
         var route: BriefRoute?
-        // Hummingbird reports invalid paths.
+        // An invalid path yields nil, so that Hummingbird reports it.
         if let method = HTTPRequest.Method(head.method.rawValue), method != .head,
             let path = try? RequestTarget(head.uri).path,
             case .brief(let found)? = try? Route(method: method, path: path)
@@ -143,7 +143,7 @@ final class BriefRequests: ChannelDuplexHandler {
         state = .answering
         let here = NIOLoopBound((self, context), eventLoop: context.eventLoop)
         let begun = Clock.now
-        // Needs no cancellation: everything it awaits has a timeout.
+        // The task is never cancelled: everything it awaits has a timeout.
         Task.immediate(executorPreference: executor) { [api, logger, last] in
             var answer: BriefAnswer
             do {

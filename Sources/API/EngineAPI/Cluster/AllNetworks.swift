@@ -143,7 +143,8 @@ extension EngineAPI {
         var removed: [String] = []
         for entry in try await entries() where !entry.isUsed {
             let network = entry.network
-            // Keep these, as Docker does. A macvlan network of the cluster may need a config-only network on this node.
+            // Never prune config-only and ingress networks, as in Docker. A macvlan network of the cluster may need a
+            // config-only network on this node.
             if network.ConfigOnly || network.Ingress { continue }
             let isLater = until.map { until in Timestamp(rfc3339: network.Created).map { $0 > until } ?? true } ?? false
             guard !isLater, filters.allowsLabels("label", network.Labels),
@@ -183,7 +184,9 @@ extension EngineAPI {
         return Reply.empty()
     }
 
-    /// - Returns: the network's id.
+    /// Resolves the network of a connect or disconnect request.
+    ///
+    /// - Returns: its id, or `name` unchanged if it is not found.
     private func network(_ name: String, for container: String?) async throws -> String {
         guard container?.isEmpty == false else { throw Failure(.invalidArgument, "Container is missing") }
         try await refuseTask(container ?? "", for: name)
@@ -193,8 +196,8 @@ extension EngineAPI {
                 return try Lookup.network(name, in: tables).id.description
             } catch { if error.code != .notFound { throw error } }
         }
-        // Either the node resolves the name with the managers, or the network was removed and a container is being
-        // disconnected from it.
+        // An unknown name is passed on: the node may resolve it with the managers, or a container may be disconnecting
+        // from a removed network.
         return name
     }
 }

@@ -18,8 +18,9 @@ extension EngineAPI {
         }
     }
 
-    /// Whether a push goes to the cluster: the name has no registry, and Docker Hub would not accept it. Docker Hub
-    /// accepts `team/web` only with credentials, and `web` never.
+    /// Whether a push goes to the cluster: this node is in a swarm, the name has no registry, and either the client
+    /// asks for it or Docker Hub would reject the image. Docker Hub accepts `team/web` only with credentials, and `web`
+    /// never.
     private func staysInCluster(_ transfer: ImageTransfer, _ isForCluster: Bool) async -> Bool {
         guard let name = HostlessImageName(transfer.reference), await cluster.membership().state == .active else {
             return false
@@ -103,6 +104,8 @@ extension EngineAPI {
         return names.sorted { $0.tag < $1.tag }
     }
 
+    /// Records an image's name and digest in the cluster state.
+    ///
     /// - Parameter before: the entry that the name is expected to have, or `.some(nil)` for none. A mismatch throws
     ///   `conflict`. nil skips the check.
     func list(_ image: ClusterImage, inPlaceOf before: ClusterImage?? = nil) async throws {
@@ -134,8 +137,8 @@ extension EngineAPI {
         }
     }
 
-    /// Resolves an image name: first to an unpushed local image, then to an image pushed to the cluster, then at its
-    /// registry.
+    /// Resolves an image name at its registry. On a manager, a name without a registry is first looked up among the
+    /// unpushed local images, then among those pushed to the cluster.
     func resolve(_ image: String, credentials: APICredentials?) async throws -> ResolvedImage {
         if let own = try await clustersImage(image) { return own }
         return try await images.resolveDigest(image, credentials: credentials)

@@ -7,7 +7,6 @@ import Synchronization
 ///
 /// The objects themselves are not retained: they hold registry credentials, which must not outlive their service.
 final class EncodedObjects: Sendable {
-    /// Identifies a cache entry.
     struct Key: Hashable {
         let object: ObjectKey
         /// Service lists are requested both with and without the status.
@@ -28,7 +27,7 @@ final class EncodedObjects: Sendable {
         }
     }
 
-    /// Parts of an object's JSON that can change without a new version: observations, and other objects.
+    /// Inputs of an object's JSON that can change without a new version: observed status, and data from other objects.
     indirect enum Others: Equatable {
         case none
         case service(Docker.ServiceStatus?, Docker.UpdateStatus?)

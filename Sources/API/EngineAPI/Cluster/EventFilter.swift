@@ -6,7 +6,7 @@ import Primitives
 struct EventFilter: Sendable {
     private let filters: Filters
 
-    /// The types of cluster events; `nodeSubjects` has those of node events.
+    /// The types of cluster events; `nodeSubjects` has the types of a node's local events.
     private static let clusterSubjects = Set(ClusterEvent.Kind.allCases.map(\.rawValue))
     private static let nodeSubjects: Set = ["container", "daemon", "image", "network", "plugin", "volume"]
 

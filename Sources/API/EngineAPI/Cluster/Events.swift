@@ -112,7 +112,7 @@ private enum EventSource: Sendable {
                 }
             }
         } catch let failure as Failure {
-            // The status is already sent, so report the error as Docker's other streams do.
+            // The HTTP status is already sent, so report the error in the body, as Docker's other streams do.
             if let line = try? Reply.line(Docker.StreamError(failure.description)) {
                 await lines.send(ByteBuffer(bytes: line))
             }

@@ -10,7 +10,7 @@ enum Jobs {
     /// A job's outcome, reported as an update status. Docker clients wait on that field and have no notion of a failed
     /// job: a paused update makes them fail, and a completed one makes them return.
     ///
-    /// - Returns: nil for a running job, an unscheduled job that has succeeded, and a service that is not a job.
+    /// - Returns: nil for a running job, a job without a schedule that has succeeded, and a service that is not a job.
     static func update(of service: Service, _ tables: ClusterTables) -> Docker.UpdateStatus? {
         guard service.spec.mode.isJob else { return nil }
         let progress = JobProgress(service, in: tables)
@@ -36,7 +36,7 @@ enum Jobs {
         return "next run at \(local.prefix(10)) \(local.dropFirst(11).prefix(5)) \(schedule.timeZone)"
     }
 
-    /// - Throws: ``Failure`` `invalidArgument` for a time zone that this manager does not know.
+    /// - Throws: ``Failure`` `invalidArgument` for a new or changed time zone that this manager does not know.
     static func checkTimeZone(_ spec: ServiceSpec, _ existing: ServiceSpec? = nil) throws(Failure) {
         guard let zone = spec.schedule?.timeZone, zone != existing?.schedule?.timeZone,
             SystemTimeZones.rules(of: zone) == nil
@@ -74,7 +74,8 @@ enum Jobs {
         return warnings
     }
 
-    /// The running and completed tasks of the newest run, and the number that may run concurrently.
+    /// Counts the running and completed tasks of the newest run. The desired count is a replicated job's concurrency,
+    /// or the number of a global job's tasks in progress.
     static func status(of service: Service, _ tables: ClusterTables) -> Docker.ServiceStatus {
         let progress = JobProgress(service, in: tables)
         let running = tables.tasks(of: service.id).count { task in

@@ -6,7 +6,7 @@ import Primitives
 struct LogFraming {
     var timestamps: Bool
     var details: Bool
-    /// Terminal output is sent without frame headers.
+    /// Whether to omit frame headers, as for terminal output.
     var isRaw: Bool
     var serviceID: (TaskID) -> ServiceID?
 

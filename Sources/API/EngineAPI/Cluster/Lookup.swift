@@ -30,8 +30,8 @@ enum Lookup {
         }
     }
 
-    /// Finds a predefined network by name or id. Returns nil if the cluster has its own network of that name, which
-    /// older states may.
+    /// Finds a predefined network by id or name. A cluster network of the same name, which an older state may contain,
+    /// hides the name.
     static func predefinedNetwork(_ text: String, in tables: ClusterTables) -> PredefinedNetwork? {
         if let id = NetworkID(text), let found = PredefinedNetwork(id) { return found }
         return tables.network(named: text) == nil ? PredefinedNetwork(rawValue: text) : nil

@@ -5,7 +5,7 @@ import Primitives
 
 /// The members of a network.
 extension EngineAPI {
-    /// Adds this node's tasks, which can be in predefined networks and, as seen by a worker, in cluster networks.
+    /// Adds this node's tasks to the containers of a predefined network, or of a cluster network as a worker sees it.
     func withTasks(_ network: Docker.Network) async throws -> Docker.Network {
         let isCluster = network.Scope == "swarm"
         guard isCluster || Docker.predefinedNetworks.contains(network.Name) else { return network }
@@ -51,7 +51,7 @@ extension EngineAPI {
     /// Rejects network changes to a task's container. Its networks come from its service, so the next task would lose
     /// the change.
     func refuseTask(_ name: String, for network: String) async throws {
-        // The network port reports containers that are not found.
+        // If the container is not found, the connect or disconnect call reports that.
         guard let details = try? await containers.container(name), details.isTask else { return }
         let service = details.definition.config.Labels?["com.docker.swarm.service.name"] ?? "SERVICE"
         throw Failure(
@@ -65,7 +65,7 @@ extension EngineAPI {
         do {
             guard try await containers.container(name).networkMode.hasPrefix("container:") else { return }
         } catch let failure as Failure where failure.code == .notFound {
-            // The connect call reports this.
+            // The connect call reports the missing container.
             return
         }
         throw Failure(

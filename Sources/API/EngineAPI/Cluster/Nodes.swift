@@ -60,7 +60,7 @@ extension ClusterModel.Node: UpdatableKind {
         return Reply.empty()
     }
 
-    /// Waits, with a timeout, until a just demoted manager has left Raft and so become a worker.
+    /// If the node is being demoted, waits until it has left Raft, or until `demotionWait` has passed.
     private static func waitUntilOutOfRaft(_ name: String, _ api: EngineAPI) async throws {
         let clock = ContinuousClock()
         let deadline = clock.now + EngineLimits.demotionWait

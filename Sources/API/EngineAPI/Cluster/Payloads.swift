@@ -100,8 +100,8 @@ extension StoredPayload {
                     "only updates to Labels are allowed: the rest of \(Self.self) \(payload.name) cannot change")
             }
             payload.labels = body.Labels ?? [:]
-            // Allow correcting the flag: older versions stored templates as plain text, and their stacks must still
-            // deploy.
+            // The template flag may change too: a template that an older version stored as plain text must not block
+            // its stack's next deployment.
             if body.Templating != nil { payload.isTemplate = try body.isTemplate() }
             return [.update(payload.object, bySpec: true)]
         }

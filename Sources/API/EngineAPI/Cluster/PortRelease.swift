@@ -13,7 +13,7 @@ struct PortRelease {
     /// Reads `portsFrom` of a request that creates or updates a service.
     init(_ query: Query) { givers = query.all("portsFrom") }
 
-    /// - Returns: each giver that holds a port which `spec` requests, before and after releasing it.
+    /// - Returns: each of the `givers` that holds a port which `spec` requests, before and after releasing it.
     func updates(
         for spec: ServiceSpec, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> [(former: Service, service: Service)] {

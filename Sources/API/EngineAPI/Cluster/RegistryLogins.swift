@@ -104,7 +104,8 @@ extension EngineAPI {
 extension APICredentials {
     init(_ account: RegistryAuth) { self.init(username: account.username, password: account.password) }
 
-    /// Docker clients send the registry's address even if they have no account there.
+    /// Whether there are no credentials. The server address does not count: Docker clients send it even without an
+    /// account.
     var isAnonymous: Bool {
         username.isEmpty && password.isEmpty && identityToken.isEmpty && registryToken.isEmpty
     }

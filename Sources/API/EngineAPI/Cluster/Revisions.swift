@@ -111,7 +111,7 @@ extension EngineAPI {
 
     func freshRevisionID() -> RevisionID { RevisionID(value: cluster.freshID()) }
 
-    /// - Throws: ``Failure`` while some node is too old to read revisions, in which case none exist.
+    /// - Throws: ``Failure`` while some node is too old to read revisions. The cluster stores none until then.
     private func tablesWithRevisions() async throws -> ClusterTables {
         let tables = try await managerTables()
         if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
@@ -120,8 +120,10 @@ extension EngineAPI {
 }
 
 extension RevisionHistory {
+    /// Finds the revision to roll back to.
+    ///
     /// - Parameter number: nil for the latest revision that differs from the current one.
-    /// - Throws: ``Failure`` with code `notFound`, listing the existing revisions.
+    /// - Throws: ``Failure`` `notFound` for an unknown number; `failedPrecondition` if there is no earlier revision.
     func target(_ number: UInt64?, of subject: String) throws(Failure) -> Entry {
         let today = entries.last
         guard let number else {
@@ -147,7 +149,7 @@ extension RevisionHistory {
 }
 
 extension ClusterTables {
-    /// Deletes all of a stack's revisions if `service` is its last service; otherwise empty.
+    /// The changes that delete a stack's revisions if `service` is its last service; otherwise empty.
     func revisions(goingWith service: Service) -> [Change] {
         guard let stack = service.spec.stack else { return [] }
         let revisions = self.revisions(of: .stack(stack))

@@ -3,8 +3,9 @@ import DockerSchema
 
 /// The replica count in requests for autoscaled services.
 extension ServiceChanges {
-    /// Whether an update keeps the current replica count, because it gives none, the current one, or the one last
-    /// requested. Clients send back what they have read, and stack files repeat the initial count on every deploy.
+    /// Whether an update of an autoscaled service keeps the current replica count, because it specifies none, the
+    /// current one, or the one last requested. Clients send back what they have read, and stack files repeat the
+    /// initial count on every deploy.
     ///
     /// - Parameter isMeant: the user explicitly asked for this count.
     static func keepsReplicas(

@@ -6,8 +6,8 @@ import Primitives
 
 /// Applies requests to services. The functions are pure, so that they can be retried on a newer state.
 enum ServiceChanges {
-    /// - Returns: the service after the user's update; nil where nothing changes.
-    /// - Throws: ``Failure`` with code `unimplemented` for an unsupported change.
+    /// - Returns: the service after the user's update; nil if nothing changes.
+    /// - Throws: ``Failure`` for an unsupported change, or for a new run that a job's schedule forbids.
     static func updated(
         _ service: Service, to spec: ServiceSpec, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> Service? {
@@ -20,8 +20,8 @@ enum ServiceChanges {
         return updated == service ? nil : updated
     }
 
-    /// Names a global service's slots after their nodes. A service whose templates already expand the slot differently
-    /// keeps its names, and with them its volumes.
+    /// Names a global service's slots after their nodes, once all nodes support that. An existing service switches only
+    /// when its templates begin to use the slot, so that its volumes keep their names.
     ///
     /// - Parameter current: nil for a new service.
     static func nameSlots(in spec: inout ServiceSpec, of current: ServiceSpec? = nil, in tables: ClusterTables) {
@@ -122,7 +122,7 @@ enum ServiceChanges {
         return ["Published ports are discarded when using host network mode"]
     }
 
-    /// - Returns: warnings for a service that gets its virtual IPs later.
+    /// - Returns: warnings if the service cannot get its virtual IPs yet, because of old nodes or a full subnet.
     static func delayOfVirtualIPs(of service: Service, in tables: ClusterTables) -> [String] {
         let isVIP = service.spec.endpointMode == .vip
         guard isVIP || service.spec.hasStableNames, !service.spec.task.networks.isEmpty else { return [] }
@@ -174,7 +174,7 @@ enum ServiceChanges {
     }
 }
 
-/// Names of networks, secrets and configs.
+/// Validates the names of networks, secrets and configs.
 enum ObjectName {
     static func check(_ name: String, kind: String) throws(Failure) {
         let isValid =

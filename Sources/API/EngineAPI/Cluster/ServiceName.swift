@@ -2,7 +2,7 @@ import ClusterState
 
 /// Generates names for services that are created without one.
 enum ServiceName {
-    /// Leaves room for a number: a name has up to 63 characters.
+    /// Maximum length of the base name. Leaves room for a numeric suffix within the limit of 63 characters.
     private static let characters = 56
 
     /// - Returns: `web` for `registry:5000/team/web:1`, or `web-2` if that name is taken.

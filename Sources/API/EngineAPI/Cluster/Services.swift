@@ -79,7 +79,7 @@ extension Service: UpdatableKind {
         try ServiceValidation.validateAlone(spec)
         warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
         let current = try Lookup.service(name, in: tables)
-        // docker-py sends these fields only to change them. Falling back to the default scale would stop replicas.
+        // docker-py sends the mode only to change it. Falling back to the default replica count would stop replicas.
         if body.value.Mode?.chosen.isEmpty ?? true {
             spec.mode = current.spec.mode
             spec.adaptToJob()
@@ -132,7 +132,8 @@ extension Service: UpdatableKind {
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
-        // For clients that remove all services of a stack to deploy others, and want to keep its history.
+        // `history=keep` is for clients that remove all services of a stack to deploy others, and want to keep its
+        // revisions.
         let keepsHistory = exchange.query["history"] == "keep"
         try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
@@ -231,7 +232,7 @@ extension EngineAPI {
         }
     }
 
-    /// Counts the running and ready tasks, and the desired ones.
+    /// Counts a service's desired, completed and running tasks. A task that is not ready does not count as running.
     ///
     /// - Parameter expectsFinished: count a replica as desired even if it has completed and will not restart, as Docker
     ///   does for replicated services but not for global ones.
@@ -248,7 +249,8 @@ extension EngineAPI {
             // The last status from a node that is down may be long out of date.
             let isLost = task.nodeID.flatMap { tables.nodes[$0] }?.status.state == .down
             if task.status.state == .running, !task.status.isUnready, !isLost { running += 1 }
-            // Do not count a task that completed for an earlier version of the service.
+            // If completed tasks are not restarted, count only the current ones, not those of an earlier version of the
+            // service.
             if task.status.state == .complete, !runsOnce || task.desiredState <= .running { completed += 1 }
             guard task.desiredState <= .running, !task.awaitsPredecessor else { continue }
             if runsOnce, task.status.state == .complete { finished += 1 } else { wanted += 1 }
@@ -261,9 +263,11 @@ extension EngineAPI {
 }
 
 extension APICredentials {
-    /// The part that nodes need; nil if there are no usable credentials.
+    /// The credentials as a service's spec stores them for the nodes; nil without an identity token, user name or
+    /// password.
     fileprivate var stored: RegistryAuth? {
-        // The format that Docker's credential helpers write and the nodes' image stores read.
+        // The user name `<token>` marks an identity token, for Docker's credential helpers and for the nodes' image
+        // stores.
         if !identityToken.isEmpty { return RegistryAuth(username: "<token>", password: identityToken) }
         return username.isEmpty && password.isEmpty ? nil : RegistryAuth(username: username, password: password)
     }

@@ -137,13 +137,13 @@ extension EngineAPI {
             let warning = try await cluster.leave(force: exchange.query.flag("force"))
             return try warning.map { try Reply.json(Docker.LeaveAnswer(Warning: $0)) } ?? Reply.empty()
         } catch let failure as Failure where failure.code == .failedPrecondition {
-            // Docker's status code for a manager that can leave only with `force`.
+            // Docker responds with 503 if a manager can leave only with `force`.
             throw Failure(.unavailable, failure.message)
         }
     }
 
-    /// Header with the unlock key to set. A client that has the key before the managers are locked cannot lose it when
-    /// they fail.
+    /// The header in which a client supplies the new unlock key. It then has the key before the managers are locked, so
+    /// a lost response cannot lock it out.
     private static let lockHeader = HTTPField.Name("X-Swarm-Unlock-Key")
 
     fileprivate func swarmUnlockKey(_ exchange: Exchange) async throws -> Response {

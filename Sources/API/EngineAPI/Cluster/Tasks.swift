@@ -90,7 +90,8 @@ struct TaskSelection {
         }
     }
 
-    /// A rollback keeps tasks that already match the spec, although they have an older version.
+    /// Whether a task matches its service's spec. The version alone does not tell: a rollback keeps matching tasks of
+    /// an older version.
     private func isUpToDate(_ task: ClusterTask, of service: Service, _ tables: ClusterTables) -> Bool {
         if task.serviceVersion == service.taskVersion || task.isOfJob {
             return task.serviceVersion == service.taskVersion

@@ -31,7 +31,7 @@ extension EngineAPI {
         case .update:
             let body = try await exchange.body(HostConfig.self)
             var changes = body.value
-            // These clients send 0 for "unchanged", which now means "unlimited".
+            // Clients before API 1.40 send 0 for "unchanged"; since then it means "unlimited".
             if exchange.target.isOlder(thanMinor: 40) { changes.PidsLimit = nil }
             let warnings = try body.warnings() + (try await containers.update(name, changes))
             return try Reply.json(Docker.ContainerUpdated(Warnings: warnings))

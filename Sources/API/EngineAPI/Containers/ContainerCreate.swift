@@ -12,7 +12,8 @@ extension EngineAPI {
         try definition.moveHardwareAddress()
         try definition.check()
         let unsupported = try body.unsupported()
-        // Ignoring a mount option would mount something else than requested.
+        // Reject unsupported mount options instead of warning: ignoring one would mount something other than what was
+        // requested.
         if let option = unsupported.first(where: { $0.lowercased().hasPrefix("hostconfig.mounts") }) {
             throw Failure(.invalidArgument, "\(option) is not supported: mount it another way")
         }
@@ -56,7 +57,7 @@ extension EngineAPI {
 }
 
 extension APIImagePlatform {
-    /// Parses `OS`, `ARCHITECTURE` or `OS/ARCHITECTURE[/VARIANT]`. The variant is ignored.
+    /// Parses `ARCHITECTURE` or `linux/ARCHITECTURE[/VARIANT]`. The variant is ignored.
     init(_ text: String) throws(Failure) {
         let parts = text.lowercased().split(separator: "/", omittingEmptySubsequences: false).map(String.init)
         let names = ["x86_64": "amd64", "x86-64": "amd64", "aarch64": "arm64"]
@@ -86,7 +87,7 @@ extension Docker.ContainerCreate {
     /// Clears fields that are newer than the client's API version. Such clients may still send them, copied from an
     /// inspect response.
     fileprivate mutating func forget(whatIsNewFor client: RequestTarget) {
-        // These clients remove the container themselves, and fail if it is already gone.
+        // Clients before API 1.25 remove the container themselves, and fail if it is already gone.
         if client.isOlder(thanMinor: 25) { HostConfig?.AutoRemove = nil }
         guard client.isOlder(thanMinor: 44), var endpoints = NetworkingConfig?.EndpointsConfig else { return }
         for name in endpoints.keys.sorted() { endpoints[name]??.MacAddress = nil }

@@ -5,11 +5,12 @@ import Primitives
 struct ContainerFilter {
     /// Filter values that the caller has to resolve first.
     struct Limits {
-        /// Ids of images; nil: any.
+        /// Allowed image ids; nil allows all.
         var ancestors: Set<String>?
-        /// Ids of containers; nil: any.
+        /// Allowed container ids; nil allows all.
         var ids: Set<String>?
-        /// Indexes into the list of all containers, which is sorted newest first.
+        /// The positions of the `before` and `since` containers in the list of all containers, which is sorted newest
+        /// first.
         var older: Int?
         var newer: Int?
     }
@@ -74,7 +75,8 @@ struct ContainerFilter {
         return ranges
     }
 
-    /// The containers that the `id` filters name; nil without such a filter. As in Docker, a prefix of several ids finds none of them.
+    /// The ids of the containers that the `id` filters name; nil without such a filter. As in Docker, an ambiguous
+    /// prefix matches nothing.
     func ids(in all: [ContainerDetails]) -> Set<String>? {
         guard !filters["id"].isEmpty else { return nil }
         let found = filters["id"].compactMap { wanted in

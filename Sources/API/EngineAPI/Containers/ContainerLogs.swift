@@ -47,7 +47,7 @@ extension LogOptions {
         tail = try LogOptions.lineCount("tail", in: query)
     }
 
-    /// Also reads `newest`, for the merged logs of several tasks.
+    /// Reads the options for the merged logs of several tasks, which also include `newest`.
     init(ofTasks query: Query) throws(Failure) {
         try self.init(query)
         newest = try LogOptions.lineCount("newest", in: query)
@@ -107,7 +107,7 @@ struct ContainerLogWriter {
     /// Send each line at once instead of batching.
     var isFollowed = false
     var hasTimes = false
-    /// Terminal output is sent without frame headers.
+    /// Whether to omit frame headers, as for terminal output.
     var isRaw: Bool
     /// nil unless the client asked for details.
     var details: String? = nil

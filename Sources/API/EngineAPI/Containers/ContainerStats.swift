@@ -4,8 +4,8 @@ import NIOCore
 import Primitives
 
 extension EngineAPI {
-    /// Streams one sample per second, or returns a single one. A single sample includes a previous reading, unless
-    /// `one-shot` asks for an immediate response.
+    /// Streams one sample per second, or returns a single one. A single sample of an active container takes a second,
+    /// to include a previous reading, unless `one-shot` is set.
     func containerStats(_ name: String, _ exchange: Exchange) async throws -> Response {
         let container = try await containers.container(name)
         guard exchange.query.flag("stream", default: true) else {
@@ -35,7 +35,7 @@ extension EngineAPI {
 
     /// The stats JSON of each container. Containers that were removed in the meantime are omitted.
     ///
-    /// - Parameter isOneShot: take one reading only, instead of waiting for a second to compare with.
+    /// - Parameter isOneShot: take one reading only, instead of two that are `statsPause` apart.
     static func usage(
         of containers: [UsageText], _ port: any ContainerPort, isOneShot: Bool
     ) async throws -> [[UInt8]] {

@@ -2,7 +2,7 @@ import DockerSchema
 import Primitives
 
 extension ContainerState {
-    /// Whether the state prevents removal. Includes the pause between two restarts.
+    /// Whether the container is running, paused or waiting for a restart. Only `force` removes it then.
     var isActive: Bool { [.running, .paused, .restarting].contains(phase) }
 
     /// The status as `docker ps` shows it: `Up 3 minutes (healthy)`.

@@ -41,7 +41,7 @@ private final class ContainerWaiting: Sendable {
 
     deinit { work.cancel() }
 
-    /// False if the wait has already finished or failed.
+    /// Waits until the wait is registered; false if it finishes or fails before that.
     var hasBegun: Bool {
         get async {
             for await _ in begun { return true }

@@ -2,8 +2,8 @@ import DockerSchema
 import LinuxSystem
 import Primitives
 
-/// Encodes the `Docker.ContainerStats` JSON of `GET /containers/{id}/stats`. Written by hand for speed: following a
-/// hundred containers takes a hundred per second.
+/// Encodes the `Docker.ContainerStats` JSON of `GET /containers/{id}/stats`. Written by hand for speed: it runs once
+/// per second for each followed container.
 struct UsageText {
     let id: String
     let name: String

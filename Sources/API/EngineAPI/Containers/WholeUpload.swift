@@ -11,7 +11,7 @@ struct WholeUpload: Sendable {
     private let reading: Task<Void, Never>
 
     init(_ body: RequestBody) {
-        // Finishes at the end of the request, or when the connection closes.
+        // The task finishes at the end of the request, or when the connection closes.
         reading = Task { [pieces] in
             do {
                 for try await piece in body { await pieces.send(.success(piece)) }

@@ -5,7 +5,7 @@ import Primitives
 import Telemetry
 
 extension Exposition {
-    /// Adds the cluster's metrics. Those per service and per node do not exist in Docker.
+    /// Adds the cluster's metrics. The per-service and per-node metrics do not exist in Docker.
     mutating func add(_ reading: ClusterReading, _ omitted: inout Omissions) {
         let tables = reading.tables
         add(ClusterMetric.leader, reading.isLeader)

@@ -11,7 +11,8 @@ struct ContainerFigures {
         /// Nil for the machine.
         var entry: ContainerCensus.Entry?
 
-        /// cAdvisor's `id` label is the container's cgroup path. This is the path that it would have under Docker.
+        /// Labels a container. cAdvisor's `id` label is a cgroup path; this uses the path that the container would have
+        /// under Docker.
         init(_ entry: ContainerCensus.Entry, _ usage: ContainerUsage) {
             labels = ["id": "/docker/" + entry.id, "image": entry.image, "name": entry.name]
             labels.add(containerLabels: entry.labels)
@@ -80,7 +81,7 @@ struct ContainerFigures {
         add(.processorTime, to: &exposition, ("cpu", "total"), nanoseconds: \.cpuNanoseconds)
         add(.userTime, to: &exposition, nanoseconds: \.userNanoseconds)
         add(.systemTime, to: &exposition, nanoseconds: \.systemNanoseconds)
-        // Only for containers with a CPU quota.
+        // Throttling is reported only for containers with a CPU quota.
         add(UsageMetric.periods, to: &exposition) { $0.hasQuota ? $0.usage.periods : nil }
         add(UsageMetric.throttledPeriods, to: &exposition) { $0.hasQuota ? $0.usage.throttledPeriods : nil }
         exposition.add(UsageMetric.throttledTime) { samples in
@@ -97,7 +98,7 @@ struct ContainerFigures {
         var places = MemoryPlaces(NamedCounts().names)
         let details = all.map { observed in
             let counts = observed.usage.memoryDetails
-            // All containers of a machine share the same names, so the lookup is reused.
+            // All containers of a machine have the same counter names in memory.stat, so the indexes are reused.
             if counts.names !== places.names { places = MemoryPlaces(counts.names) }
             return (observed, MemoryDetails(counts, places))
         }

@@ -31,12 +31,12 @@ actor Scrapes {
     private var measured: Set<String> = []
     private var rest: Task<Void, Never>?
     private var lastBytes = 64 << 10
-    /// Does not change while the daemon runs.
+    /// Cached, because the facts do not change while the daemon runs.
     private var facts: NodeFacts?
 
     func text(_ format: Exposition.Format, of api: EngineAPI) async -> ByteBuffer {
         if let task = underWay[format] { return await task.value }
-        // Needs no cancellation: everything it awaits is local and has a timeout.
+        // The task is never cancelled: everything it awaits is local and has a timeout.
         let task = Task { await look(format, api) }
         underWay[format] = task
         defer { underWay[format] = nil }

@@ -97,7 +97,7 @@ final class RequestFigures: Sendable {
         return "/\(path[0])/" + (path.count > 2 && end != "{name}" ? "{name}/" : "") + end
     }
 
-    /// In registry paths the kind of resource precedes its name: `/v2/{name}/manifests/{name}`.
+    /// Like `name(of:)`, for registry paths, which can hold two names: `/v2/{name}/manifests/{name}`.
     private static func registryName(of path: [String]) -> String {
         switch try? RegistryCall(path: path) {
         case .tags: "/v2/{name}/tags/list"
@@ -111,7 +111,8 @@ final class RequestFigures: Sendable {
         }
     }
 
-    /// The fixed path segments. An object with such a name is counted under that segment, which is harmless.
+    /// The words that end routes, as opposed to object names. An object with such a name is counted under that word,
+    /// which is harmless.
     private static let words: Set<String> = [
         "archive", "attach", "backup", "changes", "check", "connect", "create", "df", "disconnect", "exec", "export",
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "pause", "placement",

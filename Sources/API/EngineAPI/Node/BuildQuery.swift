@@ -79,7 +79,7 @@ extension BuildOrder {
         return build
     }
 
-    /// Parses a JSON list of strings in the format of the command-line options.
+    /// Parses cache locations: a JSON list of strings in the format of `--cache-from` and `--cache-to`.
     private static func places(_ query: Query, _ name: String, isTarget: Bool) throws(Failure) -> [CacheLocation] {
         guard let text = query[name] else { return [] }
         let texts: [String]
@@ -137,7 +137,8 @@ extension BuildOrder {
         return host
     }
 
-    /// Clients send all their credentials, because only the Dockerfile determines which registries are needed.
+    /// Reads the credentials by registry. Clients send all that they have, because only the Dockerfile determines which
+    /// are needed.
     private static func accounts(_ exchange: Exchange) throws(Failure) -> [String: APICredentials] {
         let known = try exchange.object([String: Docker.AuthConfig].self, inHeader: "X-Registry-Config")
         return known?.mapValues { APICredentials($0) } ?? [:]

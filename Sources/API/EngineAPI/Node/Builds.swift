@@ -169,7 +169,7 @@ enum BuildRoute: SubjectRoute {
         let until = try (filters["until"] + filters["unused-for"]).map {
             try Query.timeOrAge($0, "filters.until", now: now)
         }.min()
-        // Called `keep-storage` until API 1.47.
+        // `reserved-space` was called `keep-storage` until API 1.47.
         let room = BuildCacheRetention(
             reserved: try byteCount("reserved-space", exchange.query) ?? byteCount("keep-storage", exchange.query) ?? 0,
             maximum: try byteCount("max-used-space", exchange.query) ?? 0,
@@ -189,7 +189,8 @@ enum BuildRoute: SubjectRoute {
         return try Reply.json(Docker.BuildCachePruned(CachesDeleted: ids, SpaceReclaimed: bytes))
     }
 
-    /// An invalid number must not be read as 0, which would remove the whole cache.
+    /// Parses a size; nil if it is missing. Throws for an invalid one, because reading it as 0 would remove the whole
+    /// cache.
     private static func byteCount(_ name: String, _ query: Query) throws(Failure) -> Int64? {
         guard let text = query[name], !text.isEmpty else { return nil }
         guard let bytes = Int64(text), bytes >= 0 else {
@@ -211,7 +212,7 @@ private struct BuildLines: Sendable {
         ByteBuffer(bytes: try DockerJSON.encode(line) + Array("\r\n".utf8))
     }
 
-    /// - Parameter events: nil is an empty line.
+    /// - Parameter events: a nil event yields an empty keepalive line.
     mutating func text(of events: [BuildEvent?]) throws -> ByteBuffer {
         var text = ByteBuffer()
         for event in events {

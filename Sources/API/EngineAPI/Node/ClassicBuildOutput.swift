@@ -3,8 +3,8 @@ import Dockerfile
 /// Formats a build's output like Docker's classic builder, because programs look for `Step 2/5 : RUN make` and `Using
 /// cache`.
 ///
-/// That builder runs one step at a time. Here several may run at once, so the output of the others is buffered until
-/// the current step is complete.
+/// That builder runs one step at a time. Here several may run at once, so one step is shown, and the output of the
+/// others is buffered until it ends.
 struct ClassicBuildOutput {
     private struct Line {
         var text: String
@@ -93,10 +93,10 @@ struct ClassicBuildOutput {
     }
 
     private mutating func header(_ title: String) -> String {
-        // `[build 2/5] RUN make`; steps that belong to no instruction have no brackets.
+        // A title looks like `[build 2/5] RUN make`. Steps that belong to no instruction have no brackets.
         guard title.hasPrefix("["), let end = title.firstRange(of: "] ") else {
             currentStage = nil
-            // The image is written after the last step.
+            // This may be the step that writes the image, so first show the instructions after the last step.
             let isLastShown = lines.last { $0.hasStep }?.isShown == true
             return (isLastShown ? rest() : "") + title + "\n"
         }

@@ -69,7 +69,8 @@ extension EngineAPI {
         return String(reference[..<end])
     }
 
-    /// Guards removal by id, since the user may not know all of the image's names.
+    /// Checks an unforced removal by id, since the user may not know all of the image's names. A removal by name always
+    /// passes.
     ///
     /// - Throws: ``Failure`` with code `conflict` if the image has names in several repositories.
     func checkRepositories(ofImage name: String) async throws {
@@ -88,12 +89,12 @@ extension EngineAPI {
     /// Removes untagged images or, with `dangling=false`, all images that no container uses.
     func imagePrune(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["dangling", "until", "label", "label!"])
-        // An invalid value must not be read as "remove all".
+        // `boolean` throws for an invalid value, which must not be read as "remove all".
         let withNames = try filters.boolean("dangling") == false
         let until = try filters["until"].map { try Query.timeOrAge($0, "filters.until", now: cluster.now()) }.min()
         var answer = Docker.ImagesPruned(ImagesDeleted: [], SpaceReclaimed: 0)
         let all = try await images.list()
-        // Several images may share one configuration, whose digest is the id that removal uses.
+        // Check for tags by id: several images may share one configuration, and so one id, and removal is by id.
         let named = Set(all.filter { !$0.tags.isEmpty }.map(\.id))
         for image in all where withNames || !named.contains(image.id) {
             guard filters.allowsLabels("label", image.labels), filters.lacksLabels("label!", image.labels),
@@ -117,7 +118,7 @@ extension EngineAPI {
         return try Reply.json(answer)
     }
 
-    /// Newest step first. Each layer's size is reported with the step that created it.
+    /// Lists an image's steps, newest first. Each layer's size is reported with the step that created it.
     func imageHistory(_ name: String, _ platform: APIImagePlatform?) async throws -> Response {
         let image = try await images.inspect(name, platform: platform)
         var sizes = image.layerSizes[...]

@@ -125,7 +125,7 @@ extension EngineAPI {
         return isDockers && name.hasPrefix(hub) ? String(name.dropFirst(hub.count)) : name
     }
 
-    /// A repository without a tag means all of its tags.
+    /// Builds the request for a pull or push. A repository without a tag means all of its tags.
     private func transfer(_ name: String, _ exchange: Exchange) async throws -> ImageTransfer {
         let tag = exchange.query["tag"]
         let reference = Self.reference(name, tag: tag)
@@ -155,7 +155,7 @@ extension EngineAPI {
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: bytes)))
     }
 
-    /// Streams one JSON line per event. An error is sent as the last line, because the status is already sent.
+    /// Streams one JSON line per event. An error is sent as the last line, because the HTTP status is already sent.
     private func streamProgress(
         _ work: @escaping @Sendable (@escaping @Sendable (APIImageProgress) -> Void) async throws -> Void
     ) -> Response {
@@ -275,7 +275,7 @@ extension Docker.Image {
             RootFS: Docker.RootFS(Layers: image.layers))
         Variant = image.variant
         Descriptor = image.manifest.map(Docker.Descriptor.init)
-        // Compose shows it as the image's age.
+        // Compose shows `LastTagTime` as the image's age.
         Metadata = Docker.ImageMetadata(LastTagTime: image.stored.rfc3339)
     }
 }

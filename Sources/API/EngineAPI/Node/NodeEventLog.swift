@@ -38,7 +38,7 @@ final class NodeEventLog: Sendable {
         if !isHeld {
             tell(event)
         } else if isFirst {
-            // Needs no cancellation: the wait for clients is bounded.
+            // The task is never cancelled: the wait for clients is bounded.
             Task { await tellHeld(event) }
         }
     }
@@ -51,6 +51,8 @@ final class NodeEventLog: Sendable {
         }
     }
 
+    /// Records the event and sends it to the listeners.
+    ///
     /// - Returns: the container's next held event. After the last one, ``take(_:)`` publishes directly again.
     @discardableResult
     private func tell(_ event: NodeEvent, wasHeld: Bool = false) -> NodeEvent? {
@@ -61,8 +63,8 @@ final class NodeEventLog: Sendable {
                 state.held[event.id]?.removeFirst()
                 next = state.held[event.id]?.first
                 if next == nil { state.held[event.id] = nil }
-                // Never date it before the previous event: a reconnecting client asks for events since the last one it
-                // has.
+                // Never date a held event before the previous event: a reconnecting client asks for events since the
+                // last one it has.
                 event.time = max(event.time, state.past.last?.time ?? event.time)
             }
             state.past = state.past.suffix(EngineLimits.rememberedEvents - 1) + [event]
@@ -100,7 +102,7 @@ final class NodeEventLog: Sendable {
         return (past, coming)
     }
 
-    /// Includes held events that listeners have not received yet.
+    /// The retained events in a time range, including held ones that listeners have not received yet.
     func past(since: Timestamp, until: Timestamp) -> [NodeEvent] {
         state.withLock { state in
             (state.past + state.held.values.joined()).filter { $0.time >= since && $0.time <= until }

@@ -28,7 +28,7 @@ enum SystemRoute: SubjectRoute {
         case .info: try await api.info()
         case .events: try await api.events(exchange)
         case .diskUsage: try await api.diskUsage(exchange)
-        // None can be installed. Docker does not list standalone volume plugins here either.
+        // Managed plugins cannot be installed, and Docker does not list standalone volume plugins here either.
         case .plugins: try Reply.json([String]())
         }
     }
@@ -128,7 +128,7 @@ extension EngineAPI {
         return info
     }
 
-    /// Reads the state with a short timeout, so that a user who is diagnosing a problem is not blocked by it.
+    /// Reads the cluster state with a short timeout, for requests that must not hang while the managers have no leader.
     func tablesWithTimeout() async throws -> ClusterTables {
         try await withThrowingTaskGroup(of: ClusterTables.self) { group in
             group.addTask { [cluster] in try await cluster.tables() }
@@ -156,7 +156,7 @@ extension Docker.Info {
         CpuCfsQuota = !missing.contains("cpus")
         CPUSet = !missing.contains("cpuset-cpus")
         OomKillDisable = !missing.contains("oom-kill-disable")
-        // Cgroup v2 omits this setting by design.
+        // No warning for `oom-kill-disable` with cgroup v2, which omits that setting by design.
         let expected = cgroupVersion == 2 ? missing.subtracting(["oom-kill-disable"]) : missing
         Warnings = expected.sorted().map { "WARNING: No support for the limit --\($0)" }
     }

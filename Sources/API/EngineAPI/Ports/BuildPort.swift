@@ -96,7 +96,7 @@ public struct BuildOrder: Sendable {
     public var options: BuildOptions
     /// Resource limits and extra hosts for the containers of the build's commands.
     public var host = Docker.HostConfig()
-    /// Keyed by the client's names for registries.
+    /// Registry credentials, keyed by the client's names for the registries.
     public var accounts: [String: APICredentials] = [:]
     /// The location of the context, if it is not in the request body.
     public var remote: String?

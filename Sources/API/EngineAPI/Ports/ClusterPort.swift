@@ -34,12 +34,12 @@ public protocol ClusterPort: Sendable {
     /// Replaces the role's token and invalidates the old one.
     func rotateToken(of role: NodeRole) async throws
 
-    /// The cluster's authority with a new root, `own` (PEM) or a generated one; the earlier ones are trusted until every
-    /// node has a certificate of the newest.
+    /// Returns the cluster's authority with a new root: `own` (PEM), or a generated one. The earlier roots stay trusted
+    /// until every node has a certificate from the newest.
     func rotatedAuthority(of cluster: Cluster, own: (certificate: String, key: String)?) async throws -> Authority
     /// The issuer information of certificates issued by the newest root.
     func issuer(of cluster: Cluster) throws -> CertificateInfo
-    /// The key that unlocks a manager after a restart; nil where none is needed.
+    /// The key that unlocks a manager after a restart; nil if autolock is off.
     func unlockKey() async throws -> String?
     /// Generates 256 random bits for locking the managers.
     func freshUnlockKey() -> UnlockKey

@@ -59,7 +59,7 @@ public struct ContainerCensus: Sendable {
         private static let usualShares: Int64 = 1_024
     }
 
-    /// Includes paused containers.
+    /// The running containers, including paused ones.
     public var running: [Entry]
     /// The number of entries in `running` that are paused.
     public var paused: Int

@@ -81,7 +81,7 @@ public struct ContainerSizes: Hashable, Sendable {
     public var writtenBytes: Int64
     /// `writtenBytes` plus the size of the image.
     public var totalBytes: Int64
-    /// Size of its log, which the other sizes do not include.
+    /// Size of the container's log, which the other sizes do not include.
     public var logBytes: Int64
 
     public init(writtenBytes: Int64, totalBytes: Int64, logBytes: Int64 = 0) {

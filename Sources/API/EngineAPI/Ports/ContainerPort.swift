@@ -104,7 +104,7 @@ public struct ContainerDetails: Sendable {
     public var logPath: String
     /// The ids of the container's execs that have not exited. Not filled in for lists.
     public var execs: [String] = []
-    /// A task's container belongs to the cluster: it cannot be renamed, removed or started by hand.
+    /// Whether the container belongs to a task. Clients cannot rename, remove or start such a container.
     public var isTask: Bool
 
     public init(id: String, name: String, created: Timestamp, definition: Docker.ContainerCreate, state: ContainerState)
@@ -376,7 +376,7 @@ public struct ContainerUsage: Hashable, Sendable {
     public var memoryBytes: UInt64 = 0
     /// All counters of the kernel's memory.stat.
     public var memoryDetails = NamedCounts()
-    /// The machine's total memory if the container has no limit.
+    /// The container's memory limit, or the machine's total memory if it has none.
     public var memoryLimitBytes: UInt64 = 0
     public var processes: UInt64 = 0
     /// 0 means no limit.
@@ -388,7 +388,7 @@ public struct ContainerUsage: Hashable, Sendable {
     public init() {}
 }
 
-/// Something that happened to this node's containers, images or volumes.
+/// An event of this node's containers, images, volumes or networks.
 public struct NodeEvent: Hashable, Sendable {
     /// `container`, `image`, `volume`, `network`.
     public var kind: String

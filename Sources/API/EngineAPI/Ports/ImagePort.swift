@@ -15,13 +15,13 @@ public protocol ImagePort: Sendable {
     func inspect(_ name: String, platform: APIImagePlatform?) async throws -> ImageRecord
     func pull(_ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void) async throws
     func push(_ transfer: ImageTransfer, progress: @escaping @Sendable (APIImageProgress) -> Void) async throws
-    /// Makes an image that is in no registry available to the cluster's nodes.
+    /// Lets the cluster's nodes pull an image from this node instead of from a registry.
     ///
     /// - Parameter digest: the manifest digest, which the cluster state already lists for the image.
     func share(_ name: String, digest: String) async throws
     /// Throws if `name` is neither a valid image reference nor an image on this node.
     func check(_ name: String) async throws
-    /// Waits until another manager has a copy of an image that is shared.
+    /// Waits until another manager has a copy of an image after ``share(_:digest:)``.
     ///
     /// - Returns: false on timeout. Nodes can pull the image regardless.
     /// - Throws: ``Failure`` with code `resourceExhausted` if no other manager has room for it.
@@ -131,7 +131,7 @@ public struct ImageRecord: Hashable, Sendable {
     public var sizeBytes: Int64
     /// The compressed size, as stored in registries.
     public var contentBytes: Int64
-    /// Go's name: `amd64`.
+    /// As Go spells it: `amd64`.
     public var architecture: String
     public var os: String
     public var variant: String?
@@ -144,7 +144,7 @@ public struct ImageRecord: Hashable, Sendable {
     public var user: String
     public var stopSignal: String
     public var healthcheck: Healthcheck?
-    /// `80/tcp`.
+    /// Each like `80/tcp`.
     public var exposedPorts: [String]
     public var volumes: [String]
     /// The shell for Dockerfile commands in shell form; empty means `/bin/sh -c`.
@@ -248,7 +248,7 @@ public struct ResolvedImage: Hashable, Sendable {
 }
 
 public struct APIImagePlatform: Hashable, Sendable {
-    /// Go's name: `amd64`.
+    /// As Go spells it: `amd64`.
     public var architecture: String
     public var os: String
     /// Such as `v7` for `arm`; nil for any.

@@ -28,7 +28,7 @@ public struct ClusterReading: Sendable {
 /// The resource usage of the whole machine.
 public struct MachineReading: Sendable {
     public struct Disk: Hashable, Sendable {
-        /// `/dev/sda1`.
+        /// A path such as `/dev/sda1`.
         public var device: String
         public var usedBytes: UInt64
         public var bytes: UInt64

@@ -8,16 +8,16 @@ public protocol NetworkPort: Sendable {
     /// The networks with their containers, predefined ones first. Includes, with the scope `swarm`, the cluster
     /// networks that containers or tasks of this node are in.
     func networks() async throws -> [Docker.Network]
-    /// - Parameter taken: on a manager, the subnets of the cluster's overlay networks, each with a description of its
-    ///   owner.
+    /// - Parameter taken: subnets to avoid: on a manager, those of the cluster's overlay networks, each with a
+    ///   description of its owner.
     func create(
         _ request: Docker.NetworkCreate, besides taken: [(subnet: IPv4Network, owner: String)]
     ) async throws -> (id: String, warnings: [String])
-    /// - Parameter id: a full id, here and in the following methods.
+    /// - Parameter id: the network's full id.
     func remove(_ id: String) async throws
     /// - Parameters:
     ///   - container: an id, id prefix or name.
-    ///   - id: may also be a name if this node does not know the network, which may then be a cluster network.
+    ///   - id: the network's full id, or a name that this node does not know, which may be that of a cluster network.
     func connect(_ container: String, to id: String, _ settings: Docker.EndpointSettings) async throws
     /// - Parameter force: succeed even if the container is not in the network or does not exist.
     func disconnect(_ container: String, from id: String, force: Bool) async throws

@@ -18,7 +18,7 @@ public struct NodeFacts: Hashable, Sendable {
     public var kernelVersion: String
     /// As /etc/os-release names it: `Debian GNU/Linux 12 (bookworm)`.
     public var operatingSystem: String
-    /// The kernel's name: `x86_64`.
+    /// As the kernel spells it: `x86_64`.
     public var architecture: String
     /// 1 or 2.
     public var cgroupVersion: Int
@@ -88,8 +88,8 @@ public protocol VolumePort: Sendable {
     /// Returns the volumes, and a warning for each plugin that does not respond.
     func list() async throws -> (volumes: [VolumeRecord], warnings: [String])
     func inspect(_ name: String) async throws -> VolumeRecord
-    /// Returns an existing volume unchanged, or throws `conflict` if a different definition is requested. An empty name
-    /// creates an anonymous volume.
+    /// Creates a volume; an anonymous one if the name is empty. If it already exists, returns it unchanged, or throws
+    /// `conflict` if a different definition is requested.
     func create(_ name: String, _ definition: VolumeDefinition) async throws -> VolumeRecord
     /// Throws `conflict` if the volume is in use. With `force`, a missing volume is not an error.
     func remove(_ name: String, force: Bool) async throws

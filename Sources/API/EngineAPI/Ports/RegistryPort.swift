@@ -5,8 +5,8 @@ public import NIOCore
 public protocol RegistryPort: Sendable {
     /// The `HOST:PORT` of each known manager.
     func managers() async -> [String]
-    /// The size of a blob; nil if this node does not have it. The blob is then retained, because the client may push a
-    /// manifest that needs it.
+    /// The size of a blob; nil if this node does not have it. Asking protects the blob from being collected for a
+    /// while, because the client may push a manifest that needs it.
     func size(ofBlob digest: String) async throws -> Int64?
     /// Reads a blob from `offset` to its end.
     func read(_ digest: String, at offset: Int64) async throws -> ArchiveBody
@@ -25,10 +25,10 @@ public protocol RegistryPort: Sendable {
     /// Announces a push, and waits until another manager has a copy.
     ///
     /// - Parameter name: the image's name in the cluster state.
-    /// - Returns: false on timeout.
+    /// - Returns: false on timeout, or if no other manager has room for it.
     func share(_ name: String, digest: String, within time: Duration) async throws -> Bool
-    /// Removes content that the managers need not keep. It is compressed, so it is not included in any size shown to
-    /// users.
+    /// Removes content that the managers need not keep. The freed space is not reported, because no size shown to users
+    /// includes this compressed content.
     func prune() async throws
 }
 

@@ -8,7 +8,7 @@ public protocol RemoteContainerPort: Sendable {
     /// - Returns: nil if the container is on this node or unknown.
     func place(of name: String) async -> ContainerPlace?
 
-    /// nil for this node and for unknown nodes.
+    /// Locates a node; nil for this node and for unknown nodes.
     func place(ofNode id: String) async -> ContainerPlace?
 
     /// Returns a channel that carries HTTP from its first byte on, with auto-read turned off.

@@ -101,8 +101,8 @@ struct BlobDigest: Hashable, Comparable, Sendable, CustomStringConvertible {
 
     static func < (a: Self, b: Self) -> Bool { a.description < b.description }
 
-    /// The tag under which the spec has clients store a manifest's referrers if the registry does not. It is an
-    /// ordinary tag here, so that all managers have it.
+    /// The tag under which the distribution spec has clients store a manifest's referrers if the registry does not.
+    /// This registry keeps its own list under the same tag, so that all managers have it.
     var referrersTag: String { description.replacing(":", with: "-") }
 }
 

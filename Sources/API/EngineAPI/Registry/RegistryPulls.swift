@@ -7,7 +7,7 @@ import Primitives
 
 /// Pulls from the cluster's registry.
 extension EngineAPI {
-    /// Also serves `HEAD`; the server omits the body.
+    /// Responds to `GET` and `HEAD` of a manifest. For `HEAD`, ``EngineResponder`` omits the body.
     func registryManifest(
         _ reference: ManifestName, in name: RepositoryName, _ registry: any RegistryPort
     ) async throws -> Response {

@@ -115,7 +115,9 @@ extension EngineAPI {
         return tags
     }
 
-    /// - Throws: an error that lists the missing parts.
+    /// Returns the digests of the manifest's parts that this node has.
+    ///
+    /// - Throws: if required parts are missing, which the error lists, or if a part has another size than declared.
     private func parts(of manifest: RegistryManifest, _ registry: any RegistryPort) async throws -> [BlobDigest] {
         var (found, missing): ([BlobDigest], [String]) = ([], [])
         for (part, isOptional) in manifest.parts {
@@ -123,7 +125,7 @@ extension EngineAPI {
             switch try await registry.size(ofBlob: digest.description) {
             case part.size?: found.append(digest)
             case let size?:
-                // Nodes that copy the blob would wait for the missing bytes.
+                // Reject a wrong size: nodes that copy the blob would wait for bytes that never come.
                 throw RegistryErrorResponse(
                     .manifestInvalid, "the manifest says that \(digest) has \(part.size) bytes, but it has \(size)")
             case nil: if !isOptional { missing.append(digest.description) }
@@ -136,7 +138,8 @@ extension EngineAPI {
         return found
     }
 
-    /// The platform that services with this image require. Empty for a multi-platform image, whose index lists them.
+    /// The platform that services with this image require. Empty if it is unknown, and for a multi-platform image,
+    /// whose index lists its platforms.
     private func platform(of manifest: RegistryManifest, _ registry: any RegistryPort) async throws -> Platform {
         struct Config: Decodable {
             var architecture: String?

@@ -43,7 +43,7 @@ actor RegistryUploads {
                     count += Int64(piece.readableBytes)
                     await note(id, piece.readableBytes)
                 }
-                // A closed connection looks like the end of the body.
+                // The loop also ends if the connection closes, so check for cancellation.
                 try Task.checkCancellation()
                 try part.check(received: count)
             }
@@ -79,7 +79,7 @@ actor RegistryUploads {
 
     private func note(_ id: String, _ count: Int) { table.note(id, receivedBytes: count, at: Clock.now) }
 
-    /// Throws when the upload reaches its idle timeout.
+    /// Ends the upload and throws when it reaches its idle timeout. Also throws if the upload has ended by then.
     private func watch(_ id: String) async throws {
         while let upload = table.uploads[id] {
             let rest = upload.lastUse + EngineLimits.registryUploadIdleTimeout - Clock.now

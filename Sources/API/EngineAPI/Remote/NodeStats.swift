@@ -3,7 +3,7 @@ import Hummingbird
 import Primitives
 
 extension EngineAPI {
-    /// The stats of this node's task containers in one response. Each is like a non-streaming `GET
+    /// The stats of this node's running task containers in one response. Each is like a non-streaming `GET
     /// /containers/{id}/stats`, with a previous reading unless `one-shot` is set. With `machine`, the first entry is
     /// for the whole machine and has neither id nor name.
     func nodeStats(_ exchange: Exchange) async throws -> Response {

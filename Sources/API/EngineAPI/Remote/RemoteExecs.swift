@@ -13,7 +13,7 @@ final class RemoteExecs: Sendable {
 
     subscript(id: String) -> ContainerPlace? { state.withLock { $0.places[id] } }
 
-    /// Records the id in a node's response, `{"Id":"…"}`.
+    /// Records the node of the exec whose id is in the node's response, `{"Id":"…"}`.
     func note(_ answer: ByteBuffer, at place: ContainerPlace) {
         let text = String(buffer: answer)
         guard let start = text.firstRange(of: "\"Id\":\"")?.upperBound else { return }

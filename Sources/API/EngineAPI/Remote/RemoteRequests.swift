@@ -65,7 +65,7 @@ final class RemoteRequests: ChannelDuplexHandler {
     private func look(for target: RemoteTarget, _ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
         let here = NIOLoopBound((self, context), eventLoop: context.eventLoop)
         let loop = context.eventLoop
-        // Needs no cancellation: everything it awaits has a timeout.
+        // The task is never cancelled: everything it awaits has a timeout.
         Task { [api, port, logger] in
             let result: Result<RemoteCall?, any Error>
             do {
@@ -158,7 +158,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         session.start()
     }
 
-    /// Flushes what was read, and reads more only once it has been written to the node.
+    /// Flushes the body read so far to the other node, and reads more from the client only once that is written.
     func channelReadComplete(context: ChannelHandlerContext) {
         guard case .sending(let call) = state else { return context.fireChannelReadComplete() }
         let here = NIOLoopBound(context, eventLoop: context.eventLoop)

@@ -16,7 +16,7 @@ struct RemoteTarget: Sendable {
     private let query: Substring
     private let index: Int
 
-    /// nil for all other requests, including those about all containers.
+    /// nil unless the request is about one container, exec or node.
     init?(_ head: HTTPRequestHead) {
         let parts = head.uri.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         let segments = (parts.first ?? "").split(separator: "/")
@@ -39,7 +39,7 @@ struct RemoteTarget: Sendable {
     func head(of head: HTTPRequestHead, at place: ContainerPlace) -> String {
         var segments = segments
         if case .container = subject, let id = place.containerID { segments[index] = Substring(id) }
-        // The other node may run an older release.
+        // Cap the API version: the other node may run an older release.
         let version = segments.first.flatMap { $0.hasPrefix("v1.") ? APIVersion(String($0.dropFirst())) : nil }
         if let version, version > Docker.commonAPIVersion { segments[0] = "v\(Docker.commonAPIVersion)" }
         var text = "\(head.method.rawValue) /\(segments.joined(separator: "/"))\(query) HTTP/1.1\r\n"

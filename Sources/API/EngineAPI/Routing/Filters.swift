@@ -1,7 +1,7 @@
 import DockerSchema
 import Primitives
 
-/// The `filters` parameter. All keys must match; the values of one key are alternatives.
+/// The `filters` parameter. All keys must match; the values of one key are alternatives, except for labels.
 struct Filters: Sendable {
     private var values: [String: [String]]
 
@@ -18,7 +18,8 @@ struct Filters: Sendable {
         for (key, value) in members.sorted(by: { $0.key < $1.key }) {
             guard allowed.contains(key) else { throw Failure(.invalidArgument, "invalid filter '\(key)'") }
             values[key] = try Filters.alternatives(value, key)
-            // An empty value would exclude nothing from a removal, which the client cannot intend.
+            // An empty value of a negated filter (`label!=`) would protect nothing from a prune, which the client
+            // cannot intend.
             if key.hasSuffix("!"), self[key].contains("") {
                 throw Failure(.invalidArgument, "invalid filter '\(key)='")
             }
@@ -38,7 +39,7 @@ struct Filters: Sendable {
             }
             return texts
         case .object(let members):
-            // A key without values matches everything.
+            // Reject false values instead of dropping them: a key left without values would match everything.
             guard members.values.allSatisfy({ $0 == .bool(true) }) else {
                 throw Failure(.invalidArgument, "filters.\(key): not an object of true values")
             }
@@ -80,7 +81,7 @@ struct Filters: Sendable {
         }
     }
 
-    /// - Throws: ``Failure`` with code `invalidArgument` for a value that is not among these.
+    /// - Throws: ``Failure`` with code `invalidArgument` for a value that is not among `choices`.
     func check(_ key: String, among choices: Set<String>) throws(Failure) {
         guard let other = self[key].first(where: { !choices.contains($0) }) else { return }
         throw Failure(
@@ -89,7 +90,7 @@ struct Filters: Sendable {
 
     /// nil if the filter is absent.
     ///
-    /// - Throws: ``Failure`` with code `invalidArgument` for anything but one of true, 1, false and 0.
+    /// - Throws: ``Failure`` with code `invalidArgument` for contradicting values, or any but true, 1, false and 0.
     func boolean(_ key: String) throws(Failure) -> Bool? {
         switch Set(self[key]) {
         case []: return nil

@@ -94,7 +94,7 @@ struct Query: Sendable {
         return version
     }
 
-    /// A time in seconds since 1970, with a fraction, or in RFC 3339.
+    /// Parses a time in seconds since 1970, with an optional fraction, or in RFC 3339; nil if it is missing or `0`.
     func time(_ name: String) throws(Failure) -> Timestamp? {
         guard let text = self[name], text != "0" else { return nil }
         return try Query.time(text, name)

@@ -49,7 +49,7 @@ enum Route: Sendable {
             self = .stream(stream)
             return
         }
-        // An extension of Docker's API that belongs to none of its subjects.
+        // `GET /nodes/{id}/stats` and the like, an extension of Docker's API that is not in `subjects`.
         if let route = OwnNodeRoute(method, path) {
             self = .subject(route)
             return
@@ -63,8 +63,8 @@ enum Route: Sendable {
         throw Route.refusal(method, path)
     }
 
-    /// Known but unsupported paths get `unimplemented`, because `docker run` takes a 404 for a missing image and starts
-    /// to pull.
+    /// The error for a request without a route. Below `/containers` and similar paths it is `unimplemented`, because
+    /// `docker run` takes a 404 for a missing image and starts to pull.
     private static func refusal(_ method: HTTPRequest.Method, _ path: [String]) -> Failure {
         switch path.first {
         case "images" where path == ["images", "search"]:

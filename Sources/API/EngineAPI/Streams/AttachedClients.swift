@@ -5,7 +5,8 @@ import Synchronization
 /// A container's `die` event is held back until they have all its output, because Compose stops reading as soon as it
 /// sees the event.
 final class AttachedClients: Sendable {
-    /// Returns the number of bytes that a client has not read yet; nil once it has read everything or disconnected.
+    /// Returns the number of sent bytes that a client has not read yet; nil once its stream has ended and is fully
+    /// read, or it has disconnected.
     typealias Unread = @Sendable () async -> Int?
 
     private struct State {

@@ -13,7 +13,7 @@ final class ClientEnd: ChannelDuplexHandler {
         /// The response is not known yet. Early input is buffered.
         case opening([ByteBuffer])
         case streaming(StreamSession)
-        /// All output is written, though the client may not have it yet. Further input is dropped.
+        /// All output is queued in the channel, but perhaps not sent yet. Further input is dropped.
         case ending
         /// All output is sent; waiting for the client to close its side.
         case sent
@@ -63,7 +63,8 @@ final class ClientEnd: ChannelDuplexHandler {
         context.channel.closeFuture.whenComplete { _ in clients.remove(number, from: container) }
     }
 
-    /// nil once the client has read everything.
+    /// The number of sent bytes that the client has not read; nil once the stream has ended and is fully read, or the
+    /// connection is closed.
     private var unreadBytes: Int? {
         guard let context else { return nil }
         let count = context.unreadBytes
@@ -79,8 +80,8 @@ final class ClientEnd: ChannelDuplexHandler {
         context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in here.value.close() }
     }
 
-    /// Closes only the write side while the client's is still open. Closing a socket with unread input would discard
-    /// the output that the client has not read yet.
+    /// Closes the connection, but only its write side if the client may still send. Closing a socket with unread input
+    /// would discard the output that the client has not read yet.
     private func close() {
         guard let context else { return }
         if hasEndedInput { return context.close(promise: nil) }
@@ -147,7 +148,7 @@ final class ClientEnd: ChannelDuplexHandler {
         promise?.fail(ChannelError.alreadyClosed)
     }
 
-    /// The server is shutting down.
+    /// Called by the HTTP handlers when the server shuts down.
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         leave(context)
         promise?.succeed()

@@ -10,9 +10,10 @@ final class SplitResponseHead: ChannelOutboundHandler {
     typealias OutboundOut = ByteBuffer
 
     private enum State {
-        /// Until the blank line that ends the head is written.
+        /// The blank line that ends the head has not been written yet.
         case head
-        /// Writes stay unflushed in the channel, whose writability provides backpressure.
+        /// The client has not read the head yet. Writes stay unflushed in the channel, whose writability provides
+        /// backpressure.
         case unread(hasMore: Bool)
         case open
     }

@@ -17,7 +17,7 @@ struct StreamRequest: Sendable {
     private let webSocketKey: String?
     var body = ByteBuffer()
 
-    /// nil for other requests and for malformed ones.
+    /// nil unless the request is a well-formed ``StreamRoute``.
     init?(_ head: HTTPRequestHead) {
         let session = head.headers.first(name: "X-Docker-Expose-Session-Uuid") ?? ""
         guard ["/attach", "/start", "/forward", "/grpc", "/session"].contains(where: head.uri.contains),
@@ -46,7 +46,7 @@ struct StreamRequest: Sendable {
         try channel.syncOptions?.setOption(.autoRead, value: false)
         let here = NIOLoopBound(client, eventLoop: channel.eventLoop)
         let begun = Clock.now
-        // Needs no cancellation: everything it awaits has a timeout.
+        // The task is never cancelled: everything it awaits has a timeout.
         Task {
             let answer: Result<StreamAnswer, any Error>
             do {
@@ -80,7 +80,7 @@ struct StreamRequest: Sendable {
             connect(streams, terms, to: client, head: head(hasFrames: terms.hasFrames, api), api)
         case .success(.streamWithLog(let lines, let streams, let terms)):
             let here = NIOLoopBound(client, eventLoop: client.eventLoop)
-            // Finishes at the end of the log, or when the client disconnects.
+            // The task finishes at the end of the log, or when the client disconnects.
             Task {
                 await write(lines, terms, to: here, api)
                 here.eventLoop.execute { connect(streams, terms, to: here.value, head: ByteBuffer(), api) }

@@ -49,7 +49,7 @@ extension StreamRoute {
 
 /// The response to a ``StreamRoute`` request.
 enum StreamAnswer: Sendable {
-    /// No stream was requested.
+    /// An ordinary response without a stream, as for a detached exec.
     case brief(BriefAnswer)
     case stream(ProgramStreams, StreamTerms)
     /// A stream that is preceded by the program's earlier output.
@@ -69,7 +69,7 @@ extension StreamAnswer {
 
 /// How a program's streams map to a client's connection.
 struct StreamTerms: Sendable {
-    /// Input and output belong to one terminal.
+    /// The program's side is one unframed stream: a terminal or a raw connection.
     var isTerminal: Bool
     /// The client expects framed output.
     var hasFrames: Bool
@@ -154,15 +154,15 @@ extension EngineAPI {
             _ = try await containers.startExec(id, isDetached: true)
             return .brief(BriefAnswer(body: []))
         }
-        // The `Tty` of this request decides, whatever the exec was created with, because the client parses the response
-        // by it.
+        // Framing follows this request's `Tty`, not the one that the exec was created with, because the client parses
+        // the response accordingly.
         let hasFrames = !(options.Tty ?? false)
         let streams: ProgramStreams?
         do {
             streams = try await containers.startExec(id, isDetached: false)
         } catch let failure as Failure where failure.code != .notFound {
-            // Compose's `watch` starts an exec again after attaching to it, and tolerates the error only inside the
-            // stream.
+            // A conflict is an HTTP error only if the exec has not started. Compose's `watch` starts an exec again
+            // after attaching to it, and tolerates that error only inside the stream.
             if failure.code == .conflict, try await !containers.exec(id).wasStarted { throw failure }
             return .failed(failure, hasFrames: hasFrames)
         }

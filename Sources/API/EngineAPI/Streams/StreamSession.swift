@@ -17,7 +17,8 @@ final class StreamSession {
     private var outputs: [ProgramEnd] = []
     /// Whether the session ever had output streams.
     private var hadOutputs = false
-    /// Output of a program that exited while it was being connected; nil once the response head is sent.
+    /// Output that arrives before the response head is sent, e.g. from a program that exits while it is being
+    /// connected; nil afterwards.
     private var early: [(bytes: ByteBuffer, stream: StreamFrame.Stream?)]? = []
     /// Reading from the client is paused until the program has caught up.
     private var holdsClient = false
@@ -52,7 +53,7 @@ final class StreamSession {
         if client == nil { leaveProgram() }
         guard let id = terms.execID else { return }
         let here = NIOLoopBound(self, eventLoop: eventLoop)
-        // Finishes when the program exits. An unknown exec counts as exited.
+        // The task finishes when the program exits. An unknown exec counts as exited.
         Task { [api] in
             try? await api.containers.awaitExecEnd(id)
             here.eventLoop.execute { here.value.programHasExited() }
@@ -142,7 +143,7 @@ final class StreamSession {
     }
 
     func programEnded(_ end: ProgramEnd) {
-        // `join` skips streams that ended before the start.
+        // Before `start` there is nothing to do: `join` skips streams that have already ended.
         guard early == nil else { return }
         outputs.removeAll { $0 === end }
         if input === end {

@@ -14,7 +14,7 @@ final class WebSocketEnd: ChannelDuplexHandler {
         /// The handshake response has not been sent yet.
         case opening
         case open
-        /// No message may follow.
+        /// A close frame was sent or the handshake was rejected, so no frame may follow.
         case closed
     }
 
@@ -95,7 +95,7 @@ struct WebSocketReader {
     enum Message: Equatable {
         case content(ByteBuffer)
         case ping(ByteBuffer)
-        /// Also used for protocol violations.
+        /// The client's close frame, or a protocol violation.
         case close
     }
 
