@@ -10,12 +10,13 @@ public enum AuthorizationTable {
         case stranger
         /// A member whose certificate has expired. It may only request to rejoin.
         case lapsed
-        /// A member whose certificate is not valid yet, because it was issued while a clock was ahead. It may renew it,
-        /// as it could once it is valid.
+        /// A member whose certificate is not valid yet, because it was issued while a clock was ahead. It may rejoin,
+        /// and also renew the certificate, which it could do anyway once that becomes valid.
         case early
         case worker
         /// A node with a manager's certificate that is a worker according to this node's state. That state may be
-        /// stale, so managers admit Raft peers by Raft id: a manager that lags still receives the others' messages.
+        /// stale, so such a node may still open links and send snapshots. Managers admit Raft peers by Raft id instead,
+        /// so that one that lags still receives the others' messages.
         case demoted
         case manager
     }

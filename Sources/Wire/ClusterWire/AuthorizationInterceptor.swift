@@ -31,7 +31,8 @@ struct Authorization: ServerInterceptor {
             })
         var response = try await next(request, context)
         if case .success(var contents) = response.accepted {
-            // The response stream is produced after the handler has returned, and may never end.
+            // The response stream is produced after the handler has returned and may never end, so keep authorizing the
+            // caller while it runs.
             let produce = contents.producer
             contents.producer = { writer in try await whileAdmitted(member, method) { try await produce(writer) } }
             response.accepted = .success(contents)

@@ -2,8 +2,8 @@ public import ClusterModel
 
 /// Membership as known to a node without the cluster state, from the managers' messages in its sessions.
 public struct KnownMembers: Sendable {
-    /// Empty if the leader does not send the list or there was no session yet. The role in a certificate is then
-    /// trusted.
+    /// The current managers. Empty if the leader does not send the list or there was no session yet; the role in a
+    /// certificate is then trusted.
     private var managers: Set<NodeID> = []
     private var removed: Set<NodeID> = []
 

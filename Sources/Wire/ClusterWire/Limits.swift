@@ -20,7 +20,8 @@ public enum WireLimits {
     static let helloBytes = 1024
     /// A link flushes after this many bytes, to find out whether the peer keeps up.
     static let linkFlushBytes = 64 << 10
-    /// Time to take over and close connections that were accepted just before the listener shut down.
+    /// Time between closing the listening socket and stopping the server, in which it takes over connections that were
+    /// just accepted.
     static let lastConnections = Duration.milliseconds(200)
     /// Time for clients to acknowledge a listener's shutdown.
     static let shutdownGracePeriod = Duration.seconds(1)

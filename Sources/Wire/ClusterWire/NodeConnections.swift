@@ -45,7 +45,7 @@ public final class NodeConnections: Sendable {
         let client = try NodeConnections.client(to: end.address, security)
         return connections.withLock { connections in
             if let other = connections[end]?.client { return other }
-            // Owned by this pool: ends with `close()`.
+            // The pool owns this task, and cancels it in `close()` or `drop(_:)`.
             let running = Task { _ = try? await client.runConnections() }
             connections[end] = Connection(client: client, running: running)
             return client

@@ -84,7 +84,7 @@ public struct NodeListener: Sendable {
     /// Graceful shutdown waits for clients to respond, so their connections are closed after a timeout. A client whose
     /// machine has lost power never responds, and the kernel would retransmit for 15 minutes (tcp(7), tcp_retries2).
     public static func serve(_ server: Server, _ connections: AcceptedConnections) async throws {
-        // Ends when it is cancelled below, or by itself.
+        // A separate task, so that the cancellation handler below can delay its cancellation.
         let serving = Task { try await server.serve() }
         try await withTaskCancellationHandler {
             try await serving.value
@@ -123,7 +123,7 @@ public enum HostPort {
     /// The default port on which nodes listen.
     public static let usualPort = 2377
 
-    /// `host`: without brackets.
+    /// - Parameter host: an IPv6 address must come without brackets.
     public static func join(_ host: String, _ port: Int) -> String {
         host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
     }

@@ -5,15 +5,16 @@ internal import NIOSSL
 struct PresentCertificate: CertificateReloader {
     let credentials: CredentialStore
 
-    /// Credentials parsed from PEM always serialize again. If not, the empty override keeps the listener's initial
-    /// certificate.
+    /// The empty override keeps the listener's initial certificate. It is only a fallback: credentials that were parsed
+    /// from PEM always serialize again.
     var sslContextConfigurationOverride: NIOSSLContextConfigurationOverride {
         credentials.presentation ?? NIOSSLContextConfigurationOverride()
     }
 }
 
 extension Credentials {
-    /// The chain includes the roots, so that a joiner can compare their digests with the token's.
+    /// The key and certificate chain for handshakes. The chain includes the roots, so that a joiner can compare their
+    /// digests with the token's.
     func presentation() throws -> NIOSSLContextConfigurationOverride {
         var override = NIOSSLContextConfigurationOverride()
         let chain = [try certificatePEM()] + (try rootsPEM())

@@ -1,7 +1,7 @@
 /// Docker's JSON, as the Engine API 1.24 to 1.50 defines it.
 ///
-/// The fields have Docker's own names, so each struct is its schema, and nil fields are omitted. Fields that the
-/// cluster cannot store are not declared, so a request that sets one gets a warning (``RequestBody``).
+/// The fields have Docker's own names, so each struct is its schema, and nil fields are omitted. Unsupported fields are
+/// not declared, so a request that sets one gets a warning (``RequestBody``).
 public enum Docker {
     /// The newest supported API version.
     public static let apiVersion = APIVersion(major: 1, minor: 50)

@@ -13,7 +13,8 @@ public struct Credentials: Sendable {
     /// newer one.
     public let intermediates: [Certificate]
     public let identity: PeerIdentity
-    /// Digest over the trusted roots and the intermediates. Managers compare it to detect outdated nodes.
+    /// Digest over the trusted roots and the intermediates. Managers compare it with their own to detect outdated
+    /// nodes.
     public let trustDigest: [UInt8]
     /// The issuer of the node's certificate; nil if it is not among the roots and intermediates.
     let issuer: Certificate?
@@ -87,7 +88,7 @@ public struct JoinerCredentials: Sendable {
 
     public init(at now: Timestamp) throws { try self.init(Certificate.PrivateKey(P256.Signing.PrivateKey()), at: now) }
 
-    /// Reuses an existing key.
+    /// Creates a self-signed certificate for an existing key.
     public init(keyPEM: String, at now: Timestamp) throws {
         try self.init(Certificate.PrivateKey(pemEncoded: keyPEM), at: now)
     }

@@ -86,7 +86,8 @@ public struct KeyFile: Hashable, Sendable {
     }
 
     /// - Parameter path: used in error messages.
-    /// - Throws: ``Failure`` `dataLoss` naming the file.
+    /// - Throws: ``Failure`` naming the file: `dataLoss` if it is damaged, `failedPrecondition` for an unknown format
+    ///   version.
     public init(parsing text: String, path: String) throws(Failure) {
         let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
         if let first = lines.first, first.hasPrefix("swarm node keys "), !first.hasPrefix(KeyFile.magic + " ") {

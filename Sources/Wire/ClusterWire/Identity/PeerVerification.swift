@@ -12,7 +12,7 @@ import struct Foundation.Date
 public enum PeerVerdict: Hashable, Sendable {
     /// `until` is the expiry of the peer's certificate.
     case accepted(until: Timestamp)
-    /// With a human-readable reason.
+    /// The peer is rejected, for this human-readable reason.
     case refused(String)
 }
 
@@ -20,13 +20,14 @@ public enum PeerVerdict: Hashable, Sendable {
 public enum PeerVerification: Sendable {
     /// Accepts a member with this cluster id whose certificate chains to these roots.
     case members(roots: [Certificate], cluster: ClusterID)
-    /// Accepts only managers of the cluster, because they are sent secrets and their responses are trusted.
+    /// Accepts only managers of the cluster, because this node sends them secrets and trusts their responses.
     case managers(roots: [Certificate], cluster: ClusterID)
-    /// Accepts only this node, whatever its role.
+    /// Accepts only the given node, whatever its role.
     case node(NodeID, roots: [Certificate], cluster: ClusterID)
     /// Accepts a member, or a non-member that presents a single self-signed certificate and may only request to join.
     ///
-    /// A member with an expired certificate is accepted too, so that it can rejoin and learn why its other calls fail.
+    /// A member whose certificate has expired or is not valid yet is accepted too, so that it can rejoin and learn why
+    /// its other calls fail.
     case membersAndJoiners(roots: [Certificate], cluster: ClusterID)
     /// Accepts a manager whose root has this digest. A joiner knows only the digest.
     case managerUnder(rootDigest: String)
@@ -87,7 +88,7 @@ public enum PeerVerification: Sendable {
         let stranger = "its certificate is not of this cluster"
         guard let identity = PeerIdentity(leaf), cluster == nil || identity.cluster == cluster else { return stranger }
         let problem = now.flatMap { leaf.validityProblem(at: $0) }
-        // Fast path for the usual, valid certificate. The checks below only find out what is wrong.
+        // Fast path for the usual, valid certificate. If `now` is set, the checks below only find out what is wrong.
         if let now, problem == nil, await chains(leaf, rest, to: roots, at: now) { return nil }
         guard await chains(leaf, rest, to: roots, at: nil) else { return stranger }
         guard let now else { return nil }

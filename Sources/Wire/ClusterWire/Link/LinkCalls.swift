@@ -12,8 +12,8 @@ internal import Synchronization
 final class LinkCalls: Sendable {
     private struct State {
         var channels: [ObjectIdentifier: (address: String, channel: any Channel)] = [:]
-        /// Counts the closings of all links, so that a link that was still connecting at the time is not added
-        /// afterwards.
+        /// How often all links were closed, and in `endsTo` those to one address. A link that was still connecting at
+        /// such a time is not added afterwards.
         var ends: UInt64 = 0
         var endsTo: [String: UInt64] = [:]
 
@@ -24,7 +24,7 @@ final class LinkCalls: Sendable {
 
     private let state = Mutex(State())
 
-    /// Must be read before the link reads its credentials.
+    /// Call this before the link reads its credentials, so that ``add(_:_:_:)`` notices any closing since then.
     func generation(of address: String) -> ConnectionGeneration { state.withLock { $0.generation(of: address) } }
 
     /// Returns false, and adds nothing, if the links were closed since `generation`.

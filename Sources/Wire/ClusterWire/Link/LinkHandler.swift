@@ -25,7 +25,7 @@ final class LinkHandler: ChannelInboundHandler {
 
     private enum State {
         case waiting
-        /// `bell` is the registration number for disconnecting from the bell.
+        /// `bell` is the number to pass to ``LinkBell/disconnect(_:)``.
         case open(bell: UInt64)
         case ended
     }
@@ -62,8 +62,8 @@ final class LinkHandler: ChannelInboundHandler {
 
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
 
-    /// Starts the link. Called only for the connection that is kept: connecting to a host name may open and close
-    /// others.
+    /// Starts the link. The caller's end does this only for the connection that it keeps: connecting to a host name may
+    /// open and close others.
     func begin() {
         guard case .waiting = state, let context else { return }
         let here = NIOLoopBound(self, eventLoop: context.eventLoop)
@@ -96,7 +96,7 @@ final class LinkHandler: ChannelInboundHandler {
         end(error as? Failure ?? Failure(.unavailable, "\(error)"))
     }
 
-    /// Finishes the link for its user at once, because closing the connection can take a while if the peer does not
+    /// Closes the connection. Reports the link's end first, because closing can take a while if the peer does not
     /// respond.
     private func end(_ failure: Failure) {
         finish(failure)
@@ -125,7 +125,8 @@ final class LinkHandler: ChannelInboundHandler {
     private func send() {
         guard let context = openContext, isSecured, let use else { return }
         var unflushed = 0
-        // The TLS handler buffers unflushed writes without limit.
+        // Flush periodically: the TLS handler buffers unflushed writes without limit, so they would never make the
+        // channel unwritable.
         while context.channel.isWritable, let frame = use.next() {
             unflushed += write(frame, context)
             if unflushed >= WireLimits.linkFlushBytes {

@@ -84,7 +84,7 @@ public struct TunnelService: Sendable {
 
 /// Serves the inbound links of a node's listener.
 public protocol LinkService: Sendable {
-    /// Accepts a link from a peer that is authorized as a manager by its certificate and by the state.
+    /// Accepts a link from a peer with a manager's certificate. The state may list that peer as demoted.
     ///
     /// - Parameter bell: wakes this end of the link.
     /// - Throws: the reason for rejecting the link.

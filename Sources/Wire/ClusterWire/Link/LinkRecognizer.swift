@@ -113,7 +113,8 @@ final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
 
     // MARK: Isolating gRPC from connections that are not its own
 
-    /// Each such event starts gRPC's keepalive timer, whose ping would never be answered.
+    /// Forwarded only for gRPC connections: each `channelReadComplete` starts gRPC's keepalive timer, and on a link or
+    /// tunnel its ping would never be answered.
     func channelReadComplete(context: ChannelHandlerContext) {
         if case .rpc = owner { context.fireChannelReadComplete() }
     }

@@ -6,7 +6,8 @@ public struct LinkUse: Sendable {
     /// Returns the next frame to send; nil if none is pending. Polled while the channel is writable, and after each
     /// ring of the link's bell, so frames queued in between are sent as a batch.
     public var next: @Sendable () -> LinkFrame?
-    /// Called with each non-empty frame. Throwing closes the link and sends the error to the peer.
+    /// Called with each frame except keepalives, the hello and a refusal. Throwing closes the link and sends the error
+    /// to the peer.
     public var receive: @Sendable (LinkFrame) throws -> Void
     /// Called once, when the link has closed.
     public var end: @Sendable () -> Void

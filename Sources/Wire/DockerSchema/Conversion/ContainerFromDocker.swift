@@ -135,7 +135,7 @@ extension ClusterModel.Mount {
             guard name.lowercased() == kind + "options" else {
                 throw Failure(.invalidArgument, "\(field).\(name).Subpath has no effect on a mount of type \(kind)")
             }
-            // Reject absolute paths and `..`: within the mount, a plain relative path can say the same.
+            // Reject absolute paths and `..`: a plain relative path can reach everything within the mount.
             guard !subpath.hasPrefix("/"), !subpath.split(separator: "/").contains("..") else {
                 throw Failure(
                     .invalidArgument,

@@ -1,7 +1,8 @@
 public import ClusterModel
 
-/// Container settings whose value is the same in every format. Each row has the key in compose files, which `stack
-/// diff` also prints, and the value's location in each format. The command-line options are in `SwarmCommands/Flags`.
+/// Container settings whose value is the same in the model, in a service's spec and in a plain container's definition.
+/// Each row has the key in compose files, which `stack diff` also prints, and the value's location in each of these
+/// formats. The command-line options are in `SwarmCommands/Flags`.
 public enum ContainerSettings {
     public static let texts: [ContainerSetting<String>] = [
         .init("hostname", \.hostname, service: \.Hostname, plain: .config(\.Hostname)),
@@ -15,7 +16,7 @@ public enum ContainerSettings {
         .init("stdin_open", \.openStdin, service: \.OpenStdin, plain: .config(\.OpenStdin)),
         .init("read_only", \.readOnly, service: \.ReadOnly, plain: .host(\.ReadonlyRootfs)),
     ]
-    /// Each with the range allowed in compose files and for plain containers.
+    /// Integer settings, each with the range allowed in compose files and for plain containers.
     public static let numbers: [(setting: ContainerSetting<Int>, range: ClosedRange<Int>)] = [
         (
             .init("oom_score_adj", \.oomScoreAdjustment, service: \.OomScoreAdj, plain: .host(\.OomScoreAdj)),
@@ -36,8 +37,8 @@ public enum ContainerSettings {
 }
 
 extension Docker.ContainerSpec {
-    /// Copies the same settings without key paths, which would double the conversion time. Lists have thousands of
-    /// tasks.
+    /// Copies the settings of ``ContainerSettings/all`` from the model. Written out because key paths would double the
+    /// conversion time, and lists have thousands of tasks.
     mutating func copySettings(of spec: ClusterModel.ContainerSpec) {
         Hostname = spec.hostname.nonEmpty
         User = spec.user.nonEmpty
@@ -57,7 +58,8 @@ extension Docker.ContainerSpec {
 
 public typealias SettingPath<Format, Value> = any WritableKeyPath<Format, Value> & Sendable
 
-/// Formats are passed `inout` even if they are only read, because a key path would otherwise copy the whole struct.
+/// One row of ``ContainerSettings``. Its methods take the formats `inout` even to read them, because a key path would
+/// otherwise copy the whole struct.
 public struct ContainerSetting<Value: Encodable & Sendable>: AnyContainerSetting {
     /// The setting's location in a plain container's definition.
     enum Plain: Sendable {

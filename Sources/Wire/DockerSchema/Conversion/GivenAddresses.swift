@@ -9,7 +9,8 @@ public struct GivenAddresses: Hashable, Sendable {
     /// Auxiliary addresses that are never allocated, by name.
     public let reserved: [String: IPv4Address]
 
-    /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
+    /// - Throws: ``Failure`` naming the field: `alreadyExists` for an address that is given twice, otherwise
+    ///   `invalidArgument`.
     public init(_ config: Docker.IPAMConfig) throws(Failure) {
         let field = "IPAM.Config[0]"
         let subnet = try config.Subnet?.nonEmpty.map { text throws(Failure) in

@@ -49,7 +49,7 @@ extension ClusterModel.ClusterSpec {
 
 extension ClusterModel.NetworkSpec {
     /// - Parameter configuration: the local config-only network that `ConfigFrom` names, if any.
-    /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
+    /// - Throws: ``Failure`` naming the invalid or unsupported field.
     public init(_ docker: Docker.NetworkCreate, from configuration: Docker.Network? = nil) throws(Failure) {
         if docker.Driver == "macvlan" {
             try self.init(macvlan: docker, from: configuration)
@@ -90,7 +90,7 @@ extension ClusterModel.NetworkSpec {
             driverOptions: docker.Options ?? [:])
         guard let ipv6 = try GivenIPv6(docker, mtu: mtu, beside: addresses) else { return }
         if isIngress { throw Failure(.unimplemented, "EnableIPv6: the ingress network only supports IPv4") }
-        // The option is empty until a subnet is chosen.
+        // This option enables IPv6. Its value is the subnet, and stays empty until one is chosen.
         driverOptions[NetworkSpec.ipv6Option] = ""
         if let subnet = ipv6.subnet { ipv6Subnet = subnet }
     }
@@ -128,7 +128,7 @@ extension ClusterModel.NetworkSpec {
 
 /// Rejects settings that would have no effect on an overlay network.
 extension ClusterModel.NetworkSpec {
-    /// Accepted and ignored, because every overlay is encrypted.
+    /// This option is accepted and ignored, because every overlay is encrypted.
     private static let encrypted = "encrypted"
 
     fileprivate static func checkOptions(_ options: [String: String]) throws(Failure) {
@@ -157,7 +157,7 @@ extension ClusterModel.NetworkSpec {
 }
 
 extension Docker.PayloadSpec {
-    /// The decoded bytes.
+    /// Decodes `Data` from base64.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public func bytes() throws(Failure) -> [UInt8] {

@@ -115,7 +115,7 @@ extension ClusterTask {
         guard isOfJob else { return desiredState }
         if status.state == .complete { return .complete }
         guard desiredState == .running else { return desiredState }
-        // A task that has ended otherwise can no longer complete.
+        // A task that has ended without completing never will.
         return status.state.isTerminal ? .shutdown : .complete
     }
 }

@@ -65,7 +65,8 @@ extension Docker.AutoscaleStatus {
 }
 
 extension Docker.ServiceSpec {
-    /// The whole spec; ``ClusterModel/ServiceSpec`` reads it back without loss.
+    /// Converts a spec with all that the user has set, except the registry credentials. ``ClusterModel/ServiceSpec``
+    /// reads it back.
     public init(_ spec: ClusterModel.ServiceSpec) {
         Name = spec.name
         Labels = spec.labels

@@ -16,7 +16,7 @@ public enum DockerJSON {
         String(decoding: try encode(value, pretty: pretty), as: UTF8.self)
     }
 
-    /// The names of fields are matched without regard to case, as Docker does; keys of maps are not.
+    /// Decodes JSON. As in Docker, field names match case-insensitively, and map keys exactly.
     ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field and what it should be.
     public static func decode<Value: Decodable>(

@@ -1,4 +1,4 @@
-/// Reads RFC 8259's grammar.
+/// Parses JSON (RFC 8259).
 struct JSONParser {
     private let bytes: [UInt8]
     private var position = 0
@@ -9,7 +9,7 @@ struct JSONParser {
     /// - Throws: `DecodingError.dataCorrupted` with the problem and its position.
     static func parse(_ bytes: some Sequence<UInt8>) throws -> JSONText {
         var parser = JSONParser(Array(bytes))
-        // A byte order mark, which some editors write.
+        // Skip a byte order mark, which some editors write.
         if parser.bytes.starts(with: [0xef, 0xbb, 0xbf]) { parser.position = 3 }
         let value = try parser.value()
         guard parser.next() == nil else { throw parser.unexpected("the end") }

@@ -131,7 +131,7 @@ extension JSONReader: SingleValueDecodingContainer {
 
 /// Collects the JSON members that the decoded type does not have.
 final class UnknownFields {
-    /// `EndpointSpec.Ports[0].HostIP`, spelled as in the text.
+    /// Paths such as `EndpointSpec.Ports[0].HostIP`, spelled as in the input.
     private(set) var paths: [String] = []
 
     /// Ignores empty values, which request nothing.

@@ -40,7 +40,8 @@ enum JSONText: Hashable, Sendable {
         return nil
     }
 
-    /// The value of a field that occurs several times. As in Go, an object is merged into the preceding one.
+    /// The value of a field that occurs several times. As in Go, an object is merged into a preceding object; any other
+    /// value replaces the earlier ones.
     static func merged(_ values: [JSONText]) -> JSONText {
         var members: [Member] = []
         for value in values.reversed().prefix(while: \.isObject).reversed() {
@@ -50,13 +51,13 @@ enum JSONText: Hashable, Sendable {
         return .object(members)
     }
 
-    /// nil for a number that the type cannot hold. `2.0` and `2e3` are whole numbers, too.
+    /// Parses an integer, also from `2.0` or `2e3`; nil if the type cannot hold the number exactly.
     static func integer<Value: FixedWidthInteger>(_ number: String, as type: Value.Type = Value.self) -> Value? {
         if let value = Value(number) { return value }
         return isWhole(number) ? nil : Double(number).flatMap { Value(exactly: $0) }
     }
 
-    /// Whether it is written without a fraction or an exponent.
+    /// Whether the number is written without a fraction or an exponent.
     static func isWhole(_ number: String) -> Bool {
         !number.utf8.contains { [UInt8(ascii: "."), UInt8(ascii: "e"), UInt8(ascii: "E")].contains($0) }
     }

@@ -1,5 +1,4 @@
-/// Encodes values as JSON, with the same output as Foundation's encoder in a quarter of the time. The stats of a
-/// hundred containers are about ten thousand fields per second.
+/// Encodes values as JSON, with the same output as Foundation's encoder in a quarter of the time.
 final class JSONWriter: Encoder {
     /// Not tracked: only a non-finite number can fail, and the error names it.
     let codingPath: [any CodingKey] = []

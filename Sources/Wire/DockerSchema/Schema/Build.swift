@@ -91,8 +91,8 @@ extension Docker {
         }
     }
 
-    /// The line that `swarmctl` sends before a build's archive. It is separate because the archive may be stored on
-    /// disk.
+    /// The JSON line that `swarmctl` sends before a build's archive. It is not part of the archive, because that may be
+    /// stored on disk and this may hold secrets.
     public struct BuildPreface: Codable, Hashable, Sendable {
         /// The Dockerfile's text, if it is not in a context.
         public var Dockerfile: String?

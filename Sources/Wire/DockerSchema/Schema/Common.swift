@@ -42,7 +42,7 @@ extension Docker {
     /// The response to updating a service.
     public struct Updated: Codable, Hashable, Sendable {
         public var Warnings: [String]?
-        /// See ``Created``.
+        /// See ``Created/Version``.
         public var Version: ObjectVersion?
         public init(Warnings: [String]? = nil, Version: ObjectVersion? = nil) {
             self.Warnings = Warnings

@@ -66,7 +66,7 @@ extension Docker {
         public var Name: String
         public var EndpointID: String
         public var EndpointIP: String
-        /// `Host IP`: its node's address.
+        /// The key `Host IP` has the address of the task's node.
         public var Info: [String: String]
 
         public init(Name: String, EndpointIP: String, Info: [String: String]) {

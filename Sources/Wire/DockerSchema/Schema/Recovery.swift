@@ -2,7 +2,7 @@
 
 extension Docker {
     public struct UnlockKey: Codable, Hashable, Sendable {
-        /// `SWMKEY-1-…`; empty where managers are not locked.
+        /// `SWMKEY-1-…`; empty if autolock is off.
         public var UnlockKey: String
         public init(UnlockKey: String) { self.UnlockKey = UnlockKey }
     }

@@ -17,7 +17,7 @@ extension Docker {
         public var Labels: [String: String]?
         /// Base64. Never returned for a secret.
         public var Data: String?
-        /// `golang`: its placeholders are filled in for each task.
+        /// With the driver `golang`, the data is a template that is expanded for each task.
         public var Templating: Driver?
         public init(Name: String? = nil, Labels: [String: String]? = nil, Data: String? = nil, isTemplate: Bool = false)
         {

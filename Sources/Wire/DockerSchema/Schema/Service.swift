@@ -85,7 +85,7 @@ extension Docker {
             }
         }
 
-        /// The modes that are set: one, or none for Docker's default.
+        /// The names of the modes that are set. A valid spec has one, or none for Docker's default.
         public var chosen: [String] {
             [
                 ("Replicated", Replicated != nil), ("Global", Global != nil), ("ReplicatedJob", ReplicatedJob != nil),

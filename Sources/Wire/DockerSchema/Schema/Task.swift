@@ -69,7 +69,7 @@ extension Docker {
         public var Networks: [NetworkAttachmentConfig]?
         public var LogDriver: Driver?
         public var ForceUpdate: UInt64?
-        /// `container`.
+        /// Only `container` is supported.
         public var Runtime: String?
         public init() {}
     }
@@ -106,7 +106,7 @@ extension Docker {
         public var Constraints: [String]?
         public var Preferences: [PlacementPreference]?
         public var MaxReplicas: UInt64?
-        /// The image's platforms, as resolved by the client.
+        /// The image's platforms, as resolved by the client or the manager.
         public var Platforms: [Platform]?
         public init() {}
     }

@@ -4,7 +4,8 @@ import Primitives
 extension ClusterModel.HostSettings {
     /// Reads the host settings that plain containers and services share.
     ///
-    /// - Parameter isPlain: allow joining another container's namespaces. That choice is not stored in these settings.
+    /// - Parameter isPlain: the settings are a plain container's, which may join another container's namespaces. That
+    ///   choice is not stored in these settings.
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field, with Docker's message if there is one.
     init(_ docker: Docker.HostConfig, isPlain: Bool) throws(Failure) {
         self.init()

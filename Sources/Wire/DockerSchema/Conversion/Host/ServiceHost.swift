@@ -11,7 +11,7 @@ extension Docker.HostConfig {
         "ShmSize", "MaskedPaths", "ReadonlyPaths", "CpuShares", "CpuQuota", "CpuPeriod", "CpusetCpus", "CpusetMems",
         "OomKillDisable", "BlkioWeight", "BlkioWeightDevice", "BlkioDeviceReadBps", "BlkioDeviceWriteBps",
         "BlkioDeviceReadIOps", "BlkioDeviceWriteIOps", "CpuRealtimePeriod", "CpuRealtimeRuntime", "CgroupParent",
-        // Rejected later, with a specific reason.
+        // These pass here, so that `rejectUnsupportedOptions` can give a specific reason.
         "Cgroup", "StorageOpt", "Runtime", "Isolation", "DeviceRequests",
     ]
 
@@ -131,7 +131,7 @@ extension ClusterModel.HostSettings.SystemCalls {
 }
 
 extension Docker {
-    /// Checks only what needs no node. The node reports the rules that it does not support.
+    /// Checks only that the text is JSON with a `defaultAction`. The node reports the rules that it does not support.
     fileprivate static func checkSeccompProfile(_ text: String, field: String) throws(Failure) {
         let profile: JSONValue
         do throws(Failure) {

@@ -63,7 +63,7 @@ extension Docker.ContainerCreate {
 extension Docker.HealthConfig {
     fileprivate static let shortest: Int64 = 1_000_000
 
-    /// A health check without a minimum interval would keep a CPU busy.
+    /// Rejects nonzero times below 1 ms: checks at such an interval would keep a CPU busy.
     fileprivate func checkTimes() throws(Failure) {
         let times = [
             ("Interval", Interval), ("Timeout", Timeout), ("StartPeriod", StartPeriod),

@@ -1,8 +1,8 @@
 public import Primitives
 
 extension Docker.ContainerCreate {
-    /// All mounts of the container. Where several have the same target, the first of these is used: binds, mounts and tmpfs of this
-    /// container, mounts of other containers, volumes without a name (`-v /data`, `VOLUME` of the image).
+    /// All mounts of the container. Its own binds, mounts and tmpfs must have distinct targets. For the same target,
+    /// they override mounts of other containers, which override anonymous volumes (`-v /data`, the image's `VOLUME`).
     ///
     /// - Parameter inherited: mounts of other containers (`--volumes-from`).
     /// - Throws: ``Failure`` with code `invalidArgument`, quoting what is wrong.
@@ -34,7 +34,7 @@ extension Docker.ContainerCreate {
         return others + own
     }
 
-    /// Targets of the volumes without a name that the request or the image declares.
+    /// Targets of the anonymous volumes that the request or the image declares.
     public func volumeTargets() throws(Failure) -> [String] {
         var targets: [String] = []
         for target in (config.Volumes ?? [:]).keys.sorted() { targets.append(try Docker.Mount.cleaned(target)) }
@@ -43,7 +43,7 @@ extension Docker.ContainerCreate {
 }
 
 extension Docker.Mount {
-    /// `SOURCE:TARGET[:OPTIONS]`, or `TARGET` alone for a volume without a name.
+    /// Parses `SOURCE:TARGET[:OPTIONS]`, or `TARGET` alone for an anonymous volume.
     init(bind text: String, driver: String?) throws(Failure) {
         func invalid(_ reason: String) -> Failure {
             Failure(.invalidArgument, "invalid volume specification: '\(text)': \(reason)")
@@ -80,8 +80,8 @@ extension Docker.Mount {
         if isBind { BindOptions = bindOptions } else { VolumeOptions = volumeOptions }
     }
 
-    /// Parses `--tmpfs /run:size=64m,mode=1777`. ``Docker/ContainerCreate/tmpfsTexts()`` has the options that a
-    /// service's mount lacks.
+    /// Parses `--tmpfs /run:size=64m,mode=1777`. A mount holds only size, mode and `ro`;
+    /// ``Docker/ContainerCreate/tmpfsTexts()`` returns all options.
     init(tmpfs target: String, options text: String) throws(Failure) {
         self.init(mountType: "tmpfs", Target: target)
         let options = try Docker.TmpfsText(text, at: target)

@@ -6,13 +6,13 @@ extension Docker {
     public struct SecurityOptions: Hashable, Sendable {
         public var systemCalls = HostSettings.SystemCalls.usual
         public var noNewPrivileges = false
-        /// The `label` option verbatim; nil if none is requested.
+        /// The `label` option verbatim; nil if there is none, or only `label=disable`.
         public private(set) var label: String?
 
         /// - Throws: ``Failure`` with code `invalidArgument`, quoting the unsupported option.
         public init(_ options: [String]) throws(Failure) {
             for option in options {
-                // `seccomp:unconfined` is the older syntax.
+                // The separator is `=`, or `:` in the older syntax (`seccomp:unconfined`).
                 guard let separator = option.firstIndex(where: { $0 == "=" || $0 == ":" }) else {
                     guard option == "no-new-privileges" else { throw SecurityOptions.refusal(option) }
                     noNewPrivileges = true

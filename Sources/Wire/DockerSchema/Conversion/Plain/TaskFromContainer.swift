@@ -47,8 +47,6 @@ extension LogDriver {
 }
 
 extension Docker.ContainerCreate {
-    /// The container's health check.
-    ///
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the field.
     public func healthcheck() throws(Failure) -> Healthcheck? {
         try config.Healthcheck.map { check throws(Failure) in try Healthcheck(check, field: "Healthcheck") }

@@ -51,7 +51,7 @@ extension Docker {
         public var Pid: Int32
         public var ExitCode: Int32
         public var Error: String
-        /// The year 1 for never, as Go writes it.
+        /// ``never`` if the container has not started.
         public var StartedAt: String
         public var FinishedAt: String
         public var Health: Health?

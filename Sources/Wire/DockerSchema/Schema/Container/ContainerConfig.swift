@@ -44,7 +44,7 @@ extension Docker {
         public var AttachStdin: Bool?
         public var AttachStdout: Bool?
         public var AttachStderr: Bool?
-        /// `80/tcp`.
+        /// Keyed like `80/tcp`.
         public var ExposedPorts: [String: Empty]?
         public var Tty: Bool?
         public var OpenStdin: Bool?

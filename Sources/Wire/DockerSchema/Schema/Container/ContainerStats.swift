@@ -81,8 +81,8 @@ extension Docker {
 
     public struct MemoryStats: Codable, Hashable, Sendable {
         public var usage: UInt64?
-        /// Clients subtract reclaimable memory from the usage: `total_inactive_file` with cgroup v1, `inactive_file`
-        /// with v2.
+        /// The counters of memory.stat. Clients subtract reclaimable memory from the usage: `total_inactive_file` with
+        /// cgroup v1, `inactive_file` with v2.
         public var stats: [String: UInt64]?
         public var limit: UInt64?
         public init() {}

@@ -15,7 +15,7 @@ extension Docker {
         /// The sizes are set only on request.
         public var SizeRw: Int64?
         public var SizeRootFs: Int64?
-        /// Bytes of its log, in `GET /system/df` only. Docker has no such member.
+        /// Not in Docker's API: the size of the container's log in bytes. Only in `GET /system/df`.
         public var SizeLog: Int64?
         public var Labels: [String: String]
         public var State: String

@@ -1,7 +1,7 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 extension Docker {
-    /// The part of a container that is about its machine: limits, mounts, ports, privileges.
+    /// The host-specific part of a container's configuration: limits, mounts, ports, privileges.
     public struct HostConfig: Codable, Hashable, Sendable {
         // Limits, which `POST /containers/{id}/update` changes too.
         public var CpuShares: Int64?
