@@ -153,7 +153,7 @@ struct ArchivedImage {
     // MARK: Contents of an image
 
     /// - Parameters:
-    ///    - name: the image's name. If the archive has several images, this or `platform` is required.
+    ///   - name: the image's name. If the archive has several images, this or `platform` is required.
     ///   - platform: `OS/ARCHITECTURE`.
     func contents(of name: String?, platform: String?) throws -> ImageContents {
         let entry = try choose(name, platform)
