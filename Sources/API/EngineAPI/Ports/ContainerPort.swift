@@ -134,7 +134,7 @@ public struct ContainerState: Hashable, Sendable {
     /// 0 if the container is not running.
     public var pid: Int32
     public var exitCode: Int32
-    /// The reason why the container failed to start.
+    /// Why the container failed to start. For a task's container, the error in the task's status.
     public var error: String
     public var wasOutOfMemory: Bool
     /// nil if it has never started.
