@@ -37,7 +37,7 @@ public struct DNSQuery: Hashable, Sendable {
     let question: [UInt8]
     /// The client's UDP payload size from EDNS (RFC 6891); nil without EDNS.
     let offeredBytes: Int?
-    /// Whether the query has no client-specific EDNS options such as a cookie, so that identical queries recur.
+    /// Whether the query is worth caching: it has no EDNS options, such as a cookie, that differ between queries.
     let isUsual: Bool
 
     /// The reason why a message gets an error response, or none at all.

@@ -26,13 +26,13 @@ public enum NameLimits {
     /// Overall timeout for a forwarded query. It is slightly shorter than the clients' timeout (resolv.conf(5): twice 5
     /// s) and the idle timeout of a connection.
     static let questionSeconds = 9
-    /// How long a late response is kept for clients that retry, regardless of its TTL.
+    /// How long an upstream's late response is cached for clients that retry, regardless of its TTL.
     static let lateAnswerSeconds = 10
     static let lateAnswersPerContainer = 64
     /// Upstreams tried per query.
     static let upstreamTries = 3
     /// Search domains tried per name, at one query each. This is glibc's former limit (MAXDNSRCH).
     static let searchedDomains = 6
-    /// How long an unresponsive upstream is tried last. Otherwise every lookup would wait for it.
+    /// How long an unresponsive upstream stays last in the order. Otherwise every lookup would wait for it first.
     static let silenceSeconds = 30
 }

@@ -31,7 +31,7 @@ public struct MessageStream: Sendable {
     private var output = Buffer()
     private var unanswered = 0
     private let patience: Duration
-    /// When to close the connection. Extended by each query, and each time the client has read all output.
+    /// When to close the connection. Extended when the last output is written, and by a query while no output waits.
     public private(set) var deadline: Instant
 
     public init(patience: Duration, now: Instant) {

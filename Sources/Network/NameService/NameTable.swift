@@ -9,10 +9,10 @@ public struct NameTable: Hashable, Sendable {
         public var sharedNames: [String]
         /// If not empty, the shared names resolve to these addresses instead, round robin.
         public var virtualIPs: [IPv4Address]
-        /// Names that resolve to the task's own address even if there are virtual IPs, but only while it is serving or
-        /// ``isFoundBefore``.
+        /// Names that resolve to the task's own address even if there are virtual IPs. They include the task only while
+        /// it is serving, unless ``isFoundBefore`` is set.
         public var taskNames: [String]
-        /// Whether the task names resolve to it before it is ready, so that its peers can discover it.
+        /// Whether ``taskNames`` resolve to the task before it is serving, so that its peers can discover it.
         public var isFoundBefore: Bool
         /// Names of this container alone. They resolve as long as it runs, because its peers look it up before it is
         /// serving.
@@ -209,7 +209,7 @@ public struct NameTable: Hashable, Sendable {
         }
     }
 
-    /// A hidden network has no reverse lookups either, because they would reveal services of other stacks.
+    /// The name for a reverse lookup. Always nil in a hidden network, where it would reveal other stacks' services.
     func name(of address: IPv4Address) -> String? { isHidden ? nil : names[address] }
 
     /// The IPv6 addresses that correspond to the given IPv4 addresses.

@@ -25,7 +25,7 @@ struct PendingQuestion: Sendable {
     private var name: String
     /// The search domains still to try.
     private var domains: ArraySlice<String>
-    /// Nil while the original name is being queried.
+    /// Set when the first search domain is tried; nil while the original name is being queried.
     private var first: Outcome?
     private let upstreams: [String]
     /// The part of the client's query after the name.
@@ -59,7 +59,7 @@ struct PendingQuestion: Sendable {
         end = now + .seconds(NameLimits.questionSeconds)
     }
 
-    /// Whether the same response answers both. Clients repeat a query while they wait.
+    /// Whether one response answers both queries. That is common, because clients repeat a query while they wait.
     func isLike(_ other: PendingQuestion) -> Bool {
         client.isStream == other.client.isStream && words == other.words && query.name == other.query.name
     }
@@ -75,7 +75,7 @@ struct PendingQuestion: Sendable {
             return DNSCode.isOfServer(code) || code == DNSCode.formatError
         }
         guard let (name, end) = DNSName.read(message, at: 12), name == self.name else { return false }
-        // Type and class.
+        // The type and class must match too.
         return message[end...].starts(with: query.question.suffix(4))
     }
 

@@ -90,7 +90,7 @@ struct BoundSocket: Hashable, Sendable {
         }
     }
 
-    /// The kernel prints each 32-bit word of a network-order address as if it were a host-order number.
+    /// Parses a hexadecimal address. The kernel prints each 32-bit word in network order as if it were in host order.
     private static func binding(_ text: Substring) -> HostBinding? {
         let words = stride(from: 0, to: text.utf8.count, by: 8).compactMap { start in
             UInt32(text.dropFirst(start).prefix(8), radix: 16).map(UInt32.init(bigEndian:))

@@ -95,7 +95,7 @@ struct DesiredState: Hashable, Sendable {
     var endpoints: [DesiredEndpoint] = []
     /// The macvlan endpoints on the host's LANs.
     var lanEndpoints: [DesiredEndpoint] = []
-    /// Whether unlisted cluster links may be treated as leftovers. False until the managers have sent their view.
+    /// Whether unlisted cluster links may be treated as leftovers. False while a cluster member waits for its view.
     var isComplete = false
     /// Links of exited containers, which the kernel removes together with their namespaces.
     var departing: Set<String> = []
@@ -128,7 +128,7 @@ struct LocalTask: Hashable, Sendable {
         return container.endpoints.contains { !$0.parameters.isEmpty }
     }
 
-    /// Both cluster networks and local networks.
+    /// The container's cluster networks and local networks.
     var networks: Set<NetworkID> {
         switch place {
         case .cluster, .lone: Set(task.networks.map(\.network))
@@ -230,7 +230,7 @@ extension DesiredState {
         return found.withOneIPv6Exit
     }
 
-    /// The network for the default route: the first external one other than ingress, else ingress, else the first.
+    /// The network for the default route. Non-internal networks are preferred, and among them ingress comes last.
     static func defaultNetwork(of task: ClusterTask, networks: [NetworkID: Network]) -> NetworkID? {
         let attached = task.networks.compactMap { networks[$0.network] }
         let outward = attached.filter { !$0.spec.isInternal }

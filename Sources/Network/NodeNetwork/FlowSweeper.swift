@@ -48,8 +48,8 @@ final class FlowSweeper: Sendable {
 
     private func work() {
         while let (wanted, swept) = next() {
-            // After this delay every flow to a removed target is at least that old, so an unanswered one will stay
-            // unanswered.
+            // Give connections that were just opened to a removed target time to be answered. The sweep takes those
+            // that are still unanswered as failed.
             usleep(NetworkLimits.sweepDelayMicroseconds)
             do {
                 try thread.inside(namespace) { try sweep(wanted, former: swept, Redirections.node) }

@@ -15,10 +15,10 @@ import LinuxSystem
 /// | fin_wait, last_ack | 2 min, 30 s | 5 min | TCP between two retransmissions: up to 2 min |
 /// | UDP in both directions | 2 min | 5 min | an idle client (RFC 4787 section 4.3) |
 ///
-/// A single datagram keeps the default of 30 s. Otherwise a service that gets thousands per second would fill the
-/// table.
+/// Unanswered UDP flows keep the default of 30 s. Otherwise a service that gets thousands of single datagrams per
+/// second would fill the table.
 enum FlowTracking {
-    /// These are per namespace, and exist once a rule there uses conntrack. Longer timeouts are accepted too.
+    /// The sysctls. They are per namespace, and exist once a rule there uses conntrack. Longer timeouts are left alone.
     static let settings: [KernelSetting] =
         [KernelSetting(liberalPath, "1", isOptional: true)]
         + [
@@ -44,7 +44,7 @@ extension KernelNetwork {
     private func formerTracking() throws -> [String: String] {
         guard File.exists(trackingRecord) else { return [:] }
         let lines = try File.readText(trackingRecord).split(separator: "\n").map { $0.split(separator: " ") }
-        // An empty file was written by a version that changed only this setting.
+        // An empty file comes from an older version, which changed only `tcp_be_liberal`.
         if lines.isEmpty { return [FlowTracking.liberalPath: "0"] }
         var former: [String: String] = [:]
         for words in lines where words.count == 2 { former[String(words[0])] = String(words[1]) }

@@ -172,7 +172,7 @@ extension KernelNetwork {
             }.sorted()
     }
 
-    /// The bridge of a local network answers ARP for its gateway, without delay.
+    /// The sysctls that make a local network's bridge answer ARP for its gateway without delay.
     static func settings(of network: DesiredNetwork) -> [KernelSetting] {
         guard network.local != nil else { return [] }
         return [
@@ -194,7 +194,7 @@ extension KernelNetwork {
             + KernelNetwork.differences(ofLinks: KernelNetwork.hostSettings + FlowTracking.settings)
     }
 
-    /// Skips the settings of missing links, which are reported once as missing.
+    /// Messages about wrong link settings. Missing links are skipped, because they are reported separately.
     static func differences(ofLinks settings: [KernelSetting]) -> [String] {
         settings.filter { File.exists($0.path) }.compactMap(\.difference)
     }

@@ -5,9 +5,8 @@ import Synchronization
 
 /// Tracks which host ports are in use, by containers or by other programs.
 extension NodeNetwork {
-    /// Throws if a host-mode port of the container is already in use on this host. Ingress ports are not checked and
-    /// stay with their current user: otherwise one node with such a program would keep a service from running on all
-    /// nodes.
+    /// Throws if a host-mode port of the container is already in use on this host. Ingress ports are not checked: a
+    /// program that holds one keeps it. Otherwise one node's conflict would block the service everywhere.
     func checkPorts(of local: LocalTask) async throws {
         for port in local.task.ports where port.publishedPort != 0 && port.mode == .host {
             guard let binding = port.binding else {
@@ -27,8 +26,8 @@ extension NodeNetwork {
 
     private func owner(of port: PortConfig, at binding: HostBinding, for local: LocalTask) async throws -> String? {
         if let other = holder(of: port, at: binding, except: local.task.id) { return other.title }
-        // The service's clients would reach the container on this node, and vice versa. Only a binding to a single IPv4
-        // address can coexist.
+        // A plain container conflicts with a service's ingress port, because each would get the other's clients. The
+        // exception is a container's port that is bound to a single IPv4 address.
         if local.isPlain, binding.ipv4Address == nil, let service = service(with: port) { return "service \(service)" }
         let wanted = BoundPort(protocol: port.protocol, number: port.publishedPort, binding: binding)
         let threads = try started()
@@ -96,12 +95,13 @@ extension PortConfig {
 struct HostPortState {
     var claims: PortClaims
     var numbers: InnerPorts
-    /// Service ports whose conflict with another user of the port has been reported.
+    /// Ingress ports whose conflict with a host program or a container has already been reported.
     var reported: Set<BoundPort> = []
 }
 
 extension KernelNetwork {
-    /// Runs on the network thread, in the host's namespace.
+    /// Assigns inner ports, leaves occupied ports to host programs, and reports new conflicts. Runs on the network
+    /// thread, in the host's namespace.
     func claim(_ ports: PortTable) -> PortTable {
         let (table, news) = hostPorts.withLock { state in
             var current = state ?? formerPorts()
@@ -137,7 +137,7 @@ extension KernelNetwork {
 
     /// Records that the network process has applied the port table of this round.
     func relaysFollowed(_ round: Int) {
-        // Rejected relays are sent again with the next repair.
+        // The round is not confirmed if the process rejected the relays. The next repair sends them again.
         if process.refusesRelays { return }
         hostPorts.withLock { state in state?.numbers.relaysFollowed(round) }
     }

@@ -4,8 +4,8 @@ import Primitives
 /// Maps each published port to an inner port in the node's namespace. The host's rules and the relays forward to the
 /// inner port, and the node's rules from there to the containers.
 ///
-/// The node's rules change first, and the others later or, after a failure, not at all. So a published port keeps its
-/// number, and a number is not reused while anything may still forward to it.
+/// The node's rules change first. The host's rules and the relays follow later or, after a failure, not at all. So a
+/// published port keeps its inner port, and an inner port is not reused while anything may still forward to it.
 struct InnerPorts: Sendable {
     private struct Number: Hashable {
         var `protocol`: PortProtocol
@@ -58,7 +58,7 @@ struct InnerPorts: Sendable {
             former[port] = number
         }
         var given = InnerPorts.set(numbers)
-        // Keep all published numbers out of the allocation, because their ports may need them.
+        // Do not allocate a published number from the range, because that port may need it as its own inner port.
         let own = Set(table.ports.map { Number(protocol: $0.protocol, value: $0.port) })
         var taken = given.union(InnerPorts.set(former))
         var table = table

@@ -4,7 +4,7 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// Brings the kernel's network state to the desired state. All calls run on the network thread.
+/// Brings the kernel's network state to the desired state. All changes to the kernel run on the network thread.
 final class KernelNetwork: Sendable {
     /// The tables that this module keeps in the host's namespace and in the node's.
     enum RuleTable: Hashable {
@@ -108,7 +108,7 @@ final class KernelNetwork: Sendable {
         let isServed = process.isMember
         return steps.filter { step in
             switch step {
-            // The interface of an exited container went with it, so there is nothing to attach.
+            // An exited container has no namespace to attach an interface to.
             case .attach(let endpoint, _): namespaces[endpoint.task] != nil
             case .openTAP: isServed
             default: true
@@ -164,7 +164,7 @@ final class KernelNetwork: Sendable {
         // it.
         let tap = SharedDescriptor(
             OwnedDescriptor(adopting: try TAPDevice.open(name: name, persistent: !hasQueues, hasQueues: hasQueues)))
-        // Otherwise the kernel creates a qdisc for each of the 256 possible queues, 7 MB in total.
+        // Remove the default qdisc: the kernel would create one for each of the 256 possible queues, 7 MB in total.
         if hasQueues { try? netlink.perform(.removeQueueing(from: Int32(if_nametoindex(name)))) }
         return tap
     }
@@ -193,7 +193,7 @@ final class KernelNetwork: Sendable {
             .createVeth(name: endpoint.link, mtu: endpoint.mtu, peer: peer),
             .changeLink(endpoint.link, up: true, master: bridge),
         ])
-        // The bridge may have learned this MAC from another node, which had the address until now.
+        // Overwrite the bridge's entry for this MAC. It may still point to another node that had the address before.
         guard let port = try netlink.link(named: endpoint.link)?.index else { throw Errno.noDevice }
         try netlink.perform(.setBridgeEntry(port: port, mac: endpoint.mac))
         try Namespaces.network.enter(container.descriptor)
@@ -205,7 +205,8 @@ final class KernelNetwork: Sendable {
     /// Configures an existing interface. Called in the container's namespace.
     func setUp(_ endpoint: DesiredEndpoint) throws {
         try Loopback.bringUp()
-        // Replies from a published port leave by the default route, which may use another interface.
+        // Disable reverse path filtering: a published port's replies take the default route, maybe on another
+        // interface.
         for interface in ["all", endpoint.name] {
             try KernelSetting("/proc/sys/net/ipv4/conf/\(interface)/rp_filter", "0").apply()
         }
@@ -288,7 +289,7 @@ final class KernelNetwork: Sendable {
     /// Inserts accept rules for the node's link into other programs' chains that drop forwarded traffic.
     func openForeignChains() throws {
         for commands in ForeignForwarding.transactions(try Firewall.ruleset()) {
-            // A rejected change is still reported as a difference.
+            // Ignore a rejected change here. ``differences(_:ports:namespaces:)`` keeps reporting it.
             do { try Firewall.apply(commands.joined(separator: "\n") + "\n") } catch { continue }
             noteRepairs(of: KernelNetwork.foreignDifferences(commands))
         }

@@ -3,7 +3,7 @@ import Primitives
 import Synchronization
 
 /// Holds the ``KernelNetwork``, which exists only while it is needed: a host without containers or a cluster is left
-/// unchanged. Except for the properties, all calls run in order on the network thread.
+/// unchanged. `open` and `remove` must run on the network thread.
 final class KernelSlot: Sendable {
     private let folder: String
     private let thread: NamespaceThread

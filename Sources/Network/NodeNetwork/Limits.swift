@@ -60,11 +60,11 @@ enum NetworkLimits {
     static let privateRangePrefix: UInt8 = 12
     static let table = "ip swarm"
     static let ipv6Table = "ip6 swarm"
-    /// Exists only on the host, while it forwards only for containers.
+    /// The host's forwarding table. It exists only while the host forwards for containers and nothing else.
     static let forwardingTable = "ip swarm_forward"
     static let ipv6ForwardingTable = "ip6 swarm_forward"
     static let containerTable = "ip swarm_dns"
-    /// Exists in containers' namespaces, like `containerTable`.
+    /// The table for virtual IPs. It is in each container's namespace, like `containerTable`.
     static let servicesTable = "ip swarm_services"
     static let ipv6ServicesTable = "ip6 swarm_services"
     /// The nftables generation id of a new namespace.
@@ -72,7 +72,7 @@ enum NetworkLimits {
     static let resolverAddress = "127.0.0.11"
     /// The kernel's ephemeral ports (ip_local_port_range).
     static let freePorts: ClosedRange<UInt16> = 32_768...60_999
-    /// The range of inner ports in the node's namespace, for ports that are bound to a specific host address.
+    /// Inner ports in the node's namespace, for published ports that cannot use their own number. See ``InnerPorts``.
     static let innerPorts: ClosedRange<UInt16> = 20_000...65_535
 
     static let hostAddress = IPv4Address(169, 254, 57, 1)

@@ -102,7 +102,7 @@ public struct LocalContainer: Hashable, Sendable {
         self.links = links
     }
 
-    /// The address that published ports forward to, or nil if the container is in none of the `open` networks.
+    /// The address that published ports forward to: one in the given networks, preferably on the default route.
     func publishedAddress(_ open: Set<NetworkID>) -> IPv4Address? {
         let outward = endpoints.filter { open.contains($0.network) }
         return (outward.first(where: \.isExit) ?? outward.first)?.address

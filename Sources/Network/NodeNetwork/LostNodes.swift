@@ -6,7 +6,7 @@ import Primitives
 /// Handles nodes that the managers consider lost. Connections to their tasks are reset only if this node cannot reach
 /// them either.
 extension NodeNetwork {
-    /// Probes the lost nodes that have responded so far, and resets connections to those that are silent.
+    /// Probes the lost nodes that are not yet known to be silent, and resets connections to those that do not respond.
     func followLostNodes() async {
         guard !isCallingNodes, let threads else { return }
         let suspects = lostNodes.filter { part?.silentNodes.contains($0.key) == false }
@@ -29,7 +29,7 @@ extension NodeNetwork {
         await reapplyView()
     }
 
-    /// Based on the newest view. ``Part/view`` is updated only after the virtual IPs.
+    /// The lost nodes in the newest view. `virtualIPs` gets that view before ``Part/view`` does.
     private var lostNodes: [NodeID: IPv4Address] {
         guard let part, let view = virtualIPs?.view else { return [:] }
         return view.lostNodes(seenFrom: part.membership.node)
@@ -56,8 +56,8 @@ private struct NodeCalls: Sendable {
 
     /// Opens the sockets in the calling thread's namespace, which must be the node's.
     init(_ nodes: [NodeID: IPv4Address]) {
-        // A local failure says nothing about the other node. Neither does a later "unreachable" error, because this
-        // node's own data path answers ARP.
+        // Skip a node whose socket fails locally, which says nothing about the node. Nor does a later "unreachable"
+        // error, because this node's own data path answers ARP.
         sockets = nodes.compactMapValues { address in
             try? SharedDescriptor(InternetSocket.connectTCP("\(address)", port: NetworkLimits.unservedPort))
         }
@@ -85,7 +85,7 @@ extension NetworkView {
     }
 
     /// The ingress addresses of tasks whose node was removed, possibly before the managers noticed that it was down.
-    /// The view no longer lists either, and nothing else would end connections to them.
+    /// The view lists neither the node nor its tasks, so nothing else would end connections to them.
     ///
     /// - Parameters:
     ///   - former: the previous view.

@@ -58,7 +58,7 @@ struct NameLoop: ThreadLoop {
     private let figures: NameFigures
     private let onRefusal: DutyRefusal
     private let batch = DatagramBatch()
-    /// The earliest deadline, or nil if there is none. Deadlines are scanned only then, not for each query.
+    /// When to scan for expired deadlines next, so that not every query scans them. Nil if there are none.
     private var nextLook: Instant?
 
     /// - Parameter onRefusal: called for a container that cannot be served.
@@ -248,7 +248,7 @@ struct NameLoop: ThreadLoop {
         }
     }
 
-    /// Reads the available bytes. Returns nil if the peer has disconnected.
+    /// Reads the available bytes. Returns nil if the peer has disconnected or the socket has failed.
     private mutating func read(_ token: UInt64) -> [UInt8]? {
         guard let socket = channels[token]?.socket else { return nil }
         do throws(Errno) {

@@ -3,7 +3,8 @@ import LinuxSystem
 import Primitives
 import Synchronization
 
-/// A thread that runs jobs on the kernel's network state in order, in any namespace. A single one makes all changes.
+/// A thread that runs jobs in order, in any network namespace. One instance, the network thread, makes all changes to
+/// links and rules.
 ///
 /// It is a dedicated thread because setns(2) is per thread, and because netlink calls block.
 final class NamespaceThread: Sendable {

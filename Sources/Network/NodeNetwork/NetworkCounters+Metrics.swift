@@ -1,7 +1,7 @@
 public import Telemetry
 
 extension NetworkCounters {
-    /// Omits the counters that a network process of an older version lacks.
+    /// Writes the counters as metrics, omitting those that a network process of an older version lacks.
     public func write(to exposition: inout Exposition) {
         if let sessions = values["sessions"] { exposition.add(NetworkMetric.sessions, sessions) }
         add(.frames, "direction", [("frames_sealed", "sent"), ("frames_opened", "received")], to: &exposition)

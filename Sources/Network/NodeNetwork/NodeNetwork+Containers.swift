@@ -77,8 +77,9 @@ extension NodeNetwork {
         if let failure { throw failure }
     }
 
-    /// Restores the resolver first, because lookups are waiting for it. A failure in one container does not affect the
-    /// others.
+    /// Restores a container's resolver and returns its namespace, or nil if its process is gone. This comes first,
+    /// because lookups are waiting. The first error is kept in `failure`, so that the other containers are still
+    /// served.
     private func serveAgain(
         _ local: LocalTask, _ entry: RunningTask, _ failure: inout (any Error)?
     ) async -> SharedDescriptor? {
@@ -99,8 +100,8 @@ extension NodeNetwork {
     }
 
     func takeFormer() async throws {
-        // A repair may call this during the first call, and would mistake the tasks that the first has finished for
-        // detached ones.
+        // A repair may call this while an earlier call is suspended. The second call would mistake the tasks that the
+        // first has finished for detached ones.
         if isTakingFormer { return }
         isTakingFormer = true
         defer { isTakingFormer = false }

@@ -5,8 +5,8 @@ public import Primitives
 
 /// Manages a machine's container networking: the kernel's links and rules, DNS and, in a cluster, the overlay.
 ///
-/// It is level-triggered: every call, and a timer, compares the kernel's state with the desired state and repairs it. A
-/// restarted daemon takes over the existing state, and loses no packets except during its startup.
+/// It is level-triggered: after each change, and periodically, it compares the kernel's state with the desired state
+/// and repairs it. A restarted daemon takes over the existing state, and loses no packets except during its startup.
 ///
 /// Cluster tasks are attached through ``ClusterNetwork``, plain containers as `LocalContainer`s. A machine with neither
 /// is left unchanged.
@@ -34,7 +34,7 @@ public actor NodeNetwork {
         var silentNodes: Set<NodeID> = []
         /// Nodes that do not respond to the network process, whether or not they are lost.
         var unreachableNodes: Set<NodeID> = []
-        /// ``NetworkView/abandonedAddresses(after:_:seenFrom:)``.
+        /// The ingress addresses of tasks on removed nodes; see ``NetworkView/abandonedAddresses(after:_:seenFrom:)``.
         var abandonedAddresses: Set<IPv4Address> = []
         /// Whether the view came from the managers instead of the file. Only then are unlisted links treated as
         /// leftovers.
@@ -75,7 +75,7 @@ public actor NodeNetwork {
     var lingering = Lingering()
 
     struct Lingering {
-        /// Networks that had a container.
+        /// Networks that have lost a plain container since the last repair. Their bridges are kept even if empty.
         var networks: Set<NetworkID> = []
         /// Links of exited containers, which disappear by themselves.
         var links: Set<String> = []
@@ -173,7 +173,7 @@ public actor NodeNetwork {
     /// Removes all links, rules and the namespace, and restores the host's settings, if nothing needs them.
     func removeUnneeded() async throws {
         guard isRestored, !isNeeded, let threads, !threads.process.isMember else { return }
-        // Do this before suspending, so that duties sent from here on are kept.
+        // Drop the duties before suspending, or this would also drop those that are added meanwhile.
         threads.process.rest()
         // A later attach or join recreates the setup after this job.
         try await threads.thread.run { try threads.kernel.remove() }
@@ -225,7 +225,7 @@ public actor NodeNetwork {
                 let round = try kernel.reconcile(state, ports: ports, namespaces: namespaces, isRepair: false)
                 return round.map { (kernel: kernel, round: $0) }
             }
-            // This only records repairs, so they proceed even if it fails.
+            // The changes are needed only for the repair log, so a failure to read them must not stop the repair.
             let changes = (try? kernel.changes()) ?? []
             try kernel.connect()
             let round = try kernel.reconcile(state, ports: ports, namespaces: namespaces, isRepair: true)
@@ -233,8 +233,8 @@ public actor NodeNetwork {
             kernel.noteRepairs(after: changes)
             return round.map { (kernel: kernel, round: $0) }
         }
-        // Wait until the process has released its ports, which the next container may need. It responds after all
-        // earlier requests are done.
+        // Wait until the network process has released its ports, which the next container may need. It answers the
+        // request for counters only after all earlier requests.
         if let leaving, (try? await threads.process.counters()) != nil { leaving.kernel.relaysFollowed(leaving.round) }
     }
 

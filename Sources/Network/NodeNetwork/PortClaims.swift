@@ -2,11 +2,11 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 
-/// Decides which ingress ports this node forwards to services. A port that a host program uses stays with it as long as
-/// it does; a port that a service had first stays with the service.
+/// Decides which ingress ports this node forwards to services. A host program that had a port first keeps it as long as
+/// it listens there. A service that had it first keeps it too.
 struct PortClaims: Sendable {
-    /// Whether a program still listens on its port. A missing one may just be restarting, so it loses the port only
-    /// after two consecutive checks.
+    /// Whether a host program still listens on its port. It may just be restarting, so it loses the port only if it is
+    /// missing in two consecutive checks.
     enum Presence: Hashable, Sendable {
         case there
         case missing
@@ -23,7 +23,7 @@ struct PortClaims: Sendable {
 
     /// The holder of each ingress port. A port without an entry is unassigned, because its listeners are not known.
     private(set) var holders: [BoundPort: Holder] = [:]
-    /// For ports in `holders` that no service publishes: since when.
+    /// Since when each port in `holders` has been unpublished. Published ports have no entry.
     private var released: [BoundPort: Instant] = [:]
     private var nextLook = Instant(nanoseconds: 0)
 

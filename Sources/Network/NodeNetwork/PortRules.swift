@@ -46,7 +46,7 @@ struct PortRules: Hashable, Sendable {
         }
     }
 
-    /// The first rule for a port wins.
+    /// Adds a port unless it already has an entry. A nil `inner` leaves it to host programs.
     private mutating func add(_ port: BoundPort, _ inner: UInt16?) {
         if led[port] != nil || left.contains(port) { return }
         if let inner { led[port] = inner } else { left.insert(port) }
@@ -95,8 +95,8 @@ extension PortTable {
                             "\(port.innerPort)\(count > 1 ? " . \(index)" : "") : \(target.address) . \(target.port)"
                         }
                     }
-                    // nft cannot list a map with a random number in its key, so pass it through the mark, which is
-                    // cleared outside this namespace.
+                    // nft cannot list a map with a random number in its key, so put the number into the packet mark.
+                    // The kernel clears the mark when the packet leaves this namespace.
                     let (choice, key) =
                         count == 1 ? ("", "") : ("meta mark set numgen random mod \(count) ", " . meta mark")
                     let map = "map { \(elements.joined(separator: ", ")) }"

@@ -8,7 +8,7 @@ struct ObservedState: Hashable, Sendable {
     var addresses: [LinkAddress] = []
     /// Routes of the main table.
     var routes: [IPv4Route] = []
-    /// TAPs whose descriptor this process holds.
+    /// The VNIs whose TAPs the network process serves.
     var openTAPs: Set<UInt32> = []
 }
 
@@ -74,8 +74,8 @@ enum Reconciler {
                 steps.append(.attach(endpoint, bridge: bridge.index))
                 continue
             }
-            // The alias is written last, so a link without one is unfinished, and a link with another one belonged to
-            // another task.
+            // The alias, the task id, is written last. A link without one is unfinished, and a link with a different
+            // one belonged to another task.
             guard link.alias == endpoint.task.description else {
                 steps.append(.deleteLink(link.name))
                 continue
@@ -112,7 +112,7 @@ enum Reconciler {
         }.map { .removeRoute($0) }
     }
 
-    /// A local network needs explicit routes, because its bridge has no address that would create them.
+    /// The missing routes of a local network. The kernel creates none itself, because the bridge has no address.
     private static func missingRoutes(
         of network: DesiredNetwork, _ bridge: NetworkLink, uplink: NetworkLink?, _ observed: ObservedState
     ) -> [ReconcileStep] {

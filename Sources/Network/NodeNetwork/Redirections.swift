@@ -15,7 +15,7 @@ struct Redirections: Hashable, Sendable {
     private(set) var targets: [Port: Set<TrackedFlow.End>] = [:]
     /// Addresses of lost tasks, whose connections only this node can end.
     private(set) var lost: Set<IPv4Address> = []
-    /// The only target address of our rules, in a namespace where other programs also have NAT rules.
+    /// The address that all of our rules forward to, which tells our flows from other programs'. Set only on the host.
     private(set) var receiver: IPv4Address?
 
     /// The redirections of the host's namespace.
@@ -44,7 +44,8 @@ struct Redirections: Hashable, Sendable {
         return found
     }
 
-    /// Whether existing flows may have become stale: a target was removed, or a port without targets now has one.
+    /// Whether flows that began under `former` may be stale: a port has lost a target or got its first one, or a task
+    /// was lost.
     func strand(flowsOf former: Redirections) -> Bool {
         former.targets.contains { port, ends in !ends.isSubset(of: targets[port] ?? []) }
             || targets.contains { port, ends in !ends.isEmpty && former.targets[port]?.isEmpty != false }
@@ -61,7 +62,7 @@ struct Redirections: Hashable, Sendable {
         if flow.transport == TrackedFlow.tcp, flow.isAnswered {
             return flow.isRedirected && lost.contains(flow.receiver.address)
         }
-        // An answered flow continues until its task exits, except for UDP, which has no end to wait for.
+        // Leave an answered flow alone until its task exits. UDP is the exception, because its flows never close.
         guard flow.transport == TrackedFlow.udp || !flow.isAnswered else { return false }
         let wanted = ends(for: flow)
         if flow.isRedirected {

@@ -50,7 +50,7 @@ extension KernelNetwork {
         repairs.withLock { $0.log.note(differences, at: now) }
     }
 
-    /// The external changes among the planned steps. Most steps are instead for containers that start or exit.
+    /// The external changes among the planned steps, as opposed to the usual steps for containers that start or exit.
     func changes(
         among steps: [ReconcileStep], _ observed: ObservedState, namespaces: [TaskID: SharedDescriptor]
     ) -> [String] {
@@ -62,8 +62,8 @@ extension KernelNetwork {
         return possible(Reconciler.plan(settled, observed), namespaces: namespaces).map(\.description)
     }
 
-    /// External changes other than to links and rules, which are detected as they are repaired. Called in the host's
-    /// namespace.
+    /// External changes to settings, addresses, routes and the uplink. Changes to other links and to rules are noted
+    /// when they are repaired. Called in the host's namespace.
     func changes() throws -> [String] {
         guard let settled = repairs.withLock({ $0.settled }) else { return [] }
         let found = try linkDifferences(settled.locals) + forwardingLinkDifferences()

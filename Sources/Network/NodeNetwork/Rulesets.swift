@@ -54,7 +54,8 @@ struct PortTable: Hashable, Sendable {
     var containerPorts: [BoundPort: String] = [:]
     /// Addresses of tasks on this node. Connections to them keep the client's address.
     private(set) var localAddresses: [IPv4Address] = []
-    /// Addresses of local containers whose replies to clients would bypass this node.
+    /// Addresses of local containers whose default route is on a LAN. Their clients are masqueraded, or replies would
+    /// bypass this node.
     private(set) var hiddenFromClients: [IPv4Address] = []
     /// Addresses of tasks that were lost with their node, and cannot close their connections.
     private(set) var lostAddresses: Set<IPv4Address> = []
@@ -133,7 +134,7 @@ struct PortTable: Hashable, Sendable {
                 protocol: value.protocol, port: key.port, binding: key.binding, innerPort: key.port,
                 targets: value.targets.sorted(), isShared: shared.contains(key))
         }
-        // The previous inner ports are not known here.
+        // Assign provisional inner ports. ``KernelNetwork/claim(_:)`` replaces them, since it knows the previous ones.
         var numbers = InnerPorts()
         self = numbers.assign(self)
     }
@@ -157,8 +158,8 @@ private struct PublishedAddressChooser {
         ).subtracting(lans)
     }
 
-    /// The address in the network of the container's default route. Its datagrams to external clients have that source,
-    /// and a reply must come from the address that the request was sent to.
+    /// The container's address, preferably in the network of its default route. Its datagrams to external clients have
+    /// that source, and a reply must come from the address that the request was sent to.
     func address(of local: LocalTask) -> IPv4Address? {
         switch local.place {
         case .cluster:
@@ -204,8 +205,8 @@ enum Rulesets {
     ///
     /// - Parameter match: an nft(8) expression that selects the packets.
     private static func fragmentation(_ match: String, above bytes: UInt32) -> String {
-        // A sender that sets DF may use the same id for all datagrams (RFC 6864). nft uses the upper half of these 32
-        // bits.
+        // Randomize the id, because a sender that sets DF may use the same one for all datagrams (RFC 6864). nft takes
+        // the upper 16 bits of the 32-bit random number.
         let changes = "ip id set numgen random mod 4294967295 ip frag-off set 0"
         // The expensive match comes last, because most packets are small.
         return "oversized ip length > \(bytes) ip protocol udp ip frag-off & 0x4000 != 0 \(match) \(changes)"
@@ -220,8 +221,8 @@ enum Rulesets {
         let node = family.node
         var rules: [String] = []
         if let loopback = family.loopback {
-            // The kernel drops such packets too, but only after DNAT. Without this rule, LAN neighbours could reach
-            // ports published on 127.0.0.1, and containers could reach the host's loopback.
+            // The kernel drops outside packets to a loopback address too, but only after DNAT. Without this rule, LAN
+            // neighbours could reach ports published on 127.0.0.1, and containers could reach the host's loopback.
             rules.append("raw iifname != \"lo\" \(family) daddr \(loopback) drop")
         }
         // Direct access to the node's namespace would expose all ports, regardless of their host address.

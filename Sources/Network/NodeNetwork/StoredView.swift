@@ -5,12 +5,11 @@ import Primitives
 /// responds.
 enum StoredView {
     private static let version: UInt8 = 4
-    /// In this version, services and endpoints have a single virtual IP, or 0 for none.
+    /// In version 3, services and endpoints have a single virtual IP, or 0 for none.
     private static let singleVirtualIPVersion: UInt8 = 3
-    /// This version also lacks IPv6, the host address of ports, the endpoint flags, and the list of services at the
-    /// end.
+    /// Version 2 also lacks IPv6, the host address of ports, the endpoint flags, and the list of services at the end.
     private static let portsVersion: UInt8 = 2
-    /// The format of 0.1, whose endpoints also lack the virtual IP, their own names and the stack.
+    /// In version 1 (release 0.1), endpoints also lack the virtual IP, their own names and the stack.
     private static let firstVersion: UInt8 = 1
     private static let greatestTextBytes = 1 << 16
 

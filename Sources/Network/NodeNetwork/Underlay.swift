@@ -53,7 +53,7 @@ public enum Underlay {
         return usual(UInt32(clamping: value))
     }
 
-    /// The host's routes outside the cluster's networks, without default routes and routes to a whole private range.
+    /// The destinations of the host's routes, except for routes to its containers and those of /12 or wider.
     static func routes() -> [IPv4Network] {
         guard var netlink = try? NetlinkSocket(), let links = try? netlink.links(), let routes = try? netlink.routes()
         else { return [] }
@@ -62,7 +62,7 @@ public enum Underlay {
             .map(\.destination)
     }
 
-    /// Discards values out of range, such as the loopback's MTU, which no route to another node has.
+    /// Nil for 0 and for values above 65,535, such as the loopback's MTU. No route to another node has those.
     private static func usual(_ bytes: UInt32) -> UInt16? {
         let value = UInt16(exactly: bytes)
         return value == 0 ? nil : value

@@ -1,10 +1,10 @@
 import ClusterModel
 import Primitives
 
-/// The network process detects within a second that a node does not respond. The managers take longer, and may still
-/// reach that node.
+/// Routes around unreachable nodes. The network process detects within a second that a node does not respond. The
+/// managers take longer, and may still reach that node.
 extension NodeNetwork {
-    /// Sends new flows to tasks on other nodes, and back again as soon as the node responds.
+    /// Directs new flows away from tasks on unreachable nodes, and back to them once their node responds.
     func followUnreachableNodes() async {
         guard let nodes = threads?.process.unreachableNodes, let former = part?.unreachableNodes, nodes != former else {
             return
@@ -33,8 +33,8 @@ extension NetworkView {
         }
     }
 
-    /// The view for new flows, in which tasks on unreachable nodes do not serve if their service has serving tasks
-    /// elsewhere. Otherwise they stay, because this node may be the one that is cut off.
+    /// The view for new flows, in which tasks on unreachable nodes do not serve. If a service has no serving task
+    /// elsewhere, they keep serving, because this node may be the one that is cut off.
     func leading(past unreachable: Set<NodeID>) -> NetworkView {
         if unreachable.isEmpty { return self }
         let reached = endpoints.lazy.filter { $0.isServing && !unreachable.contains($0.node) }
@@ -46,8 +46,8 @@ extension NetworkView {
                 services.contains(Service(of: endpoint))
             else { continue }
             view.endpoints[index].isServing = false
-            // Keep it in `tasks.SERVICE`: database members discover each other by that name, and a slow one must not be
-            // missing when others start.
+            // Keep the task in `tasks.SERVICE`: database members discover each other by that name, and a slow one must
+            // not be missing when others start.
             view.endpoints[index].ownNames.append("tasks." + endpoint.serviceName)
         }
         return view

@@ -31,8 +31,8 @@ struct ForwardingPlan: Sendable {
 
         /// Whether an IPv4 frame is from an address of `owner` and from that address's own MAC.
         ///
-        /// One lookup is enough, because a host's MAC has the same owner. Traffic that a node translates on the ingress
-        /// network has the node's own address there, which is an endpoint too.
+        /// `owners` need not be checked, because a host's MAC and address have the same owner. Traffic that a node
+        /// translates on the ingress network comes from the node's own address there, which is an endpoint too.
         @inline(__always)
         func isSource(of frame: UnsafeRawBufferPointer, _ owner: Owner) -> Bool {
             let address = IPv4Address(value: frame.bigEndianUInt32(at: OverlayLimits.ipv4SourceOffset))
@@ -40,7 +40,7 @@ struct ForwardingPlan: Sendable {
             return host.owner == owner && host.mac.value == frame.macValue(at: 6)
         }
 
-        /// The same check for an IPv6 frame, whose source address is derived from an IPv4 address.
+        /// Like ``isSource(of:_:)`` for an IPv6 frame, whose source address must be derived from an IPv4 address.
         func isIPv6Source(of frame: UnsafeRawBufferPointer, _ owner: Owner) -> Bool {
             guard let address = dualSubnet?.ipv4(of: IPv6Layout.source(of: frame)), let host = hosts[address] else {
                 return false

@@ -3,7 +3,7 @@ import Primitives
 
 /// The payloads and framing of the two Noise messages.
 enum HandshakeMessage {
-    /// Header, node id, ephemeral key, sealed static key, sealed payload; then the code of all these.
+    /// Header, node id, ephemeral key, sealed static key, sealed payload, and a ``HandshakeCode`` over them all.
     static let initiationBytes =
         OverlayLimits.headerBytes + 16 + 32 + 48 + OverlayLimits.initiationPayloadBytes + OverlayLimits.tagBytes
         + OverlayLimits.codeBytes
@@ -35,7 +35,7 @@ enum HandshakeMessage {
     }
 
     /// Packs the number of additional tracks into the upper four bits. Nodes without track support send zeros there and
-    /// read only the lower bits of an initiation. Responses to them never have more than one track.
+    /// ignore those bits in an initiation. Responses to them have zeros there too.
     private static func byte(_ lower: UInt8, tracks: Int) -> UInt8 { lower | UInt8(tracks - 1) << 4 }
 
     struct Initiation {

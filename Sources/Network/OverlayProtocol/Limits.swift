@@ -41,7 +41,8 @@ public enum OverlayLimits {
     static let responderRekeyAfterTime: Duration = .seconds(135)
     /// At this age a session can no longer send or receive, and its keys are wiped.
     static let rejectAfterTime: Duration = .seconds(180)
-    /// By this time after a peer's last handshake, all its secrets are erased, including half-open handshakes.
+    /// A handshake is abandoned, and its secrets are erased, this long after the first attempt even if frames are
+    /// queued.
     static let eraseAfterTime: Duration = .seconds(3 * 180)
     /// A session is rekeyed once its key has sealed this many packets.
     static let rekeyAfterMessages: UInt64 = 1 << 32
@@ -77,16 +78,16 @@ public enum OverlayLimits {
     /// If data was sent and nothing was received for this long, assume that the peer has lost its keys and start a
     /// handshake.
     static let silenceTime: Duration = .seconds(15)
-    /// If data was sent and nothing was received for this long, probe the peer. Together with `answerTime` and the rule
-    /// update, this is less than the second after which TCP retransmits a SYN, so the retransmission gets through.
+    /// If data was sent and nothing was received for this long, probe the peer. This time, `answerTime` and the update
+    /// of the NAT rules add up to less than 1 s, so that TCP's first SYN retransmission reaches another task.
     static let unansweredTime: Duration = .milliseconds(200)
     /// A peer that does not answer a probe within this time is silent.
     static let answerTime: Duration = .milliseconds(350)
     /// A peer that was wrongly considered silent gets twice the answer time, up to this maximum.
     static let greatestAnswerTime: Duration = .milliseconds(2_800)
-    /// A slow peer returns to the normal answer time once it has met that for this long.
+    /// A slow peer gets the normal `answerTime` again after it has answered within it for this long.
     static let slowTime: Duration = .seconds(60)
-    /// An answer later than this does not count as slow: the peer or the path to it was down.
+    /// A peer that answers later than this was not slow but down or cut off, so its answer time is not extended.
     static let lateAnswerTime: Duration = .seconds(3)
     /// Minimum interval between a peer's answer and the next probe, however much traffic is unanswered.
     static let callSpacing: Duration = .milliseconds(400)

@@ -36,8 +36,8 @@ struct Solicitation {
     private let asker: IPv6Address
     let target: IPv6Address
 
-    /// Returns nil for other frames, and for duplicate address detection (unspecified source, RFC 4862 section 5.4),
-    /// because no other host may have that address.
+    /// Returns nil for other frames. Duplicate address detection (unspecified source, RFC 4862 section 5.4) also gives
+    /// nil: addresses are unique, so it must go unanswered.
     init?(_ frame: UnsafeRawBufferPointer) {
         let start = OverlayLimits.ipv6FrameBytes
         guard frame.count >= start + OverlayLimits.solicitationBytes, frame[start] == Solicitation.kind,

@@ -23,8 +23,8 @@ extension OverlayInstance {
     /// Builds the datagram in place for the frame at `datagram[24 ..< 24 + frameLength]`, which must be followed by 16
     /// bytes of room.
     ///
-    /// Returns the datagram's length, or nil if there is no session. The frame was then queued or dropped, and nothing
-    /// in `datagram` may be sent.
+    /// Returns the datagram's length, or nil if there is no usable session or the frame is too large. The frame was
+    /// then queued or dropped, and nothing in `datagram` may be sent.
     public mutating func seal(
         _ datagram: UnsafeMutableRawBufferPointer, frameLength: Int, vni: UInt32, checksum: InnerChecksum,
         to peer: Int, now: Instant

@@ -5,7 +5,7 @@ extension OverlayInstance {
     /// Exports all sessions for ``init(identity:aes:track:of:inheriting:)`` in another process. This instance never
     /// seals or opens anything again, because the keys' counters now belong to its successor.
     ///
-    /// Handshakes in progress and their queued frames are not exported; both are retransmitted.
+    /// Handshakes in progress and the frames queued for them are lost, like dropped packets.
     public mutating func handOver() -> [PeerHandover] {
         defer {
             hasHandedOver = true
@@ -14,7 +14,7 @@ extension OverlayInstance {
             indexByKeyID = [:]
             plan = ForwardingPlan()
         }
-        // Skip the session if the peer is about to have too few tracks to use this one.
+        // Skip a peer whose latest handshake agreed on too few tracks to include this one.
         return peers.filter { !$0.sessions.keyIDs.isEmpty && track < $0.tracks }.map {
             PeerHandover($0, track: track, ownTimestamp: lastTimestamp)
         }
@@ -32,7 +32,7 @@ extension OverlayInstance {
             state.sessions = SessionSet(former, aes: aes, now: now)
         }
         guard state.sessions.current == nil else {
-            // The last data received by the old process may still be unanswered.
+            // The old process may have owed the peer a keepalive.
             state.owesKeepaliveSince = now
             return state
         }

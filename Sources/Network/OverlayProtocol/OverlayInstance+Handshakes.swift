@@ -126,9 +126,9 @@ extension OverlayInstance {
         return peer
     }
 
-    /// Initiates a handshake with a silent peer whose initiations are too old. If it has lost its keys and its clock
-    /// has gone back, they would be rejected until the clock catches up. A replay attacker gains only an occasional
-    /// handshake with a silent peer.
+    /// Initiates a handshake with a silent peer whose initiations look like replays. The peer may have lost its keys
+    /// and set its clock back, and would be rejected until that clock catches up. A replay attacker gains only an
+    /// occasional handshake with a silent peer.
     private mutating func callBack(peer: Int, now: Instant) {
         let last = [peers[peer].lastReceivedAt, peers[peer].lastInitiationAt].compactMap { $0 }.max()
         let isSilent = last.map { now >= $0 + OverlayLimits.keepaliveTime } ?? true

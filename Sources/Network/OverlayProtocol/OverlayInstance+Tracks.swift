@@ -26,8 +26,8 @@ extension OverlayInstance {
             ? Int(datagram[OverlayLimits.trackOffset]) : nil
     }
 
-    /// The track that seals packets for a peer: this one if it has a session, else one that the peer also has, and
-    /// finally track 0, where frames wait for a handshake.
+    /// The track that seals packets for a peer: this one if it has a usable session. If the peer lacks this track, it
+    /// is one that the peer has. Otherwise it is track 0, where frames wait for a handshake.
     public func sealingTrack(ofPeer peer: Int, now: Instant) -> Int {
         if track == 0 || peers[peer].sessions.current?.canSend(at: now) == true { return track }
         return track < peers[peer].tracks ? 0 : track % peers[peer].tracks
@@ -43,7 +43,7 @@ extension OverlayInstance {
     /// Handles a message from another instance of this node. Messages must arrive in the order in which they were
     /// created.
     public mutating func onMessage(_ message: TrackMessage, now: Instant) {
-        // The tables may have changed since.
+        // The peer may have been removed or given a new key since the message was created.
         guard let peer = indexByNode[message.node], peers[peer].publicKey == message.publicKey else { return }
         switch message.content {
         case .agreed(let agreed): if track > 0 { adopt(agreed, peer: peer, now: now) }
@@ -54,7 +54,7 @@ extension OverlayInstance {
                 forgetSessions(peer: peer)
             }
         case .call(let keyID):
-            // Another track may have requested the same handshake.
+            // Ignore the request if a handshake is under way, or the keys have already been replaced.
             guard track == 0, case .idle = peers[peer].handshake,
                 let slot = peers[peer].sessions.slot(of: keyID), slot != .previous
             else { return }
@@ -70,8 +70,8 @@ extension OverlayInstance {
     private mutating func adopt(_ agreed: AgreedKeys, peer: Int, now: Instant) {
         peers[peer].tracks = agreed.tracks
         guard track < agreed.tracks, let session = TransportSession(agreed, track: track, aes: aes) else {
-            // The peer's new process has fewer tracks. If the peer initiated, keep the sessions until it has proved its
-            // identity.
+            // The peer's new process has too few tracks for this one. If the peer initiated, keep the old sessions
+            // until `confirmed` shows that it has the new keys.
             if agreed.role == .initiator { forgetSessions(peer: peer) }
             return
         }

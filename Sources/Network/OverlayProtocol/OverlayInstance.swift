@@ -11,7 +11,7 @@ public enum OverlayDirective: Hashable, Sendable {
 public enum OpenedDatagram: Hashable, Sendable {
     /// The decrypted frame is at this range of the datagram's own memory.
     case frame(Range<Int>, vni: UInt32, checksum: InnerChecksum)
-    /// For `onHandshake`.
+    /// A handshake message, to be passed to `onHandshake`.
     case handshake
     /// A keepalive, or dropped and counted.
     case nothing
@@ -19,12 +19,12 @@ public enum OpenedDatagram: Hashable, Sendable {
 
 /// The encrypted overlay of one node: handshakes, sessions and forwarding, without any I/O.
 ///
-/// There are two interfaces. The `on…` methods take an event and return directives; they copy, and are for tests and
-/// rare events. The per-packet methods `decide`, `seal` and `open` work in the caller's memory. After a batch, fetch
+/// There are two interfaces. `onFrame` and `onDatagram` copy their input and return directives; they are for tests and
+/// benchmarks. The per-packet methods `decide`, `seal` and `open` work in the caller's memory. After a batch, fetch
 /// their side effects (released frames, needed handshakes) with `takeDirectives`, and call `onTick` if `needsTick` is
 /// set.
 ///
-/// It fails closed: without a session that both nodes have agreed on, a frame waits within limits and is then dropped.
+/// It fails closed: without an agreed session, a frame is queued for a limited time and then dropped.
 public struct OverlayInstance: Sendable {
     /// This node's identity and keys.
     public struct Identity: Sendable {
@@ -83,8 +83,8 @@ public struct OverlayInstance: Sendable {
         ownCode = HandshakeCode(cluster: identity.cluster, responder: identity.keys.publicKey)
         for peer in sessions {
             lastTimestamp = max(lastTimestamp, peer.ownTimestamp)
-            // If the session had more tracks than exist now, the peer would send on unserved ones, so negotiate new
-            // keys.
+            // Do not inherit a session with more tracks than this process has, because the peer would send on tracks
+            // that no thread serves. New keys are negotiated instead.
             if peer.track == track, peer.tracks <= tracks { inherited[peer.node] = peer }
         }
     }

@@ -56,7 +56,7 @@ struct PendingInitiation: Sendable {
     var retryAt: Instant
 }
 
-/// Frames that wait for a session, within named limits.
+/// A bounded queue of frames that wait for a session.
 struct FrameQueue: Sendable {
     struct Entry: Sendable {
         var bytes: [UInt8]

@@ -56,7 +56,7 @@ public struct PeerHandover: Sendable {
     }
 
     /// Orders the sessions of all instances for sending. The next process may receive only a prefix, so each peer's
-    /// track 0 comes last: it either has all tracks or starts a new handshake.
+    /// track 0 comes last. That process then either has all tracks of a peer, or lacks track 0 and starts a handshake.
     public static func inOrder(_ sessions: [PeerHandover]) -> [PeerHandover] {
         sessions.filter { $0.tracks == 1 } + sessions.filter { $0.tracks > 1 }.sorted { $0.track > $1.track }
     }

@@ -9,14 +9,14 @@ enum AESEngineBenchmark {
         var time: Duration
     }
 
-    /// Measured once, which takes a millisecond or two. Nil if the CPU has no AES instructions.
+    /// The fastest engine; nil if the CPU has no AES instructions. Measured once, which takes a millisecond or two.
     static let fastest: AESEngine? = fastest(of: figures(of: [.boringSSL, .sodium].compactMap { $0 }))
 
     /// On a tie, the first one wins.
     static func fastest(of figures: [Figure]) -> AESEngine? { figures.min { $0.time < $1.time }?.engine }
 
-    /// The best time of each engine, measured in alternation so that background load affects all alike. Engines with
-    /// wrong results are left out, because the code path depends on the CPU, and this one may be untested.
+    /// The best time of each engine, measured in alternation so that background load affects all alike. An engine with
+    /// wrong results is left out: each selects its code by CPU model, and may be untested on this one.
     static func figures(of engines: [AESEngine]) -> [Figure] {
         let rounds = (0..<DataplaneLimits.trialRounds).map { _ in engines.map(time(of:)) }
         return engines.indices.compactMap { index in

@@ -82,7 +82,7 @@ struct Coalescer: ~Copyable {
             && frame[47] & ~TCPFlags.push == TCPFlags.acknowledge
     }
 
-    /// The UDP length must agree with the IP length, because it is recomputed for the joined packet.
+    /// Requires that the UDP length agrees with the IP length, because it is recomputed for the joined packet.
     @inline(__always)
     private func isJoinableUDP(_ frame: UnsafeRawBufferPointer, _ layout: IPv4Layout) -> Bool {
         layout.ipHeaderBytes == 20 && layout.payloadBytes > 0
@@ -128,7 +128,7 @@ struct Coalescer: ~Copyable {
             && frame.bigEndianUInt32(at: 34) == first.bigEndianUInt32(at: 34)
     }
 
-    /// Compares all fields except for the sequence number, PSH and the checksum.
+    /// Compares the acknowledgement number, header length, window and options with those of the first segment.
     @inline(__always)
     private func hasSameTCPHeader(_ frame: UnsafeRawBufferPointer, _ layout: IPv4Layout) -> Bool {
         let first = UnsafeRawBufferPointer(headers)
@@ -140,8 +140,8 @@ struct Coalescer: ~Copyable {
         return true
     }
 
-    /// When the kernel splits the packets again, it numbers them from the first one's identification. So their ids must
-    /// be consecutive, unless DF is set, which makes them meaningless (RFC 6864).
+    /// Whether the IP identification continues the flow's sequence, or DF makes it meaningless (RFC 6864). When the
+    /// kernel splits the packets again, it numbers them consecutively from the first one.
     @inline(__always)
     private func hasFollowingID(_ frame: UnsafeRawBufferPointer, _ index: Int) -> Bool {
         let first = UnsafeRawBufferPointer(headers).bigEndianUInt16(at: 18)
@@ -181,7 +181,7 @@ struct Coalescer: ~Copyable {
         write(flow.segments + 1, tap: flow.tap)
     }
 
-    /// Writes one frame immediately, ahead of any later ones.
+    /// Writes one frame immediately, without flushing the pending packet.
     mutating func writeAlone(_ frame: UnsafeMutableRawBufferPointer, _ header: VirtioHeader, tap: Int32) {
         guard let base = scratch.baseAddress else { return }
         header.write(to: base)

@@ -8,12 +8,12 @@ import Synchronization
 
 /// A node's encrypted overlay data path: threads that move packets between TAPs and a UDP port.
 ///
-/// It starts with empty tables, so nothing is forwarded before `update`. Every method may be called from any thread and
-/// returns at once; changes take effect in call order. Descriptors are duplicated, so the caller keeps its own and may
-/// close them. The TAPs may be in any network namespace; the socket stays in the one where it was created.
+/// It starts with empty tables, so nothing is forwarded before `update`. Methods may be called from any thread, and
+/// only `stop` and `handOver` block. Changes take effect in call order. Descriptors are duplicated, so the caller may
+/// close its own. The TAPs may be in any network namespace; the socket stays in the one where it was created.
 ///
-/// Each thread has its own track to every node with enough threads: a socket at the same address, a queue of each TAP,
-/// and keys. The kernel steers all packets of a flow to one thread.
+/// Each thread serves one track: it has its own socket at the shared address, its own queue of each TAP, and its own
+/// keys for each peer that has that track too. The kernel steers all packets of a flow to one thread.
 public final class Dataplane: Sendable {
     private enum Phase {
         /// Not started yet. Holds the sessions inherited from an earlier process.
@@ -174,7 +174,7 @@ public final class Dataplane: Sendable {
 
     package func countersOfThreads() -> [DataplaneCounters] { threads.map { $0.counters() } }
 
-    /// The status of all peers as of the last tick (250 ms).
+    /// The status of all peers on the first track, at most one tick (250 ms) old.
     public func peers() -> [OverlayPeerStatus] { threads[0].peers() }
 
     /// Peers that do not respond; see ``PeerWatch``.

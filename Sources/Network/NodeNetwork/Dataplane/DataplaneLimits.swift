@@ -2,7 +2,7 @@
 enum DataplaneLimits {
     /// Buffer size for one TAP read: the virtio header, the Ethernet header and the largest IPv4 packet.
     static let tapReadBytes = 10 + 14 + 65_535
-    /// Super-frames taken from one TAP before the other descriptors have their turn.
+    /// Reads from one TAP in a row before the other descriptors have their turn.
     static let tapReadsPerTurn = 16
     static let receiveSlots = 16
     /// The largest UDP payload, GRO included.

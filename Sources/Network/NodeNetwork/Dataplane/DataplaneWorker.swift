@@ -64,7 +64,7 @@ struct DataplaneWorker: ~Copyable {
         slots.deallocate()
     }
 
-    /// Whether this is the thread that performs handshakes, and whose socket and queues the next process shares.
+    /// Whether this is the first thread. It performs the handshakes, and the next process takes over its descriptors.
     private var isFirst: Bool { path.instance.track == 0 }
 
     // MARK: Loop
@@ -106,7 +106,7 @@ struct DataplaneWorker: ~Copyable {
         shared.publish(path.counters)
     }
 
-    /// Each thread publishes what it has received. The first one probes the peers that no thread has heard from.
+    /// Publishes this thread's peer statuses. The first thread also probes the peers that no thread has heard from.
     private mutating func watchPeers(now: Instant) {
         nextWatch = now + OverlayLimits.watchTime
         shared.publish(path.instance.peerStatuses())

@@ -48,7 +48,7 @@ struct IPv4Layout {
 
 /// The Internet checksum (RFC 1071).
 enum Checksum {
-    /// The one's complement sum, not yet inverted; bytes beyond an even count are padded with zero.
+    /// The one's complement sum, not yet folded or inverted. An odd last byte is padded with zero.
     static func sum(_ bytes: UnsafeRawBufferPointer, startingWith initial: UInt64 = 0) -> UInt64 {
         var sum = initial
         var offset = 0

@@ -32,7 +32,7 @@ package struct NetworkTAP: Sendable {
 package struct PacketPath: ~Copyable {
     package var instance: OverlayInstance
     private(set) var networks: [UInt32: NetworkTAP] = [:]
-    /// Also updated by the worker that reads the descriptors.
+    /// Counters that both this type and `DataplaneWorker` update.
     var figures = DataplaneCounters()
     private var random = SystemRandomNumberGenerator()
     private var batch: SendBatch

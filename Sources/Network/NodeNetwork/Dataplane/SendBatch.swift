@@ -71,7 +71,7 @@ struct SendBatch: ~Copyable {
         return UnsafeMutableRawBufferPointer(rebasing: arena[used..<min(arena.count, used + length)])
     }
 
-    /// Queues the first `length` bytes of that buffer as a datagram for the peer with this index.
+    /// Queues the first `length` bytes of the buffer from ``room(_:)`` as a datagram for the peer with this index.
     @inline(__always)
     mutating func commit(_ length: Int, peer slot: Int) {
         let offset = used

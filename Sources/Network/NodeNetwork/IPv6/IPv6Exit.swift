@@ -25,8 +25,8 @@ extension DesiredEndpoint {
     /// Nil if the network is IPv4 only.
     var ipv6: IPv6Address? { dualSubnet.map { givenIPv6 ?? $0.address(of: address) } }
 
-    /// Whether the endpoint may have been attached by a version without IPv6. Those versions did not support interface
-    /// sysctls.
+    /// Whether a version without IPv6 may have attached the endpoint. False if it has interface sysctls, which those
+    /// versions did not support.
     var mayLackIPv6: Bool { ipv6 != nil && parameters.isEmpty }
 }
 

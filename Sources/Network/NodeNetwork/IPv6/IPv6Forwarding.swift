@@ -5,7 +5,8 @@ import Synchronization
 /// The host's IPv6 forwarding. Unlike for IPv4, one setting covers all links. A link's own setting only says whether it
 /// acts as a router to its neighbours, which swarmd never enables.
 extension KernelNetwork {
-    /// Any value other than 0 enables forwarding. Other programs write 1, which tells their change apart from ours.
+    /// Values of `all/forwarding`. All but 0 enable forwarding. swarmd writes 2, to recognize other programs by their
+    /// 1.
     private enum Forwarding6 {
         static let off = "0"
         static let router = "1"
@@ -36,8 +37,8 @@ extension KernelNetwork {
 
     /// Makes the host forward container traffic, and nothing else unless it was deliberately made a router.
     ///
-    /// - Parameter isNeeded: once true, the setting is maintained from then on, because the host may be made a router
-    ///   at any time.
+    /// - Parameter isNeeded: whether a network needs outbound IPv6. Even if none does, forwarding that swarmd has
+    ///   enabled is still watched, because the host may be made a router at any time.
     func forwardIPv6(isNeeded: Bool, isRepair: Bool) throws {
         guard isNeeded || File.exists(listenersFile) else { return ipv6.withLock { $0.forwarding = nil } }
         let (present, former) = (KernelNetwork.value("all/forwarding"), ipv6.withLock { $0.forwarding })
@@ -52,7 +53,7 @@ extension KernelNetwork {
             if present == Forwarding6.off {
                 try keepListening()
                 try KernelNetwork.setForwarding(Forwarding6.containers)
-                // Not a repair the first time, when forwarding is off by default.
+                // Forwarding is off by default, so enabling it for the first time is not a repair.
                 if let former, former != present { noteRepairs(of: [KernelNetwork.offDifference]) }
             }
         }
@@ -60,8 +61,8 @@ extension KernelNetwork {
         ipv6.withLock { $0.forwarding = now }
     }
 
-    /// When forwarding is enabled, the kernel drops what it learned from router advertisements, including the default
-    /// route, except on links with `accept_ra` set to 2.
+    /// Raises `accept_ra` from 1 to 2. Otherwise enabling forwarding would make the kernel drop what it learned from
+    /// router advertisements, including the default route.
     private func keepListening() throws {
         let listening = try File.names(in: KernelNetwork.links).filter { link in
             !["all", "default", "lo", NetworkLimits.hostLink].contains(link)

@@ -97,8 +97,8 @@ extension KernelNetwork {
     }
 
     private static func completeIPv6(_ endpoint: DesiredEndpoint) throws {
-        // IPv6 setup writes this setting first, so it marks a configured interface. Later changes by the container are
-        // left alone.
+        // `allowIPv6` clears `accept_dad` first, so a 0 marks an interface that was set up. Changes that the container
+        // has made to such an interface are left alone.
         let isOlder = setting("conf/\(endpoint.name)/accept_dad", "0").difference != nil
         guard isOlder, !isWithoutIPv6 else { return }
         var netlink = try NetlinkSocket()
@@ -110,7 +110,7 @@ extension KernelNetwork {
 
     // MARK: Reconciling
 
-    /// Called in the host's namespace, after links and bridges are reconciled.
+    /// Reconciles IPv6 rules, settings and routes. Called in the host's namespace, after links and bridges.
     func followIPv6(_ desired: DesiredState, isRepair: Bool) throws {
         let networks = desired.networks.filter { $0.dualSubnet != nil }
         guard try usesIPv6(for: networks) else { return }
@@ -126,7 +126,7 @@ extension KernelNetwork {
         try forwardIPv6(isNeeded: networks.contains { !$0.isInternal }, isRepair: isRepair)
     }
 
-    /// Also true if an earlier IPv6 network has left something to clean up.
+    /// Whether a network has IPv6, or an earlier one may have left something to clean up.
     private func usesIPv6(for networks: [DesiredNetwork]) throws -> Bool {
         guard KernelNetwork.knowsIPv6 else { return false }
         if networks.isEmpty, let isUsed = ipv6.withLock({ $0.isUsed }) { return isUsed }

@@ -32,7 +32,7 @@ extension NodeNetwork {
         }
     }
 
-    /// Usually false, which avoids inspecting any container.
+    /// Whether any macvlan network is known. Usually none is, and then no container has to be inspected.
     private var hasMacvlans: Bool {
         locals.values.contains { $0.parent != nil } || part?.view?.networks.contains { !$0.spec.isOverlay } == true
     }
@@ -54,7 +54,8 @@ extension NodeNetwork {
         if namespaces[task] === namespace { lanInterfaces[task] = Set(wanted.map(\.name)) }
     }
 
-    /// A failure in one container does not affect the others; ``check()`` reports it.
+    /// Repairs all macvlan interfaces and removes unused VLANs. A failure affects only one container, and ``check()``
+    /// reports it.
     func repairLANs() async {
         for task in lanEndpoints().keys.sorted() { try? await followLANs(of: task) }
         if let parents = neededParents, let threads {
@@ -65,7 +66,7 @@ extension NodeNetwork {
     /// The host interfaces that macvlan networks use as parents, or nil if not all of them are known.
     var neededParents: Set<String>? {
         guard isRestored else { return nil }
-        // Containers may still be on a LAN whose cluster network or config-only network was removed.
+        // A running container may be on a LAN whose cluster or config-only network was removed. Its parent is unknown.
         let used = tasks.values.reduce(into: Set<NetworkID>()) { $0.formUnion(clusterNetworks(of: $1)) }
         let known = (part?.view?.networks ?? []).filter { used.contains($0.id) }
         let areNamed = known.compactMap(\.spec.configuration).allSatisfy { lans[$0] != nil }

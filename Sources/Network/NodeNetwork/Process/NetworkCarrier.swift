@@ -14,7 +14,7 @@ final class NetworkCarrier {
         var mtu: Int
     }
 
-    /// If a container's duty is resent with the same values, its pending lookups continue.
+    /// The values that identify a container's resolver. If a resent duty has the same ones, pending lookups continue.
     private struct Served: Equatable {
         var socket: FileIdentity
         var upstreams: [String]?
@@ -99,8 +99,8 @@ final class NetworkCarrier {
         }
     }
 
-    /// Reports rejected duties, which `swarmd` resends later. The keeper may be blocked sending to us, so if the socket
-    /// is full, its messages are read first.
+    /// Reports rejected duties, which `swarmd` resends later. Returns early if the socket is full and a request is
+    /// waiting, because the keeper may be blocked sending to this process.
     private func sayRefusals() throws(Errno) {
         for (name, reason) in bell.takeRefusals() {
             // Forget the container, so that a resent duty starts from scratch.
@@ -162,8 +162,8 @@ final class NetworkCarrier {
         return ProcessSocket(MessageSocket(copy), seconds: ProcessLimits.handoverSeconds)
     }
 
-    /// Hands sessions and connections to the successor. It reads the same sockets, and gets everything that arrives
-    /// from now on.
+    /// Hands sessions and connections to the successor. The successor shares the sockets, so it receives everything
+    /// that arrives from now on.
     private func handOver(to socket: ProcessSocket) {
         names.stop()
         let place = RelayHandoverBox()
@@ -241,7 +241,7 @@ final class NetworkCarrier {
 
     private func join(_ membership: ClusterNetwork.Membership, _ socket: SharedDescriptor) throws {
         let place = try FileIdentity(socket.descriptor)
-        // The duty was resent because an earlier process rejected it. Keep the sessions.
+        // An unchanged membership is resent after an earlier carrier has rejected it. Keep the current sessions.
         if member?.isDoing(membership, place) == true { return }
         member?.dataplane.stop()
         member = nil

@@ -1,6 +1,6 @@
 import OverlayProtocol
 
-/// The data path's counters since its process started, by metric name.
+/// The counters of the data path and the resolver since their process started, by metric name.
 public struct NetworkCounters: Hashable, Sendable {
     public var values: [String: UInt64] = [:]
 

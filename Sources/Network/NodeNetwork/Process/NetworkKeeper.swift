@@ -77,7 +77,7 @@ final class NetworkKeeper {
         case Token.earlierDaemon:
             acceptAll()
             if client != nil { break }
-            // An old swarmd needs the port and the TAPs itself. Any other process has merely read the file.
+            // A downgraded swarmd needs the port and the TAPs itself. If none runs, another process read the key file.
             if isDaemonThere { end() } else { loseClient() }
         case client?.token: readClient()
         case carrier?.peer.token: readCarrier()
@@ -95,12 +95,12 @@ final class NetworkKeeper {
         keyWatch = nil
     }
 
-    /// Starts watching for a downgrade. A `swarmd` that predates the network process does all of this work itself, and
-    /// is recognized by reading the node's key without having connected here first.
+    /// Forgets the client and starts watching for a downgrade. A `swarmd` that predates the network process runs the
+    /// data path itself. It shows up by opening the node's key file without having connected here first.
     private func loseClient() {
         client = nil
-        // swarmd exited while replacing this process. The next swarmd will find the replacement, which needs this
-        // process's port.
+        // If the socket file is another process's, swarmd exited while replacing this one. The next swarmd will find
+        // the replacement, which needs this process's port.
         if let present = try? NetworkKeeper.place(in: folder), present != place { return end() }
         keyWatch = try? FileWatch(openingOf: "\(folder.path)/\(NetworkLimits.keyFile)")
         if let keyWatch { try? events.add(keyWatch.descriptor, token: Token.earlierDaemon) }
@@ -189,7 +189,7 @@ final class NetworkKeeper {
         guard let carrier else { return }
         do throws(Errno) { try carrier.peer.socket.send(bytes, descriptors) } catch {
             guard error.isShortage else { return replaceCarrier(because: "does not listen: \(error)") }
-            // Other lost requests time out in swarmd.
+            // Report a lost duty change, so that swarmd resends it. Other lost requests time out there.
             if let name { try? client?.socket.send(ProcessReply.refused(name, "\(error)").bytes) }
         }
     }

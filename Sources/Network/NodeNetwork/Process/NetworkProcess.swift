@@ -145,7 +145,7 @@ final class NetworkProcess: Sendable {
         wakeUp.signal()
     }
 
-    /// Lets the process exit, until there is a new duty.
+    /// Drops all duties except the upstreams, and ends the process unless a new duty arrives first.
     func rest() {
         state.withLock { state in
             state.isUnneeded = true
@@ -169,7 +169,8 @@ final class NetworkProcess: Sendable {
         }
     }
 
-    /// Returns the counters once the process has completed all earlier requests. Returns zeros if there is no process.
+    /// Returns the counters once the process has completed all earlier requests. They are empty if no process is
+    /// connected or needed, and after ``close()``.
     func counters() async throws -> NetworkCounters {
         try await withCheckedThrowingContinuation { continuation in
             let isAsked = state.withLock { state in
@@ -221,7 +222,7 @@ final class NetworkProcess: Sendable {
         state.withLock { $0.questions.removeValue(forKey: number) }?.continuation.resume(returning: counters)
     }
 
-    /// Fails the count requests that have timed out or, if `all`, also those sent to a process that is gone.
+    /// Fails the count requests that have timed out. With `all`, also fails every one that was already sent.
     private func refuseQuestions(all: Bool) {
         let now = Clock.now
         let (overdue, reason) = state.withLock { state in
@@ -318,7 +319,7 @@ final class NetworkProcess: Sendable {
 
     var known: Known { state.withLock { Known(duties: $0.duties, untold: $0.untold) } }
 
-    /// Queues the changes since `known` for the old process, after they were sent to a successor that failed.
+    /// Queues the changes since `known` again, for the old process. They were sent to a successor, which has failed.
     func tellChanges(since known: Known) {
         state.withLock { state in
             let names = Set(state.duties.keys).union(known.duties.keys)
@@ -380,7 +381,7 @@ final class NetworkProcess: Sendable {
                 }
             }
         } catch { note("the network process of an earlier run is replaced: \(error)") }
-        // The duties are resent by their owners, as after a reboot.
+        // Forget a partial list. The daemon recreates all duties, as it does after a reboot.
         state.withLock { $0.duties.removeAll() }
         end(link)
         return nil
@@ -440,7 +441,7 @@ extension NetworkProcess {
             }
             if demand.isUnneeded {
                 release(&talk)
-                // The process does not remove its socket itself, because its successor's has the same name.
+                // The process does not remove its socket file itself, because by then the file may be its successor's.
                 try? File.remove("\(folder)/\(NetworkKeeper.socketName)")
             } else if let link = talk.link {
                 tell(link, &talk)
@@ -497,7 +498,7 @@ extension NetworkProcess {
         try waitUntilDone(link)
     }
 
-    /// Keeps no end of the socket pair open here, so that each process notices when the other is gone.
+    /// Passes one end of a socket pair to each process. No end stays open here, so each notices if the other exits.
     private func connect(_ former: Link, _ link: Link) throws(Errno) {
         let pair = try MessageSocket.makePair()
         let taking = SharedDescriptor(try pair.second.descriptor.duplicate())
@@ -548,7 +549,7 @@ extension NetworkProcess {
     }
 
     /// - Parameter held: as in ``nextRequest(holding:)``.
-    /// - Throws: if the connection is broken. A request that fails for lack of memory or descriptors is retried later.
+    /// - Throws: if the connection is broken. A duty change that fails for lack of resources is retried later.
     func tellAll(_ link: Link, holding held: String? = nil) throws(Errno) {
         while let word = nextRequest(holding: held) {
             try hearAll(link)

@@ -49,7 +49,7 @@ public enum NetworkProgram {
         _ half: Half, folder: String = "-", channel: borrowing MessageSocket
     ) throws(Errno) -> Int32 {
         let null = try File.open("/dev/null", O_RDWR)
-        // The only variables that it needs. The first one locates the libraries that it is linked with.
+        // Pass only the variables that the process needs. LD_LIBRARY_PATH locates its shared libraries.
         let environment = ["LD_LIBRARY_PATH", OverlayThreads.variable].compactMap { name in
             getenv(name).map { name + "=" + String(cString: $0) }
         }

@@ -11,14 +11,14 @@ enum ProcessLimits {
     static let dutyBytes = 256 << 20
     static let textBytes = 1 << 16
     static let keyBytes = 32
-    /// Maximum per message. Tasks on further unreachable nodes keep getting traffic.
+    /// Maximum number of unreachable nodes in a report. Tasks on further ones keep getting traffic.
     static let unreachableNodes = 4_000
-    /// The report is repeated because `swarmd` may have restarted since the last one.
+    /// Interval for repeating the report of unreachable nodes, because `swarmd` may have restarted since the last one.
     static let unreachableRepeatMilliseconds: Int32 = 1_000
     /// Timeout for the peer to read or reply. A peer that takes longer is hung.
     static let answerSeconds: Int64 = 5
-    /// Timeout for the old process's sessions, after which new ones are negotiated. It is shorter than `answerSeconds`,
-    /// because a reply waits for it.
+    /// Timeout for receiving the old process's sessions, after which new ones are negotiated. It is shorter than
+    /// `answerSeconds`, because the carrier cannot reply to `swarmd` meanwhile.
     static let handoverSeconds: Int64 = 2
     /// Timeout for an old process to exit after the request.
     static let endMilliseconds: Int32 = 2_000
@@ -29,7 +29,7 @@ enum ProcessLimits {
     static let steadySeconds: Int64 = 10
     /// CPU weight against the 1,024 of all containers together. It is high because their packets wait for this process.
     static let cpuShares: Int64 = 10_240
-    /// The same as for the containers' supervisors, so that the OOM killer picks everything else first.
+    /// `oom_score_adj`, as for the containers' supervisors, so that the OOM killer picks everything else first.
     static let outOfMemoryScore = -999
     static let failureBytes = 4 << 10
     /// How long a repeated message to the user is suppressed.

@@ -28,7 +28,7 @@ enum ProcessRequest: Hashable, Sendable {
     /// Hands the sessions with other nodes to a successor, over the attached socket. The process carries no traffic
     /// afterwards.
     case handOver
-    /// Receives sessions over the other end of that socket. The next membership continues with them.
+    /// Receives the sessions of a ``handOver`` over the attached socket. The next membership continues with them.
     case inherit
 
     private enum Tag: UInt8 {

@@ -38,7 +38,7 @@ final class ProcessSocket: Sendable {
         try events.add(socket.descriptor, token: token)
     }
 
-    /// Needed because another reference may keep the socket open, and its hangup would then be reported forever.
+    /// Call before releasing the socket: another reference may keep it open, and its hangup would be reported forever.
     func unwatch(in events: borrowing EventQueue) { try? events.remove(socket.descriptor) }
 
     func send(_ bytes: [UInt8], _ descriptors: [SharedDescriptor] = []) throws(Errno) {

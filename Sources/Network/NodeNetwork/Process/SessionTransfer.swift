@@ -7,8 +7,8 @@ import Primitives
 ///
 /// It uses a private socket between the two carriers, so no other process sees the keys and they are never stored.
 enum SessionTransfer {
-    /// - Throws: if the next process does not read. The rest is then lost: it negotiates new sessions, and clients
-    ///   reconnect.
+    /// - Throws: if the next process does not read. The unsent state is then lost: that process negotiates new
+    ///   sessions, and clients reconnect.
     static func send(_ sessions: [PeerHandover], _ relays: RelayHandover, over socket: ProcessSocket) throws(Errno) {
         defer { socket.shutDown() }
         for peer in sessions { try peer.withBytes { (bytes) throws(Errno) in try socket.send(bytes) } }

@@ -23,7 +23,7 @@ struct RelayHandover: Sendable {
 
 /// A relayed connection, with the bytes that were read but not forwarded yet.
 struct HandedConnection: Sendable {
-    /// Takes the place of a session message's version, so that a process that only knows sessions stops reading here.
+    /// Stands where a session message has its version, so that an older process without relays stops reading here.
     static let version: UInt16 = 0x0100
 
     var client: SharedDescriptor

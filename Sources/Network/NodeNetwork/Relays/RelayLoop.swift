@@ -6,11 +6,11 @@ struct RelayLoop: ThreadLoop {
     enum Command: Sendable {
         /// `port` is the inner port in the node's namespace.
         case serve(PortRelay, SharedDescriptor, port: UInt16)
-        /// Existing TCP connections continue until they close.
+        /// Stops serving a port and drops its UDP flows. Existing TCP connections continue until they close.
         case forget(PortRelay)
         /// Hands all ports, connections and flows to another process.
         case handOver(RelayHandoverBox)
-        /// Must be posted after the `serve` commands.
+        /// Continues the connections and flows of a handover. Must be posted after the `serve` commands.
         case resume(RelayHandover)
     }
 
@@ -174,7 +174,8 @@ struct RelayLoop: ThreadLoop {
     private mutating func watch(
         _ socket: SharedDescriptor, of sender: Sender, _ events: borrowing EventQueue, now: Instant
     ) -> UInt64? {
-        // Without a watch the container's replies would be lost. The client's next datagram starts a new flow.
+        // Drop a flow that cannot be watched, since its replies would be lost. The client's next datagram starts a new
+        // one.
         guard let token = try? watch(.flow, socket, events) else { return nil }
         flows[token] = Flow(sender: sender, socket: socket, lastUse: now)
         tokens[sender] = token
@@ -190,7 +191,7 @@ struct RelayLoop: ThreadLoop {
                 let bytes = try flow.socket.descriptor.read(upTo: RelayLimits.datagramBytes)
                 IPv6Socket.answer(bytes, to: flow.sender.caller, on: port.socket.descriptor)
             } catch {
-                // This includes "connection refused" from the container. A UDP client is expected to retry.
+                // Ignore all errors, even "connection refused" from the container. A UDP client is expected to retry.
                 return
             }
         }
@@ -203,8 +204,8 @@ struct RelayLoop: ThreadLoop {
 
     // MARK: Handover
 
-    /// Removes the sockets from the event queue explicitly: other processes hold them open, so closing would not remove
-    /// them.
+    /// Gives up all connections and flows. Their sockets are removed from the event queue explicitly, because closing
+    /// does not remove a socket that another process holds open.
     private mutating func handOver(_ events: borrowing EventQueue) -> RelayHandover {
         var handover = RelayHandover()
         for (token, flow) in flows {

@@ -30,7 +30,7 @@ struct VirtualIPs {
         }
     }
 
-    /// The tables without former virtual IPs, which clients have had time to forget.
+    /// The tables without removed virtual IPs, for use once clients have had time to forget them.
     var withoutFormer: VirtualIPs { VirtualIPs(view, silent: silent, unreachable: unreachable) }
 }
 

@@ -10,12 +10,12 @@ final class ServiceTranslator: Sendable {
     private struct Container {
         var namespace: SharedDescriptor
         var wanted: VirtualIPTable
-        /// The rules in the kernel. Nil if an earlier daemon run wrote them, or if writing failed.
+        /// The rules in the kernel. Nil if unknown: after a daemon restart, a failed write or an external change.
         var rules: VirtualIPRules?
         /// Messages about rules that were removed externally, kept until they are rewritten.
         var missing: [String] = []
         var failure: String?
-        /// The union of the tables that applied to its flows since the last sweep.
+        /// The union of the former tables that existing flows may still follow. Nil if no sweep is due.
         var unswept: VirtualIPTable?
         var sweepFailure: String?
     }
@@ -85,7 +85,7 @@ final class ServiceTranslator: Sendable {
                 state.containers[task]?.failure = nil
                 state.repaired += state.containers[task]?.missing ?? []
                 state.containers[task]?.missing = []
-                // If the previous rules are unknown, tasks may have exited while no daemon was running.
+                // Sweep if the previous rules are unknown, because tasks may have exited while no daemon was running.
                 let mayStrand = applied.map { table.strands(flowsOf: $0.table) } ?? !table.isEmpty
                 guard mayStrand else { return }
                 var unswept = state.containers[task]?.unswept ?? VirtualIPTable()
@@ -143,7 +143,8 @@ final class ServiceTranslator: Sendable {
 
     private func noteChange(of task: TaskID, from before: UInt32?, to after: UInt32?, ofNames: Bool) {
         state.withLock { state in
-            // If the virtual IP rules are unknown, they are about to be rewritten anyway.
+            // The new generation counts as correct if the previous one did, or if this change wrote the DNS rules and
+            // the virtual IP rules are about to be rewritten anyway.
             let isAll = ofNames && state.containers[task]?.rules == nil
             if isAll || state.generations[task] == before { state.generations[task] = after }
         }
@@ -205,7 +206,7 @@ final class ServiceTranslator: Sendable {
 
     private func sweepAll(_ thread: NamespaceThread) {
         while true {
-            // After this delay every flow to a removed task is at least that old.
+            // Give connections that were just opened to a removed task time to be answered.
             usleep(NetworkLimits.sweepDelayMicroseconds)
             let due = state.withLock { state in
                 let due = state.containers.filter { $0.value.unswept != nil }
@@ -247,8 +248,8 @@ final class ServiceTranslator: Sendable {
 /// Repairs rules that a container's program has removed from its own namespace. Many firewall scripts start with `nft
 /// flush ruleset`.
 extension ServiceTranslator {
-    /// Performs one of our changes, keeping track of whether an external change preceded it. Called on the network
-    /// thread.
+    /// Runs `change` and records the new ruleset generation, unless that would hide an earlier external change. Called
+    /// on the network thread.
     ///
     /// - Parameter ofNames: whether the change writes all DNS rules.
     func changeRules<Result>(

@@ -2,8 +2,8 @@ import Primitives
 
 /// The rules in a container's namespace that send each flow to a virtual IP to a random task of the service.
 ///
-/// Only in that namespace do replies pass the same conntrack table, and can a task reach its own service. Traffic that
-/// the container forwards, for VPN clients or its own nested namespaces, is translated like its own.
+/// The rules must be in that namespace, so that replies pass the same conntrack table and a task can reach its own
+/// service. Traffic that the container forwards, for VPN clients or nested namespaces, is translated like its own.
 ///
 /// The value mirrors the kernel's rules, so that an update only writes the differences.
 struct VirtualIPRules: Hashable, Sendable {

@@ -6,7 +6,7 @@ import Primitives
 ///
 /// It holds IPv4 addresses. In a network with IPv6, it also applies to the corresponding IPv6 addresses.
 struct VirtualIPTable: Hashable, Sendable {
-    /// Connections to a virtual IP without tasks are refused.
+    /// The serving tasks of each virtual IP. Connections to one without tasks are refused.
     private(set) var tasks: [IPv4Address: Set<IPv4Address>] = [:]
     /// Addresses of all tasks that have not exited or been lost, serving or not. Connections to them continue.
     private(set) var containers: Set<IPv4Address> = []
@@ -65,7 +65,7 @@ struct VirtualIPTable: Hashable, Sendable {
 
     /// Whether existing flows may point to a task that new flows no longer go to.
     func strands(flowsOf former: VirtualIPTable) -> Bool {
-        // A flow that began while an address had no rules goes nowhere.
+        // A new virtual IP counts, because a flow that began before it had rules goes nowhere.
         tasks.keys.contains { former.tasks[$0] == nil }
             || former.tasks.contains { virtualIP, addresses in !addresses.isSubset(of: tasks[virtualIP] ?? []) }
             || !former.isEmpty && hasEnded(containersOf: former)
