@@ -238,7 +238,7 @@ int overlay_tap_join(int fd) {
     int queue = here < 0 || setns(there, CLONE_NEWNET) < 0 ? -errno : 0;
     if (queue == 0) {
         queue = open_tap(request.ifr_name, IFF_MULTI_QUEUE);
-        // Returning should never fail. If it did, the thread would open everything in the wrong namespace.
+        // Switching back should never fail. If it did, the thread would open everything in the wrong namespace.
         if (setns(here, CLONE_NEWNET) < 0) abort();
     }
     close(there);

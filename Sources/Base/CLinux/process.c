@@ -74,7 +74,7 @@ int clinux_spawn(
         posix_spawn_file_actions_destroy(&actions);
         return result;
     }
-    // Copies above the wanted numbers first: no dup2 can then overwrite the source of a later one.
+    // First copy all descriptors above the target numbers, so that no dup2 overwrites the source of a later one.
     for (size_t i = 0; i <= fd_count; i++) {
         int copy = fcntl(i < fd_count ? fds[i] : executable_fd, F_DUPFD_CLOEXEC, first_free);
         if (copy < 0) {
@@ -171,7 +171,7 @@ void clinux_trim_memory(void) {
     uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
     uintptr_t start = (uintptr_t)&__executable_start & ~(page - 1);
     uintptr_t end = (uintptr_t)&etext & ~(page - 1);
-    // Clean pages of a file: dropping them loses nothing.
+    // These are clean, file-backed pages, so dropping them loses nothing.
     madvise((void *)start, end - start, MADV_DONTNEED);
 }
 

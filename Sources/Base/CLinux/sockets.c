@@ -93,7 +93,7 @@ ssize_t clinux_inet6_receive(int fd, void *bytes, size_t capacity, uint8_t *call
             memcpy(&found.called, CMSG_DATA(item), sizeof found.called);
         }
     }
-    // The reply may have to leave through another interface, unless the address is link-local.
+    // Do not pin the reply to the receiving interface, unless the address is link-local. Its route may use another one.
     if (!IN6_IS_ADDR_LINKLOCAL(&found.called.ipi6_addr)) found.called.ipi6_ifindex = 0;
     found.sender.sin6_flowinfo = 0;
     memcpy(caller, &found, sizeof found);
@@ -138,7 +138,7 @@ int clinux_inet_connect_beside(int neighbour, const char *address, uint16_t port
     if (here < 0) return fail(there);
     int fd = setns(there, CLONE_NEWNET) < 0 ? -1 : clinux_inet_connect(address, port, type);
     int error = errno;
-    // Returning should never fail. If it did, the thread would open everything in the wrong namespace.
+    // Switching back should never fail. If it did, the thread would open everything in the wrong namespace.
     if (setns(here, CLONE_NEWNET) < 0) abort();
     close(there);
     close(here);

@@ -5,7 +5,7 @@
 #include <sys/ioctl.h>
 
 int clinux_terminal_peer(int master) {
-    // A new terminal is locked, so no other process can have opened it yet.
+    // Unlock the terminal, as unlockpt(3) does. A new one is locked, so no other process can have opened it yet.
     int locked = 0;
     if (ioctl(master, TIOCSPTLCK, &locked) < 0) return -1;
     return ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC);

@@ -4,7 +4,7 @@ import NIOPosix
 
 /// A human-readable reason why a connection failed or broke: `connection refused`.
 ///
-/// NIO's own text lists all attempts with their types.
+/// It replaces NIO's own text, which lists every attempt with Swift type names.
 public struct ConnectionFault: Error, Sendable, CustomStringConvertible {
     public let description: String
 

@@ -12,7 +12,8 @@ public struct OwnedDescriptor: ~Copyable, Sendable {
     }
 
     deinit {
-        // Whatever close returns, Linux has released the number: calling again would close another thread's file.
+        // Never retry: Linux releases the number even if close fails, so a second call could close another thread's
+        // file.
         _ = Glibc.close(number)
     }
 
@@ -40,7 +41,7 @@ public struct OwnedDescriptor: ~Copyable, Sendable {
 }
 
 extension OwnedDescriptor {
-    /// At most `count` bytes; empty at the end of the file. `EAGAIN` is thrown.
+    /// Reads at most `count` bytes; empty at the end of the file. Throws `EAGAIN` if a non-blocking read finds nothing.
     public func read(upTo count: Int) throws(Errno) -> [UInt8] {
         var failure: Errno?
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { buffer, initialized in
@@ -107,7 +108,7 @@ extension OwnedDescriptor {
         if done == nil { try write(all: Array(bytes)) }
     }
 
-    /// One write on a non-blocking descriptor; returns the byte count. `EAGAIN` is thrown.
+    /// Writes once to a non-blocking descriptor and returns the byte count. Throws `EAGAIN` if there is no room.
     public func write(someOf bytes: ArraySlice<UInt8>) throws(Errno) -> Int {
         let count = bytes.withUnsafeBytes { buffer in
             var result = Glibc.write(number, buffer.baseAddress, buffer.count)
@@ -141,7 +142,7 @@ extension OwnedDescriptor {
         _ = try retrying { fchown(number, user, group) }
     }
 
-    /// Makes `target` a copy of this descriptor that programs inherit.
+    /// Makes `target` a copy of this descriptor that stays open across exec.
     public func duplicate(onto target: Int32) throws(Errno) {
         _ = try retrying { dup2(number, target) }
     }

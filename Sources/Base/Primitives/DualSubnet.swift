@@ -41,7 +41,7 @@ public struct DualSubnet: Hashable, Sendable {
     public let ipv4: IPv4Network
     public let ipv6: IPv6Network
 
-    /// Leaves room for every IPv4 host number.
+    /// The longest IPv6 prefix that leaves 32 bits for the IPv4 host number.
     public static let greatestPrefixLength: UInt8 = 96
 
     /// Nil if the IPv6 subnet is too small.

@@ -1,6 +1,6 @@
 /// Names of Linux constants, in the order of their numbers.
 public enum KernelNames {
-    /// capabilities(7), without `CAP_`: linux/capability.h.
+    /// Names of capabilities(7), without `CAP_`, in the order of linux/capability.h.
     public static let capabilities = [
         "CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID", "SETPCAP",
         "LINUX_IMMUTABLE", "NET_BIND_SERVICE", "NET_BROADCAST", "NET_ADMIN", "NET_RAW", "IPC_LOCK", "IPC_OWNER",
@@ -10,7 +10,7 @@ public enum KernelNames {
         "CHECKPOINT_RESTORE",
     ]
 
-    /// setrlimit(2), without `RLIMIT_` and in lower case: asm-generic/resource.h.
+    /// Resource names of setrlimit(2), in lower case and without `RLIMIT_`, in the order of asm-generic/resource.h.
     public static let resourceLimits = [
         "cpu", "fsize", "data", "stack", "core", "rss", "nproc", "nofile", "memlock", "as", "locks", "sigpending",
         "msgqueue", "nice", "rtprio", "rttime",

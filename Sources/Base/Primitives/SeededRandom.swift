@@ -1,6 +1,6 @@
 /// A deterministic generator (xoshiro256**, Blackman and Vigna 2018) seeded through SplitMix64.
 ///
-/// Logic takes it as `inout`, so the same seed replays the same run. Not for keys: those come from the system.
+/// State machines take it as `inout`, so the same seed replays the same run. Never use it for cryptographic keys.
 public struct SeededRandom: RandomNumberGenerator, Sendable {
     private var s0: UInt64
     private var s1: UInt64

@@ -11,7 +11,7 @@ public struct Timestamp: Hashable, Comparable, Sendable {
     public static let zero = Timestamp(nanoseconds: 0)
 
     public static func < (a: Timestamp, b: Timestamp) -> Bool { a.nanoseconds < b.nanoseconds }
-    // Saturating: users' durations may be 292 years long.
+    // These operators saturate, because a duration from a user may be as long as Int64 allows, 292 years.
     public static func + (a: Timestamp, b: Duration) -> Timestamp {
         Timestamp(nanoseconds: a.nanoseconds.saturatingAdd(b.wholeNanoseconds))
     }
@@ -116,7 +116,7 @@ extension Timestamp {
     }
 
     /// Parses RFC 3339 with an optional fraction and either `Z` or a numeric offset. Nil if invalid, or outside the
-    /// representable years 1678 to 2261; images from reproducible builds are dated year 1.
+    /// representable years 1678 to 2261. The latter does occur: images from reproducible builds are dated year 1.
     public init?(rfc3339 text: String) {
         var scanner = DigitScanner(Array(text.utf8))
         guard let year = scanner.digits(4), scanner.skip("-"), let month = scanner.digits(2), scanner.skip("-"),

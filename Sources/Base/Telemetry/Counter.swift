@@ -10,6 +10,6 @@ public final class Counter: Sendable {
 
     public func add(_ amount: UInt64 = 1) { count.wrappingAdd(amount, ordering: .relaxed) }
 
-    /// For values that are already counted elsewhere, such as an index.
+    /// Overwrites the count, to publish a value that is counted elsewhere, such as a Raft index.
     public func set(_ value: UInt64) { count.store(value, ordering: .relaxed) }
 }

@@ -44,7 +44,7 @@ public final class Histogram: Sendable {
         sum.add(nanoseconds)
     }
 
-    /// The total is summed from the buckets, so that it stays consistent with them while other threads keep counting.
+    /// The current counts. The total is summed from the buckets, so that it matches them while other threads count.
     var reading: Reading {
         var count: UInt64 = 0
         let buckets = zip(bounds, counts).map { bound, counter in

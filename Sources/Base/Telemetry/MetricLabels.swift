@@ -6,7 +6,7 @@ public struct MetricLabels: Hashable, Sendable, ExpressibleByDictionaryLiteral {
 
     public init() {}
 
-    /// Names are letters, digits and underscores.
+    /// Label names may contain only letters, digits and underscores.
     public init(dictionaryLiteral elements: (String, String)...) {
         for (name, value) in elements { add(name, value) }
     }

@@ -25,15 +25,15 @@ int clinux_unshare(int flags);
 int clinux_setns(int fd, int flags);
 int clinux_pivot_root(const char *new_root, const char *put_old);
 int clinux_pidfd_open(pid_t pid);
-/// getauxval(3), AT_SECURE: whether this program has more privileges than its caller, so that the loader has dropped
-/// settings.
+/// getauxval(3), AT_SECURE: whether this program has more privileges than its caller, in which case the loader has
+/// dropped unsafe environment variables.
 int clinux_is_secure(void);
 /// mallopt(3): the number of arenas, the free space at the top of a heap that triggers trimming, and the size from
 /// which a block gets its own mapping.
 void clinux_tune_heaps(int count, int trim_bytes, int mapped_bytes);
 int clinux_pidfd_send_signal(int pidfd, int signal);
-/// Starts a program with fds[i] as descriptor i, no other descriptors, no blocked signals and default dispositions.
-/// executable_fd is what runs; argv[0] is only its name. Returns 0 or an errno value; errno is not set.
+/// Starts the program in executable_fd; argv[0] is only its name. It gets fds[i] as descriptor i, executable_fd as the
+/// next one, and no others. Signals are unblocked and at their defaults. Returns 0 or an errno value.
 int clinux_spawn(
     int executable_fd, char *const argv[], char *const envp[], const int *fds, size_t fd_count, int new_session,
     pid_t *pid);
@@ -112,7 +112,7 @@ int clinux_interface_up(const char *name);
 int clinux_inet_bind(const char *address, uint16_t port, int type);
 /// Like clinux_inet_bind, but IPv6 only: `::` does not include IPv4 addresses.
 int clinux_inet6_bind(const char *address, uint16_t port, int type);
-/// The size of a caller: a datagram's source and local destination address. The bytes are equal within one flow.
+/// The size of a `caller`, which holds a datagram's source and local destination. Its bytes are equal within a flow.
 #define CLINUX_CALLER_BYTES 48
 /// Receives one datagram on a socket from clinux_inet6_bind. caller: a buffer of CLINUX_CALLER_BYTES.
 ssize_t clinux_inet6_receive(int fd, void *bytes, size_t capacity, uint8_t *caller);
@@ -134,11 +134,11 @@ void clinux_datagrams_free(struct clinux_datagrams *batch);
 int clinux_datagrams_receive(struct clinux_datagrams *batch, int fd);
 /// A received datagram, truncated to CLINUX_QUESTION_BYTES.
 const uint8_t *clinux_datagrams_question(const struct clinux_datagrams *batch, int index, size_t *count);
-/// In host order.
+/// The address and port of a received datagram's sender, in host order.
 void clinux_datagrams_sender(const struct clinux_datagrams *batch, int index, uint32_t *address, uint16_t *port);
 /// The buffer for the next answer; NULL if the batch is full.
 uint8_t *clinux_datagrams_room(struct clinux_datagrams *batch);
-/// Queues the answer in that buffer for the sender of datagram `index`.
+/// Queues `count` bytes of the buffer from clinux_datagrams_room for the sender of datagram `index`.
 void clinux_datagrams_answer(struct clinux_datagrams *batch, int index, size_t count);
 /// Sends the queued answers, and drops those that cannot be sent now.
 void clinux_datagrams_send(struct clinux_datagrams *batch, int fd);

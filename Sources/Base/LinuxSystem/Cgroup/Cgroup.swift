@@ -65,7 +65,8 @@ public struct Cgroup: Hashable, Sendable {
 
     private static let attempts = 8
 
-    /// Creates the group, if missing, for the duration of `body`. It stays if it has come into use by then.
+    /// Runs `body` while the group exists. Directories created for that are removed again, unless they are in use by
+    /// then.
     public func visit<Value>(_ body: () -> Value) throws(Failure) -> Value {
         var made: [String] = []
         defer { for folder in made.reversed() { rmdir(folder) } }
@@ -143,8 +144,8 @@ public struct Cgroup: Hashable, Sendable {
             do throws(Failure) {
                 try Cgroup.write(folder, known.name, known.value)
             } catch {
-                // The memory limit may not exceed the memory-plus-swap limit, so the valid order depends on their old
-                // values.
+                // Retry after the other settings. The memory limit may not exceed the memory-plus-swap limit, so the
+                // valid order of the two depends on their old values.
                 guard error.errno == .invalidArgument else { throw error }
                 postponed.append((folder, known))
             }

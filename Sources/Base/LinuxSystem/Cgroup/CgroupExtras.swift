@@ -9,7 +9,7 @@ public struct CgroupExtras: Hashable, Sendable {
     public var memoryLimitHits: UInt64?
     public var outOfMemoryKills: UInt64?
     public var processes: UInt64?
-    /// File descriptors of these processes; from Linux 6.2 on.
+    /// The total of the processes' open file descriptors. Needs Linux 6.2.
     public var openFiles: UInt64?
     public var pressure = Pressure()
 

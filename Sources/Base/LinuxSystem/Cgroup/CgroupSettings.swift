@@ -139,7 +139,7 @@ extension CgroupLimits {
 
 extension BlockDeviceValue {
     fileprivate var name: String { "\(major):\(minor)" }
-    /// In v1 a rate of 0 lifts the limit.
+    /// The value for `io.max`. A rate of 0 means unlimited, as in v1.
     fileprivate var limitOrMaximum: String { value == 0 ? "max" : "\(value)" }
 }
 

@@ -85,7 +85,8 @@ public enum DeviceProgram {
         static let exit: UInt8 = 0x95
     }
 
-    /// R1 points to struct bpf_cgroup_dev_ctx { access_type, major, minor }; the type is its low half, the access its high.
+    /// Compiles the rules. R1 points to struct bpf_cgroup_dev_ctx { access_type, major, minor }. `access_type` has the
+    /// device type in its low half and the access in its high half.
     static func instructions(for rules: [DeviceRule]) -> [Instruction] {
         var program: [Instruction] = [
             .make(Code.load32, destination: 2, source: 1, offset: 0),

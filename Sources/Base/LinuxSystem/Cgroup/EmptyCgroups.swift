@@ -1,7 +1,7 @@
 import Glibc
 
-/// Removes this process's empty cgroups when it exits. The kernel refuses to remove a group with processes or children,
-/// so containers keep running without the daemon.
+/// Removes this process's empty cgroups when it exits. Running containers are not affected, because the kernel refuses
+/// to remove a group with processes or children.
 public enum EmptyCgroups {
     /// A null-terminated array of C strings, because a signal handler may touch nothing else (signal-safety(7)).
     nonisolated(unsafe) private static var folders: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?

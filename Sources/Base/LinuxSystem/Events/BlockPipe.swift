@@ -6,8 +6,8 @@ import Synchronization
 /// The faster side blocks, so the data in flight never exceeds the ring's size.
 public final class BlockPipe: @unchecked Sendable {
     // Thread safety: `memory` never moves, and each block belongs to one side at a time. The producer owns it from
-    // waiting on `free` until it signals `full`, and the consumer from then until it signals `free`. Each of the two
-    // counters is used by only one side.
+    // acquiring `free` until it signals `full`, and the consumer from then until it signals `free`. Only the producer
+    // uses `filling`, and only the consumer uses `taking` and `isTaken`.
     private let memory: UnsafeMutableRawPointer
     private let blockBytes: Int
     private let blocks: Int

@@ -2,7 +2,7 @@ import Glibc
 public import Primitives
 import Synchronization
 
-/// The system's clocks, for shells.
+/// The system's clocks. Only shells read them; state machines get the time as an argument.
 public enum Clock {
     /// CLOCK_MONOTONIC.
     public static var now: Instant {
@@ -18,7 +18,7 @@ public enum Clock {
                 + wallOffset.load(ordering: .relaxed))
     }
 
-    /// Shifts this process's wall clock, for drills: Linux has no namespace for CLOCK_REALTIME.
+    /// Shifts this process's wall clock, to test clock skew. Linux has no namespace for CLOCK_REALTIME.
     public static func setWallOffset(_ offset: Duration) {
         wallOffset.store(offset.wholeNanoseconds, ordering: .relaxed)
     }

@@ -35,12 +35,12 @@ public struct EventQueue: ~Copyable, Sendable {
         try checked(clinux_epoll_ctl(descriptor.number, 3, watched.number, interest.rawValue, token))
     }
 
-    /// Needed only while another descriptor keeps the same file open: closing the last one removes it anyway.
+    /// Stops watching a descriptor. Closing it does that too, but only if no other descriptor keeps the same file open.
     public func remove(_ watched: borrowing OwnedDescriptor) throws(Errno) {
         try checked(clinux_epoll_ctl(descriptor.number, 2, watched.number, 0, 0))
     }
 
-    /// Waits for at most 64 events; returns none on timeout. A nil timeout waits forever.
+    /// Returns up to 64 events, or none after a timeout or a signal. A nil timeout waits forever.
     public func wait(timeoutMilliseconds: Int32?) throws(Errno) -> [Event] {
         let capacity = 64
         return try withUnsafeTemporaryAllocation(of: clinux_event.self, capacity: capacity) { buffer throws(Errno) in

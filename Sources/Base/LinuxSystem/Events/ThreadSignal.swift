@@ -5,8 +5,8 @@ public import Primitives
 ///
 /// A condition variable costs one system call to wait and one to wake; a pipe costs three.
 public final class ThreadSignal: @unchecked Sendable {
-    // `isSet` is read and written under `mutex` alone; the other two are used through functions that any thread may call
-    // (pthread_cond_wait(3)), at addresses that do not change.
+    // Thread safety: `mutex` guards `isSet`. The mutex and the condition never move, and are used only through
+    // thread-safe functions (pthread_cond_wait(3)).
     private let mutex = UnsafeMutablePointer<pthread_mutex_t>.allocate(capacity: 1)
     private let condition = UnsafeMutablePointer<pthread_cond_t>.allocate(capacity: 1)
     private var isSet = false

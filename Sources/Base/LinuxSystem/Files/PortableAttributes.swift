@@ -32,10 +32,10 @@ public enum PortableAttributes {
             .map { String(decoding: $0.map { UInt8(bitPattern: $0) }, as: UTF8.self) }.filter(contains)
     }
 
-    /// Excludes ACLs, whose user ids are specific to the machine.
+    /// Whether an attribute is portable and not an ACL, whose user ids are specific to the machine.
     private static func isOfContent(_ name: String) -> Bool { contains(name) && !name.hasPrefix("system.") }
 
-    /// A file's owner-independent attributes, by name. A symlink is not followed.
+    /// A file's portable attributes except for ACLs, by name. A symlink is not followed.
     public static func content(ofFile path: String) throws(Errno) -> [String: [UInt8]] {
         var found: [String: [UInt8]] = [:]
         for name in try names({ llistxattr(path, $0, $1) }) where isOfContent(name) {

@@ -12,7 +12,7 @@ public enum SystemTimeZones {
     private static let known = Mutex<[String: (rules: TimeZoneRules, readAt: Instant)]>([:])
 
     /// - Parameter name: for example `Europe/Berlin`; `UTC` needs no file.
-    /// - Returns: nil if there is no such file.
+    /// - Returns: nil if the name is invalid, or its file is missing or malformed.
     public static func rules(of name: String) -> TimeZoneRules? {
         if name == "UTC" { return .utc }
         let now = Clock.now

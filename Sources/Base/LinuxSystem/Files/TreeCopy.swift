@@ -97,7 +97,7 @@ public enum TreeCopy {
         case S_IFIFO, S_IFCHR, S_IFBLK:
             try checked(mknodat(target, name, status.st_mode & S_IFMT | 0o600, status.st_rdev))
             try checked(fchownat(target, name, status.st_uid, status.st_gid, AT_SYMLINK_NOFOLLOW))
-            // A container that uses the volume may have replaced the node with a symlink.
+            // Do not follow symlinks: a container that uses the volume may have replaced the node with one.
             try checked(fchmodat(target, name, status.st_mode & 0o7777, AT_SYMLINK_NOFOLLOW))
             try setTimes(status, name, in: target)
         default: return  // A socket without its server is of no use; a folder's name is taken at the target.
@@ -114,7 +114,7 @@ public enum TreeCopy {
         try checked(renameat(target, unfinishedName, target, name))
     }
 
-    /// Owner first: changing it clears set-user-id bits and file capabilities. Times last.
+    /// Sets the owner first, because changing it clears set-user-id bits and file capabilities, and the times last.
     private static func copyAttributes(_ status: stat, _ source: Int32, _ target: Int32) throws(Errno) {
         try checked(fchown(target, status.st_uid, status.st_gid))
         try checked(fchmod(target, status.st_mode & 0o7777))

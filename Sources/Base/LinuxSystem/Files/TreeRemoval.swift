@@ -24,7 +24,7 @@ enum TreeRemoval {
                 continue
             }
             let above = try openFolder([46, 46, 0], in: current)
-            // The directory was moved concurrently: its new parent must not be touched.
+            // If the directory was moved concurrently, `..` is another directory, which must not be touched.
             guard try FileIdentity(above) == level.parent else { throw .busy }
             if unlinkat(above.number, level.name, AT_REMOVEDIR) == -1, Errno.current != .noSuchFile {
                 throw Errno.current

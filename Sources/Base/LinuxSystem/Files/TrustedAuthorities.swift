@@ -7,7 +7,7 @@ import Synchronization
 /// any, such as an intermediate without its root. The form `TRUSTED CERTIFICATE` (x509(1)) marks one as trusted
 /// explicitly.
 public enum TrustedAuthorities {
-    /// basicConstraints with CA:TRUE: a server's own certificate must not vouch for others.
+    /// Whether basicConstraints has CA:TRUE. A server's own certificate must not be trusted to vouch for others.
     private static func isAuthority(_ der: [UInt8]) -> Bool {
         let name: [UInt8] = [0x06, 0x03, 0x55, 0x1d, 0x13]
         for start in der.indices.dropLast(name.count) where der[start...].starts(with: name) {
@@ -22,7 +22,7 @@ public enum TrustedAuthorities {
     }
 
     private static func pem(_ der: [UInt8], _ notValidAfter: time_t) -> String {
-        // BoringSSL does not check the expiry of a trust anchor that is not self-signed.
+        // Check the expiry here, because BoringSSL does not for a trust anchor that is not self-signed.
         let isTrusted = isAuthority(der) && notValidAfter >= time(nil)
         let kind = isTrusted ? "TRUSTED CERTIFICATE" : "CERTIFICATE"
         return "-----BEGIN \(kind)-----\n\(base64(der + (isTrusted ? uses : [])))-----END \(kind)-----\n"

@@ -19,7 +19,7 @@ public struct LoopDevice: ~Copyable {
 
     private static let readOnlyFlag: UInt32 = 1
     private static let freesItself: UInt32 = 4
-    /// Another program may claim the free device first.
+    /// How often to try, because another program may claim the free device first.
     private static let attempts = 16
 
     /// - Throws: `busy` if other programs claimed the free device on every attempt.

@@ -18,8 +18,8 @@ public enum MountTree {
     public static func mountOverlay(
         lower: [String], upper: String, work: String, at target: String, isTransient: Bool = false
     ) throws(Errno) {
-        // Remove the marker of an earlier volatile mount. This is safe: the data is intact unless the power failed, and
-        // then the directory is never mounted again.
+        // Remove the marker of an earlier volatile mount, which would make this mount fail. That is safe: only a power
+        // failure could have lost data, and after one the directory is never mounted again.
         try File.removeTree(work + "/work/incompat")
         var held: [Int32] = []
         defer { for number in held { close(number) } }

@@ -42,7 +42,7 @@ public struct MountedFile: Hashable, Sendable {
 }
 
 extension MountInfo {
-    /// Whether no other mount covers this one. The list's order does not show that.
+    /// Whether no other mount is stacked on this one. The order of `mounts` does not show that, so parent ids are used.
     func isUppermost(in mounts: [MountInfo]) -> Bool {
         !mounts.contains { $0.parent == id && $0.mountPoint == mountPoint && $0.id != id }
     }

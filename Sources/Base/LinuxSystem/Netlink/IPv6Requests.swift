@@ -41,7 +41,7 @@ public struct IPv6Route: Hashable, Sendable {
         self.isStatic = isStatic
     }
 
-    /// Also nil for a route that is not unicast, such as an unreachable one.
+    /// Nil unless the reply is a valid IPv6 unicast route.
     init?(_ reply: NetlinkReply) {
         guard let found = reply.route(RouteMessage.ipv6), found.kind == RouteMessage.unicast else { return nil }
         let address = found.destination.flatMap { IPv6Address(networkOrder: $0) }

@@ -1,9 +1,9 @@
 /// Limits of netlink requests and replies.
 enum NetlinkLimits {
-    /// The kernel replies within the send call; only a fault makes it take this long.
+    /// Receive timeout. The kernel normally replies during the send call, so only a fault makes it expire.
     static let answerMilliseconds: Int32 = 5_000
-    /// Fits the default socket buffer, so that a batch never waits for its own answers to be read.
+    /// Small enough for all replies to fit the default socket buffer, since they are read only after the batch is sent.
     static let requestsPerBatch = 64
-    /// The kernel's dumps are at most 32 KiB a datagram (NLMSG_GOODSIZE).
+    /// Receive buffer size. The kernel's dumps have at most 32 KiB per datagram (NLMSG_GOODSIZE).
     static let datagramBytes = 65_536
 }

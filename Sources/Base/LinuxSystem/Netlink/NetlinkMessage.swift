@@ -124,7 +124,7 @@ struct NetlinkReader: Hashable, Sendable {
     /// The remaining bytes as a string, up to the first NUL.
     var text: String { String(decoding: content[position..<end].prefix { $0 != 0 }, as: UTF8.self) }
 
-    /// The last item of a message may lack its padding.
+    /// Reads `count` bytes and skips their padding, which the last item of a message may lack.
     mutating func bytes(_ count: Int, paddedTo alignment: Int = 1) -> [UInt8]? {
         part(count, paddedTo: alignment)?.rest
     }

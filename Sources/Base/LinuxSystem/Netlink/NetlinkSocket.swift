@@ -108,7 +108,7 @@ public struct NetlinkSocket: ~Copyable {
         return Array(buffer.prefix(count))
     }
 
-    /// Every link of the namespace, by index.
+    /// Every link of the namespace, sorted by index.
     public mutating func links() throws(Errno) -> [NetworkLink] {
         try dump(.dumpLinks).compactMap { NetworkLink($0) }.sorted { $0.index < $1.index }
     }
@@ -139,7 +139,7 @@ public struct NetworkLink: Hashable, Sendable {
     public var name: String
     public var mac: MACAddress?
     public var mtu: UInt32
-    /// The bridge that it is a port of.
+    /// The index of the bridge that the link is a port of.
     public var master: Int32?
     public var isUp: Bool
     /// `bridge`, `veth`, `tun`; nil for a physical device.

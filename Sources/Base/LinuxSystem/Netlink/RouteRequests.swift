@@ -91,7 +91,7 @@ public struct VethPeer: Sendable {
     public var name: String
     public var mac: MACAddress?
     public var mtu: UInt32
-    /// An open network namespace for that end; nil is the same one.
+    /// A descriptor of the network namespace to create the peer in; nil means that of the first end.
     public var namespace: Int32?
 
     public init(name: String, mac: MACAddress? = nil, mtu: UInt32, namespace: Int32? = nil) {

@@ -206,8 +206,8 @@ extension TrackedFlow {
 
 /// For sockets of the family `netfilter`.
 extension NetlinkSocket {
-    /// The flows that match `isWanted`, among those of these protocols and all unanswered ones. The kernel filters out
-    /// the rest.
+    /// The flows that match `isWanted`. Only flows of `transports`, and unanswered flows of any protocol, are
+    /// considered; the kernel filters out the rest.
     ///
     /// - Parameter subnets: nil for IPv4 flows; otherwise IPv6 flows to hosts of these subnets.
     public mutating func openFlows(

@@ -1,7 +1,6 @@
 import CLinux
 import Glibc
 
-/// A child that was forked.
 @frozen
 public struct ForkedChild: ~Copyable {
     public let pid: Int32
@@ -76,7 +75,8 @@ public enum ChildProcess {
         return pid > 0 ? (pid, ProcessEnd(waitStatus: status)) : nil
     }
 
-    /// Starts a program whose descriptor i is `descriptors[i]` and which inherits nothing else.
+    /// Starts a program whose descriptor i is `descriptors[i]`. It inherits `executable` as the next one, and no
+    /// others.
     ///
     /// Safe in a process with threads (posix_spawn). The caller waits for the returned pid.
     public static func spawn(

@@ -33,12 +33,12 @@ public enum CurrentProcess {
         try checked(clinux_prctl(parentDeathSignal, UInt(signal), 0, 0, 0))
     }
 
-    /// Whether others of the same user may trace it and read its /proc/PID/exe, environment and memory.
+    /// Sets whether other processes of the same user may trace this one and read its /proc/PID/exe, environ and mem.
     public static func setDumpable(_ isDumpable: Bool) throws(Errno) {
         try checked(clinux_prctl(dumpable, isDumpable ? 1 : 0, 0, 0, 0))
     }
 
-    /// The name that `ps` shows, at most 15 bytes.
+    /// Sets the calling thread's name, at most 15 bytes. `ps` shows that of the main thread.
     public static func setName(_ name: String) {
         _ = name.withCString { clinux_prctl(setName, UInt(bitPattern: $0), 0, 0, 0) }
     }
@@ -97,8 +97,8 @@ public enum CurrentProcess {
         }
         // In secure mode the loader drops the setting, so the program would re-execute forever.
         guard clinux_is_secure() == 0 else { return }
-        // A different name means that the executable is a loader, which takes other arguments, or that the file was
-        // replaced.
+        // Give up if the executable's name differs from argv[0]. It is then a loader, which takes other arguments, or
+        // its file was replaced.
         func fileName(_ path: String) -> Substring? { path.split(separator: "/").last }
         guard let path = program, let called = CommandLine.arguments.first, fileName(called) == fileName(path)
         else { return }
@@ -161,8 +161,8 @@ public enum CurrentProcess {
         return UInt64(hard) ?? .max
     }
 
-    /// Raises the soft limit of open files to the hard limit. The soft limit is low because of select(2); code that
-    /// calls it must use `SystemThread.runWithOwnDescriptors`.
+    /// Raises the soft limit of open files to the hard limit. The default is low to protect select(2), so code that
+    /// calls select must then run in `SystemThread.runWithOwnDescriptors`.
     public static func raiseOpenFiles() throws(Errno) {
         let limit = try openFilesMaximum()
         try setResourceLimit(Int32(RLIMIT_NOFILE.rawValue), soft: limit, hard: limit)

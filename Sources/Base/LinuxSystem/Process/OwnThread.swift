@@ -1,7 +1,7 @@
 import Primitives
 
-/// Runs work on a disposable thread, so that changes to thread state end with it. Also for blocking work, which must
-/// stay off Swift's cooperative threads.
+/// Runs work on a disposable thread. Use it for work that changes per-thread state, or that would block one of Swift's
+/// cooperative threads.
 package enum OwnThread {
     package static func run<Result: Sendable>(
         _ name: String, _ work: @escaping @Sendable () throws -> Result

@@ -20,7 +20,8 @@ public struct ProcessIdentity: Hashable, Sendable {
         self.init(pid: pid, startTime: startTime)
     }
 
-    /// Whether it still runs; a zombie does not (an orphan can stay one for seconds, and `kill(pid, 0)` finds it).
+    /// Whether the process still runs. Unlike `kill(pid, 0)`, this is false for a zombie, which an orphan can be for
+    /// seconds.
     public var isAlive: Bool {
         guard let text = try? File.readText("/proc/\(pid)/stat"), let fields = ProcessIdentity.fields(text) else {
             return false

@@ -1,8 +1,8 @@
 import CLinux
 import Glibc
 
-/// A Unix socket that is bound before it listens. Until then clients are refused, but a bind mount of the file already
-/// refers to the socket that will answer.
+/// A Unix socket that is bound first and listens later. Clients are refused in between, but the socket file can already
+/// be bind-mounted.
 public final class LocalSocket: Sendable {
     public let path: String
     public let descriptor: OwnedDescriptor

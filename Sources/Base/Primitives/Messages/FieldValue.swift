@@ -14,7 +14,7 @@ extension FieldValue where Self: FixedWidthInteger {
     public static var wireType: WireType { .varint }
     public static var absent: Self? { 0 }
     @inlinable public var isAbsent: Bool { self == 0 }
-    /// Negative numbers take ten bytes: see ``ZigZag``.
+    /// A negative number takes ten bytes; ``ZigZag`` is more compact.
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(UInt64(truncatingIfNeeded: self)) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
         let bits = try coder.varint()

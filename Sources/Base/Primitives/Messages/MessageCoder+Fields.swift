@@ -145,8 +145,8 @@ extension MessageCoder {
 
     // MARK: Dictionaries
 
-    /// Sorted by the keys' UTF-8 bytes. `String` ordering depends on the standard library's Unicode tables, which may
-    /// differ between managers of different builds.
+    /// A map field, sorted by the keys' UTF-8 bytes. `String` ordering is avoided, because it depends on Unicode tables
+    /// that may differ between managers of different builds.
     @inlinable public mutating func map<Value: FieldValue>(
         _ number: Int, _ name: StaticString, _ map: inout [String: Value]
     ) throws(MessageError) {
@@ -155,7 +155,7 @@ extension MessageCoder {
         write(number, map.sorted { $0.key.utf8.lexicographicallyPrecedes($1.key.utf8) })
     }
 
-    /// Sorted by key.
+    /// A map field, sorted by key.
     @inlinable public mutating func map<Key: FieldValue & Hashable & Comparable, Value: FieldValue>(
         _ number: Int, _ name: StaticString, _ map: inout [Key: Value]
     ) throws(MessageError) {

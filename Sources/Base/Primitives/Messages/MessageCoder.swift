@@ -96,8 +96,8 @@ public struct MessageCoder {
         guard let type = WireType(rawValue: UInt8(tag & 7)), number > 0, number < 1 << 29 else {
             throw MessageError("", "damaged at byte \(place.position): no field has the tag \(tag)")
         }
-        // All released versions write fields in ascending order. Accepting any order would let a hostile sender cause
-        // far more work than it does itself.
+        // All released versions write fields in ascending order. Accepting any order would let a small hostile message
+        // cause a disproportionate amount of work.
         guard number >= place.number else {
             throw MessageError("", "field \(number) after field \(place.number): fields stand in ascending order")
         }
