@@ -122,7 +122,7 @@ public struct FileTree: Sendable {
         for child in nodes[node].children { remove(child, layer) }
     }
 
-    /// `/etc/hosts`.
+    /// The node's absolute path, such as `/etc/hosts`.
     func path(of node: Int) -> PrintableText {
         var (node, path) = (node, PrintableText(""))
         while node != 0 {

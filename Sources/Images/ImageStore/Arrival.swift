@@ -96,7 +96,7 @@ struct ArrivalFolder: Sendable {
         }
     }
 
-    /// Removes durably, because files that are still recorded after a power loss are treated as corrupt.
+    /// Removes the records durably, because files that are still recorded after a power loss are treated as corrupt.
     func remove(_ names: [String]) throws(FileError) {
         for name in names { try Files.removeTree(folder + "/" + name) }
         if !names.isEmpty { try Files.syncFolder(folder) }

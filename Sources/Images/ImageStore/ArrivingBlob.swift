@@ -24,7 +24,7 @@ final class ArrivingBlob: Sendable {
 
     func noteWrite() { arrived.signal() }
 
-    /// Only the first result counts.
+    /// Ends the blob with the download's result. Only the first call counts.
     func finish(_ result: Result<Void, any Error>) {
         end.withLock { $0 = $0 ?? result }
         arrived.signal()

@@ -143,7 +143,7 @@ struct DiskSpace {
     /// Throws if the write would use the reserve of the file's disk.
     mutating func take(_ bytes: Int, for file: OpenFile, path: @autoclosure () -> String) throws(FileError) {
         if bytes > known {
-            // Take only a share, because other writers run concurrently.
+            // Budget only a share of the free space, because other writers run concurrently.
             let more = try file.space(for: bytes, path: path) / ImageStoreLimits.diskWriters
             known = bytes + min(more, ImageStoreLimits.uncheckedWriteBytes)
         }
@@ -206,7 +206,7 @@ enum Files {
         try syncFolder(folder)
     }
 
-    /// Names in a folder without `.` and `..`, sorted.
+    /// The names in a directory, sorted and without `.` and `..`.
     static func names(in path: String) throws(FileError) -> [String] {
         try names(in: OpenFile(path, O_RDONLY | O_DIRECTORY), path: path).map(text).sorted()
     }

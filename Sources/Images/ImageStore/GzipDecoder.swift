@@ -14,7 +14,7 @@ final class GzipDecoder {
     private var memberBytes: UInt32 = 0
 
     private enum Place {
-        /// Also the state before the first member.
+        /// After a member, or before the first one.
         case behindMember
         case inMember
         case end

@@ -106,7 +106,8 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
         Failure(.invalidArgument, "\"\(text)\" is not an image reference: \(why)")
     }
 
-    /// The part before the first slash is a registry if it could be a host: it has a dot or a colon, or is `localhost`.
+    /// The part before the first slash is a registry if it has a dot, a colon or an upper-case letter, or is
+    /// `localhost`.
     private static func splitRegistry(_ text: Substring) -> (registry: String, path: Substring) {
         guard let slash = text.firstIndex(of: "/") else { return ("docker.io", text) }
         let first = text[..<slash]

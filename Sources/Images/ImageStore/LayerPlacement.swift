@@ -2,9 +2,9 @@ import CArchive
 import Glibc
 import Primitives
 
-/// Each layer is unpacked in isolation and shared between images. A directory that it only implies, as the parent of a
-/// file, then has default attributes. It would hide the attributes from lower layers, or, if they have a symlink at
-/// that path, everything reached through the symlink.
+/// Each layer is unpacked in isolation and shared between images. A directory that the layer only implies, as the
+/// parent of a file, then has default attributes. That directory would hide the attributes from lower layers, or, if
+/// they have a symlink at that path, everything reached through the symlink.
 ///
 /// For images where this matters, the layer gets a separate tree that depends on the layers below. Its files are hard
 /// links into the first tree, so it takes almost no space.

@@ -46,7 +46,7 @@ extension LocalImages {
 
     /// The total file size of each of these layers that is in the store.
     public nonisolated func fileBytes(of wanted: Set<ContentDigest>) async -> [ContentDigest: Int64] {
-        // The size of a layer without an image is not persisted, so it may have to be counted again.
+        // The size of a layer that no image uses is not persisted, so it may have to be counted again.
         let unknown = wanted.filter { layers.sizes[$0] == nil }
         if !unknown.isEmpty {
             _ = try? await OwnThread.run("layer size") { [layers] in

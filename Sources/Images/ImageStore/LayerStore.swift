@@ -26,7 +26,7 @@ struct LayerStore: Sendable {
         }
         images = try LayerImages(folder: folder + "/layer-images", isWanted: makesImages)
         self.makesImages = makesImages && images.arePossible
-        // A release without layer images has pulled these layers again as directories.
+        // A layer exists in both forms if a release without layer images has pulled it again. Keep the directory.
         for diffID in try images.diffIDs() where hasFolder(diffID) { try images.remove(diffID) }
     }
 
@@ -45,7 +45,7 @@ struct LayerStore: Sendable {
         images.tree(diffID) == nil ? try Files.bytes(below: diffPath(diffID)) : try images.bytes(of: diffID)
     }
 
-    /// Counts the file sizes of a layer that an earlier release unpacked.
+    /// Counts a layer's total file size, unless it is already known.
     func countFiles(of diffID: ContentDigest) throws(FileError) {
         if sizes[diffID] == nil { sizes[diffID] = try Files.contentBytes(below: diffPath(diffID)) }
     }

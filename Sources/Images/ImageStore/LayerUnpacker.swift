@@ -196,7 +196,8 @@ struct LayerUnpacker {
         guard mknodat(parent.descriptor, name, S_IFCHR, 0) == 0 else { throw FileError("make whiteout", text(name)) }
     }
 
-    /// Checks before changing, which is cheaper because most files are created with the right owner and mode.
+    /// Sets owner, mode and xattrs. Compares owner and mode first, which is cheaper because most files are created with
+    /// the right ones.
     private func setAttributes(_ entry: LayerEntry, of file: OpenFile) throws {
         var path: String { TreeWriter.name(entry.path) }
         var status = stat()
@@ -216,8 +217,8 @@ struct LayerUnpacker {
         }
     }
 
-    /// Excludes `trusted.overlay.*`, with which an archive could redirect overlayfs to other directories, and
-    /// `security.selinux`, which belongs to the host.
+    /// Whether an archive may set this xattr. The list omits `trusted.overlay.*` and `user.overlay.*`, with which an
+    /// archive could redirect overlayfs to other directories, and `security.selinux`, which belongs to the host.
     static func isAllowed(_ xattr: String) -> Bool {
         xattr == "security.capability" || xattr == "system.posix_acl_access" || xattr == "system.posix_acl_default"
             || (xattr.hasPrefix("user.") && !xattr.hasPrefix("user.overlay."))

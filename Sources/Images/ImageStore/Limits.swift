@@ -58,7 +58,8 @@ enum ImageStoreLimits {
     static let layersUnpackedOnArrival = 6
     /// Delay before a pulled image is synced to disk, unless an operation needs it synced earlier.
     static let settleDelay = Duration.seconds(3)
-    /// Unpacking and hashing run here, off the cooperative pool: one for each layer of a pull and one to spare.
+    /// Threads for unpacking and hashing, off the cooperative pool: one for each concurrent layer of a pull, and one to
+    /// spare.
     static let blockingThreads = 4
     static let fileChunkBytes = 1 << 20
     static let archiveBlockBytes = 256 << 10

@@ -103,7 +103,8 @@ struct LoadedArchive: Sendable {
         return try ManifestDocument.decode(bytes, contentType: descriptor.mediaType)
     }
 
-    /// containerd writes the full name. Other tools write only the tag, which is not a usable name.
+    /// The image name in a layout's annotations. containerd writes the full name; other tools may write only the tag,
+    /// which is ignored.
     private static func names(_ annotations: [String: String]) -> [String] {
         if let name = annotations["io.containerd.image.name"] { return [name] }
         guard let name = annotations["org.opencontainers.image.ref.name"],

@@ -90,14 +90,14 @@ extension LocalImages {
         for name in ended { unsettled[name] = nil }
     }
 
-    /// Syncs pulled content that the image uses. Call it before reporting an image that exists nowhere else, so that a
-    /// power loss cannot take it along with a pulled one.
+    /// Syncs pulled content that the image uses. Call it before reporting an image that exists nowhere else: after a
+    /// power loss, unsynced pulled layers are removed, which would destroy this image too.
     func settle(for image: StoredImage) async throws {
         if unsettled.values.contains(where: { $0.arrival.concerns(image) }) { try await settle() }
     }
 
-    /// Returns once the image is synced. Call it for anything that survives a power loss and needs the image
-    /// afterwards.
+    /// Returns once the image is synced. Call it when storing something that must survive a power loss and depends on
+    /// the image, such as a container's record.
     ///
     /// - Parameter id: the digest of its configuration or manifest.
     public func keepOnDisk(_ id: ContentDigest) async throws {

@@ -78,7 +78,8 @@ extension LocalImages {
 
     // MARK: Layers
 
-    /// Three at a time: a layer is unpacked while others are downloaded.
+    /// Fetches up to ``ImageStoreLimits/concurrentLayersPerPull`` layers at a time, so that one is unpacked while
+    /// others are downloaded.
     private func fetchLayers(
         _ layers: [(ContentDescriptor, ContentDigest)], _ target: RegistryClient.Target, _ hub: ProgressHub
     ) async throws {
@@ -91,7 +92,7 @@ extension LocalImages {
         }
     }
 
-    /// A layer that two images share is fetched once, also when both are pulled at the same time.
+    /// Downloads and unpacks a layer unless the store has it. Concurrent pulls that share a layer fetch it only once.
     private func ensureLayer(
         _ descriptor: ContentDescriptor, _ diffID: ContentDigest, _ target: RegistryClient.Target, _ hub: ProgressHub
     ) async throws {

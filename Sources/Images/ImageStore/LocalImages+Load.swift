@@ -46,7 +46,7 @@ extension LocalImages {
         return summaries
     }
 
-    /// `docker save` stores no manifest, so one is created.
+    /// Loads an image in the older `docker save` format. That format has no image manifest, so one is created.
     private func load(
         _ archive: LoadedArchive, config path: String, layers paths: [String], _ platform: ImagePlatform?,
         names: [String]

@@ -82,7 +82,8 @@ extension LocalImages {
         return removal
     }
 
-    /// Cannot miss a new user: users register before mounting the image, and a mount during the query repeats it.
+    /// The image's user; nil if it has none. Cannot miss a new user: users register before mounting the image, and the
+    /// query is repeated if a mount happens during it.
     func user(of image: StoredImage, _ users: Users) async -> ImageUser? {
         let manifest = image.manifest.digest
         while true {

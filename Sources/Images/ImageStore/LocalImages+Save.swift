@@ -159,7 +159,7 @@ extension LocalImages {
         return SavedImages.Rest(members: members[...])
     }
 
-    /// Uses fixed metadata, so that the same images give the same archive.
+    /// A file's tar header. Uses fixed metadata, so that the same images give the same archive.
     private static func header(_ path: String, _ size: Int64) -> [UInt8] {
         TarFormat.header(
             of: LayerEntry(path: Array(path.utf8), kind: .file, mode: 0o644, size: size, modified: timespec()))

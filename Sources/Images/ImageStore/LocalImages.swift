@@ -185,7 +185,8 @@ public actor LocalImages {
         for pull in Array(pulls.values) { _ = await pull.task.result }
         settleTimer?.cancel()
         fileCounting?.cancel()
-        // On failure the next start syncs. If the machine goes down before that, the latest images are pulled again.
+        // If this sync fails, the next start repeats it. If the machine goes down before that, the latest images are
+        // pulled again.
         try? await settle()
         try await registry.shutdown()
         try await pool.shutdownGracefully()
@@ -374,7 +375,7 @@ extension LocalImages {
         return manifests.compactMap { index.images[$0] }
     }
 
-    /// Also searches the nested indexes that are stored. Blocks.
+    /// The manifest digests in an index, including those in its stored nested indexes. Blocks.
     private static func manifests(
         in target: ContentDigest, _ blobs: BlobStore, depth: Int
     ) throws -> [ContentDigest] {

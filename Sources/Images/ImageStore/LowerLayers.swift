@@ -38,7 +38,7 @@ struct FolderAttributes: Hashable {
         return names.prefix(count).split(separator: 0).map { Array($0) + [0] }
     }
 
-    /// Owner first: changing it clears bits of the mode.
+    /// Applies the attributes to a directory, the owner first: changing it can clear the setuid and setgid bits.
     func set(on folder: OpenFile) throws(FileError) {
         guard fchown(folder.descriptor, owner, group) == 0 else { throw FileError("chown", "a folder of a layer") }
         guard fchmod(folder.descriptor, mode) == 0 else { throw FileError("chmod", "a folder of a layer") }

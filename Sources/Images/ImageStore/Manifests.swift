@@ -15,7 +15,8 @@ enum MediaType {
 
     static let manifests = [ociManifest, dockerManifest, ociIndex, dockerList]
 
-    /// The compression of a layer is detected from its bytes, so the suffix does not matter.
+    /// Whether this is a layer's media type. The suffix does not matter, because compression is detected from the
+    /// bytes.
     static func isLayer(_ type: String) -> Bool {
         let known = [
             ociLayer, "application/vnd.oci.image.layer.nondistributable.v1.tar",
@@ -50,7 +51,7 @@ public struct ImagePlatform: Codable, Hashable, Sendable, CustomStringConvertibl
 
     public var description: String { "\(os)/\(architecture)" + (variant.map { "/" + $0 } ?? "") }
 
-    /// A variant omitted on either side matches any.
+    /// Whether the platforms match. A variant omitted on either side matches any.
     func runs(_ other: ImagePlatform) -> Bool {
         os == other.os && architecture == other.architecture
             && (variant == nil || other.variant == nil || variant == other.variant)
@@ -58,7 +59,8 @@ public struct ImagePlatform: Codable, Hashable, Sendable, CustomStringConvertibl
 
     func canRun(_ other: ImagePlatform) -> Bool { runs(other) || runsIn32Bits(other) }
 
-    /// 64-bit processors also run 32-bit programs, and managers schedule tasks with such images on them.
+    /// Whether `other` is the 32-bit counterpart of this platform. Its images run here too, and managers schedule tasks
+    /// accordingly.
     func runsIn32Bits(_ other: ImagePlatform) -> Bool {
         os == other.os && ["amd64": "386", "arm64": "arm"][architecture] == other.architecture
     }

@@ -58,7 +58,8 @@ struct ReferenceIndex: Hashable, Sendable {
 
     mutating func add(_ image: StoredImage) { images[image.manifest.digest] = image }
 
-    /// Does not trigger a save; losing the time in a crash is harmless.
+    /// Records when the image was last used. Callers do not save for this alone: losing the time in a crash is
+    /// harmless.
     mutating func noteUse(of manifest: ContentDigest, at time: Timestamp) {
         images[manifest]?.usedAtNanoseconds = time.nanoseconds
     }
@@ -92,7 +93,7 @@ struct ReferenceIndex: Hashable, Sendable {
 
     mutating func noteRegistry(has manifest: ContentDigest) { images[manifest]?.isOnlyHere = nil }
 
-    /// Does nothing if the image has been removed in the meantime.
+    /// Points a name at an image. Does nothing if the image has been removed in the meantime.
     mutating func set(_ reference: ImageReference, target: ContentDigest, manifest: ContentDigest) {
         set(reference, Entry(target: target, manifest: manifest))
     }
@@ -131,8 +132,8 @@ struct ReferenceIndex: Hashable, Sendable {
         references[reference.key].flatMap { images[$0.manifest] }
     }
 
-    /// Finds an image by configuration digest (the id) or manifest digest. If several share a configuration, the lowest
-    /// manifest digest wins.
+    /// Finds an image by manifest digest, configuration digest (the id), or the digest in one of its names. If several
+    /// match, the lowest manifest digest wins.
     func image(id: ContentDigest) -> StoredImage? {
         images[id]
             ?? sorted.first {
@@ -167,7 +168,7 @@ struct ReferenceIndex: Hashable, Sendable {
         }
     }
 
-    /// All blobs and layers that an image or a name needs.
+    /// All blobs and layers that an image, a name or a kept manifest needs.
     var needed: (blobs: Set<ContentDigest>, layers: Set<ContentDigest>) {
         var blobs = Set(references.values.map(\.target))
         for (digest, manifest) in manifests {

@@ -133,7 +133,8 @@ final class RegistryClient: Sendable {
         }
     }
 
-    /// Sends with the authorization that the registry wants; a status outside `accepting` is thrown as ``RegistryError``.
+    /// Sends with the authorization that the registry wants; a status outside `accepting` is thrown as
+    /// ``RegistryError``. A peer origin answers directly, without authorization or status check.
     func send(_ request: RegistryRequest, to target: Target, accepting: Set<UInt>) async throws -> HTTPClientResponse {
         if let origin = target.origin { return try await origin.answer(request) }
         let base = try await baseURL(of: target.host)

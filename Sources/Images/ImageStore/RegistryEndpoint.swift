@@ -127,7 +127,7 @@ enum AuthenticationChallenge: Hashable, Sendable {
     }
 }
 
-/// The characters that RFC 3986 leaves unreserved stay, all others are escaped.
+/// Percent-encodes every byte except the unreserved characters of RFC 3986.
 func percentEncoded(_ text: String) -> String {
     let digits = Array("0123456789ABCDEF".utf8)
     var result: [UInt8] = []

@@ -42,7 +42,7 @@ extension RegistryError {
             var message: String?
         }
         var errors: [Item]?
-        /// GitHub's and token servers' form.
+        /// GitHub and token servers send these fields instead of `errors`.
         var details: String?
         var message: String?
     }

@@ -257,7 +257,7 @@ extension RegistryClient {
         if !pending.isEmpty { try await flush() }
     }
 
-    /// Stores the manifest under its tag. Call it last, because registries check that its blobs exist.
+    /// Stores the manifest under a tag or its digest. Call it last, because registries check that its blobs exist.
     func putManifest(_ bytes: [UInt8], mediaType: String, name: String, to target: Target) async throws {
         try await retrying {
             var request = RegistryRequest(method: .PUT, location: "/v2/\(target.repository)/manifests/\(name)")

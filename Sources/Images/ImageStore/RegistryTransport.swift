@@ -19,7 +19,8 @@ final class RegistryTransport: Sendable {
     private let pool: NIOThreadPool
     /// Caches, by host and port, whether the host has an address in an insecure network.
     private let insecureNames = Mutex<[String: (isInsecure: Bool, until: ContinuousClock.Instant)]>([:])
-    /// Cached by host and port. Entries expire, because users replace the files on a running node.
+    /// TLS settings from the certificate files, cached by host and port. Entries expire, because users replace the
+    /// files on a running node.
     private let certificates = Mutex<[String: (tls: TLSConfiguration?, until: ContinuousClock.Instant)]>([:])
 
     init(
@@ -105,7 +106,7 @@ final class RegistryTransport: Sendable {
         return scheme + "://" + url.dropFirst(scheme.count + 3).prefix { !"/?#".contains($0) }
     }
 
-    /// Matches the insecure networks against the host's resolved addresses, as Docker does.
+    /// Whether the host is listed as insecure or, as in Docker, resolves to an address in an insecure network.
     func isInsecure(_ authority: String) async -> Bool {
         if insecure.contains(authority) { return true }
         guard insecure.hasNetworks else { return false }
@@ -120,11 +121,11 @@ final class RegistryTransport: Sendable {
         return isInsecure
     }
 
-    /// Certificate verification is disabled only for registries listed as insecure.
+    /// The client and TLS settings for a URL. Certificate verification is disabled if its host is listed as insecure.
     private func way(to url: String) async throws -> (HTTPClient, TLSConfiguration?) {
         let authority = String(url.drop { $0 != ":" }.dropFirst(3).prefix { $0 != "/" && $0 != "?" })
         let proxy = proxies.proxy(for: url)
-        // This machine may be unable to resolve names behind a proxy.
+        // With a proxy, do not resolve the name: this machine may be unable to.
         let isTrusting = proxy == nil ? await isInsecure(authority) : insecure.contains(authority)
         let way = Way(proxy: proxy, isTrusting: isTrusting)
         guard let client = clients[way] else { throw HTTPClientError.invalidURL }

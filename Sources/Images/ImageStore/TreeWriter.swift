@@ -109,7 +109,7 @@ struct TreeWriter {
         return place
     }
 
-    /// The root is its own parent.
+    /// Opens the parent directory. The root is its own parent.
     private func parent(of place: Place) throws -> Place {
         let path = Array(place.path.dropLast())
         var folder = top.folder

@@ -136,7 +136,7 @@ struct Checks {
                 "Setting platform to predefined \(text) in FROM is redundant as this is the default behavior",
                 at: platform.place)
         }
-        // A stage that is named after its platform is for that one on purpose.
+        // No warning if the stage's name contains the OS or architecture: the constant platform is then intentional.
         let parts = text.split(separator: "/").prefix(2)
         guard !text.contains("$"), !parts.isEmpty, !parts.contains(where: { stage.contains($0.lowercased()) }) else {
             return

@@ -293,7 +293,7 @@ extension InstructionParser {
         copy.sources =
             heredocs.isEmpty ? words : words.filter { Heredoc(word: Array($0.text.unicodeScalars)[...]) == nil }
         let isFolder = destination.text.hasSuffix("/") || destination.text == "." || destination.text.hasSuffix("/.")
-        // The value of a variable is not known yet.
+        // A destination with a variable is checked later, after expansion.
         if words.count > 1, !isFolder, !destination.text.contains("$") {
             throw error(
                 "when using \(name) with more than one source file, the destination must be a directory and end with a /",
@@ -346,7 +346,7 @@ extension InstructionParser {
         }
     }
 
-    /// Zero counts as unset.
+    /// Parses a duration option; nil if it is absent or zero.
     private func duration(_ name: String) throws(DockerfileError) -> Duration? {
         guard let word = try value(name) else { return nil }
         guard let duration = Duration(goNotation: word.text) else {

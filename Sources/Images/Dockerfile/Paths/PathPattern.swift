@@ -21,7 +21,7 @@ public struct PathPattern: Hashable, Sendable {
     let head: [Unicode.Scalar]
 
     /// - Parameter crossesFolders: whether `**` matches across directories, or acts like `*`.
-    /// - Returns: nil for an unclosed bracket or a trailing `\`.
+    /// - Returns: nil for an unclosed bracket, a range in descending order, or a trailing `\`.
     public init?(_ text: String, crossesFolders: Bool = true) {
         let scalars = Array(text.unicodeScalars)
         var rest = scalars[...]

@@ -295,7 +295,7 @@ extension BuildPlan {
         for instruction in file.instructions {
             switch instruction.action {
             case .arguments(let arguments) where isBeforeFirstStage:
-                // `${NAME:?}` requires a value, so there is no default to check.
+                // An ARG that uses `${NAME:?}` fails without build arguments, which leaves no defaults to check.
                 do throws(DockerfileError) { try defaults.define(arguments) } catch { return found }
             case .from(let from):
                 isBeforeFirstStage = false

@@ -47,7 +47,7 @@ public struct CacheLocation: Hashable, Sendable {
             case ("mode", "max") where isTarget: place.hasAllStages = true
             case ("ignore-error", "true") where isTarget: place.mayFail = true
             case ("ignore-error", "false") where isTarget: place.mayFail = false
-            // These settings always apply.
+            // Accepted without effect: the cache is always written this way.
             case ("image-manifest", "true"), ("oci-mediatypes", "true"), ("compression", "gzip"): break
             default: throw failure("\"\(field)\" is not supported")
             }

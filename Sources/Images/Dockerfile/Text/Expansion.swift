@@ -125,7 +125,8 @@ struct Expansion {
             case escape:
                 position += 1
                 if keepsEscapes { text.append(scalar) }
-                // Before any other character, the escape character is kept.
+                // Only `"`, `$` and the escape character can be escaped here. Before any other character, the escape
+                // character is kept.
                 if let escaped = next, escaped == "\"" || escaped == "$" || escaped == escape {
                     position += 1
                     text.append(escaped)

@@ -1,7 +1,7 @@
 /// A JSON array of strings, such as `["/bin/sh", "-c"]`: the exec form of instructions.
 enum JSONList {
     enum Reading: Hashable {
-        /// Text after the array is ignored, as in Docker.
+        /// An array of strings. Text after the array is ignored, as in Docker.
         case texts([String])
         /// An array with elements that are not strings.
         case mixed

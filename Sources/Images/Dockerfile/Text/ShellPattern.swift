@@ -56,7 +56,7 @@ struct ShellPattern: Hashable {
         return lengths
     }
 
-    /// `*` may match the empty string.
+    /// Advances past each `*`, which may match the empty string.
     private func skipAny(_ states: inout [Bool]) {
         for index in parts.indices where states[index] && parts[index] == .any { states[index + 1] = true }
     }

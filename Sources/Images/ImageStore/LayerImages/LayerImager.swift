@@ -76,8 +76,8 @@ struct LayerImager {
             xattrs: xattrs)
     }
 
-    /// Attributes that the kernel would validate when they are set make the layer unsuitable, so that the kernel does
-    /// validate them.
+    /// The entry's allowed xattrs. One that the kernel validates when it is set, such as an ACL, makes the layer
+    /// unsuitable: only unpacking into a directory runs that validation.
     private static func xattrs(of entry: LayerEntry) throws(Unsuitable) -> [(name: String, value: [UInt8])] {
         var result: [(name: String, value: [UInt8])] = []
         for (name, value) in entry.xattrs {

@@ -40,7 +40,7 @@ final class LayerMounts: Sendable {
         try Files.removeTree(folder)
     }
 
-    /// Containers keep their existing mounts.
+    /// Releases all mounts of this process. Containers keep their existing mounts.
     func close() {
         roots.withLock { $0 = [:] }
         try? LayerMounts.clear(folder)

@@ -86,8 +86,8 @@ extension LocalImages {
         return try await summary(of: stored)
     }
 
-    /// Adds the name by digest under which tasks look for the image, although no registry has it. It stays until it is
-    /// removed explicitly.
+    /// Adds the `name@digest` under which tasks look for an image that is pushed to the cluster, and may be in no
+    /// registry. The name stays until it is removed explicitly.
     ///
     /// - Parameter digest: the digest of the image's manifest.
     public func pin(_ reference: ImageReference, to digest: ContentDigest) async throws {
@@ -127,7 +127,7 @@ public struct OpenBlob: Sendable {
     let file: OpenFile
     let path: String
 
-    /// Does not use the store's own threads, which may all be busy unpacking.
+    /// Opens the file on the shared thread pool, because the store's own threads may all be busy unpacking.
     static func open(_ path: String, at offset: Int64) async throws -> OpenBlob {
         try await NIOThreadPool.singleton.runIfActive {
             let file = try OpenFile(path, O_RDONLY)

@@ -4,13 +4,13 @@ import NIOHTTP1
 import Primitives
 import Synchronization
 
-/// Serves registry requests from other nodes, by digest only. Their data is verified against the digests, like a
-/// registry's.
+/// Stands in for a registry: answers this node's requests, by digest only, with data from other nodes. That data is
+/// verified against the digests, like a registry's.
 final class PeerOrigin: Hashable, Sendable {
     private let peers: any ImagePeers
     /// Local blobs, which may exist without belonging to an image.
     private let own: BlobStore
-    /// A node that has failed moves to the end.
+    /// The nodes to ask, in order. A node that has failed moves to the end.
     private let holders: Mutex<[ImageHolder]>
 
     init(_ peers: any ImagePeers, _ holders: [ImageHolder], own: BlobStore) {

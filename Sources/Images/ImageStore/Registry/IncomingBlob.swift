@@ -8,7 +8,8 @@ public final class IncomingBlob: Sendable {
 
     init(_ writer: BlobWriter) { self.writer = writer }
 
-    /// Does not use the store's own threads, which may all be busy unpacking. Calls must not overlap.
+    /// Writes a chunk on the shared thread pool, because the store's own threads may all be busy unpacking. Calls must
+    /// not overlap.
     public func append(_ bytes: ByteBuffer) async throws {
         guard writer.count + Int64(bytes.readableBytes) <= ImageStoreLimits.maximumBlobBytes else {
             throw Failure(.resourceExhausted, "a blob has at most \(ImageStoreLimits.maximumBlobBytes >> 30) GiB")

@@ -38,7 +38,9 @@ extension LocalImages {
         try await Self.naming("read blob \(blob)") { try await OpenBlob.open(blobs.path(blob), at: offset) }
     }
 
-    /// - Returns: false if an image needs the blob.
+    /// Removes an uploaded blob.
+    ///
+    /// - Returns: false if an image, a kept manifest or the build cache needs it.
     public func discard(_ blob: ContentDigest) async throws -> Bool {
         awaited[blob] = nil
         guard !needed.blobs.contains(blob) else { return false }
