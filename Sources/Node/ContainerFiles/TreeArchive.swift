@@ -146,7 +146,7 @@ struct TreeArchive: ArchiveMaking {
                 status.st_mode & S_IFMT, major: clinux_major(UInt64(status.st_rdev)),
                 minor: clinux_minor(UInt64(status.st_rdev)))
             piece.writeBytes(TarFormat.header(of: LayerEntry(path: path, device, status)))
-        default: break  // A socket is nothing without its server.
+        default: break  // Sockets cannot be archived.
         }
     }
 
