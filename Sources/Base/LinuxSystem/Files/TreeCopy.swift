@@ -100,7 +100,7 @@ public enum TreeCopy {
             // Do not follow symlinks: a container that uses the volume may have replaced the node with one.
             try checked(fchmodat(target, name, status.st_mode & 0o7777, AT_SYMLINK_NOFOLLOW))
             try setTimes(status, name, in: target)
-        default: return  // A socket without its server is of no use; a folder's name is taken at the target.
+        default: return  // A socket, or a directory whose name is a file in the target.
         }
     }
 
