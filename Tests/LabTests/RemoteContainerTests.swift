@@ -139,7 +139,7 @@ import Testing
         let answers = try run(
             "swarmctl",
             """
-            $C port-forward page.1 8099:80 > ports & timeout 30 sh -c 'until grep -q 8099 ports; do sleep 0.1; done'
+            $C port-forward page.1 8099:80 > ports & timeout 30 sh -c 'until grep -qs 8099 ports; do sleep 0.1; done'
             curl -sS http://127.0.0.1:8099/ http://127.0.0.1:8099/; curl -sS http://127.0.0.1:8099/ | wc -l; kill $!
             """)
         #expect(answers.output.split(separator: "\n").count == 3 && answers.output.hasSuffix("1\n"), "\(answers)")

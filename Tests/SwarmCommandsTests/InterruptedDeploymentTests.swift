@@ -70,7 +70,7 @@ import Testing
             await engine.cluster.failTasks(with: "no such image", of: "web:2")
             let script = """
                 "$0" service update --image web:2 web >"$HOME/lines" &
-                until grep -q running "$HOME/lines"; do sleep 0.1; done
+                until grep -qs running "$HOME/lines"; do sleep 0.1; done
                 kill -TERM $!; wait $!
                 """
             let output = try await CommandLineTool(path: "/bin/sh")("-c", script, swarmctl.path, on: engine)
