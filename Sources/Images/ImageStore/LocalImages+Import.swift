@@ -144,7 +144,8 @@ extension LocalImages {
         return entered
     }
 
-    /// Returns the image with the fields derived from its content: platform, trees and file sizes. Blocks.
+    /// Returns the image with the fields derived from its content: platform, layer trees and file sizes.
+    /// Does blocking I/O.
     static func describe(_ image: StoredImage, _ blobs: BlobStore, _ layers: LayerStore) throws -> StoredImage {
         let bytes = try blobs.read(image.config.digest, limit: ImageStoreLimits.maximumConfigBytes)
         var described = image

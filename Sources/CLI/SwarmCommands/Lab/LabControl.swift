@@ -68,8 +68,8 @@ struct LabControl {
     ///   - clockOffset: seconds by which the daemon's wall clock is moved.
     func startDaemon(_ node: String, _ further: [String] = [], clockOffset: Int = 0) throws {
         let script = "echo $$ > \"$1/swarmd.pid\"; shift; exec \"$@\""
-        // Fork, so that the lab's PID 1 becomes the parent. As the parent, nsenter would stop with its child (`lab
-        // stop`) and never reap it.
+        // Fork, so that the lab's PID 1 becomes the daemon's parent. If nsenter were the parent, it would suspend
+        // itself when `lab stop` suspends the daemon, and never reap it.
         let arguments =
             [
                 "setsid", "--fork", "sh", "-c", script, "sh", folder.node(node), "env",

@@ -4,10 +4,10 @@ import Primitives
 
 /// Delays the stop of serving tasks until no node routes clients to them any more.
 ///
-/// Such a task is first removed from names and ports. Its node is told to stop it once all nodes of its networks,
-/// including its own, have acknowledged that: a node whose daemon is down keeps routing by its last tables, and one
-/// that has to stop hundreds of tasks takes seconds to update them. The leader does not wait for a node that is down,
-/// or whose answer is overdue by ``AssignmentLimits/answerSeconds``.
+/// The task is first removed from DNS and published ports. It is told to stop once every node on its networks has
+/// acknowledged that. This can take a while: a node keeps routing by its old tables while its daemon restarts, and one
+/// that is stopping hundreds of tasks takes seconds to update them. The leader stops waiting for a node once it is
+/// marked down, or after ``AssignmentLimits/answerSeconds``.
 ///
 /// None of this is persisted: a new leader waits until each node has connected and applied its tables.
 struct Withdrawals: Sendable {

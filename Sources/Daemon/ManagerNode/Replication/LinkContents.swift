@@ -62,7 +62,7 @@ struct ForwardedOutcome: StructMessage {
     var textBytes: Int { if case .refused(let failure) = result { failure.description.utf8.count } else { 0 } }
 }
 
-/// The payload of a frame on a link between managers: a batch of everything that was queued.
+/// The payload of a frame on a link between managers: queued items of one kind, up to a frame's size limit.
 enum LinkContent: ChoiceMessage {
     case messages([Consensus.Message])
     case proposals([ForwardedProposal])

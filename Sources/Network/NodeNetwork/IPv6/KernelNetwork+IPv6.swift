@@ -80,7 +80,7 @@ extension KernelNetwork {
         try netlink.perform(.setRoute(IPv6Route(destination: everywhere, gateway: gateway, link: link)))
     }
 
-    /// Adds IPv6 to running containers that a version without IPv6 attached, because DNS names and virtual IPs now lead
+    /// Adds IPv6 to running containers attached by an older, IPv4-only version, because DNS names and virtual IPs now lead
     /// to their IPv6 addresses. A failure affects only that container, and is retried with the next repair.
     func completeIPv6(_ endpoints: [DesiredEndpoint], _ namespaces: [TaskID: SharedDescriptor]) {
         let endpoints = endpoints.filter(\.mayLackIPv6)
