@@ -47,7 +47,7 @@ import Testing
 
     @Test(arguments: [
         ("{{range .Tasks}}", "{{range .Tasks}}"), (#"{{secret "none"}}"#, "names the secret none"),
-        ("{{.Service.Name", "not closed"), (#"{{env "A" "B"}}"#, "only names"), (#"{{"a}}"#, "not closed"),
+        ("{{.Service.Name", "not closed"), (#"{{env "A" "B"}}"#, "only fields"), (#"{{"a}}"#, "not closed"),
         ("{{.Service.Size}}", "{{.Service.Size}}"),
     ])
     func whatItDoesNotKnowIsNamed(text: String, part: String) {

@@ -49,7 +49,7 @@ import Testing
 
     @Test func nestingHasABound() {
         let deep = String(repeating: "${none:-", count: 40) + "x" + String(repeating: "}", count: 40)
-        #expect(expanded(deep).contains("stand in each other"))
+        #expect(expanded(deep).contains("levels deep"))
     }
 
     @Test func anotherCharacterMayEscape() {

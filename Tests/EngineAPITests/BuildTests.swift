@@ -157,7 +157,7 @@ import Testing
             let about = try String(contentsOf: folder.appendingPathComponent("about"), encoding: .utf8)
             #expect(about.contains("\"containerimage.config.digest\"") && about.contains(FakeBuilds.id), "\(about)")
             let refused = try await swarmctl("build", "--cache-to", "type=gha", folder.path, on: engine)
-            #expect(refused.status == 1 && refused.stderr.contains("type is one of registry, inline"), "\(refused)")
+            #expect(refused.status == 1 && refused.stderr.contains("type must be registry or inline"), "\(refused)")
             let room = try await swarmctl("system", "df", "--format", "{{.Type}} {{.TotalCount}} {{.Size}}", on: engine)
             #expect(room.stdout.contains("Build Cache 1 1kB\n"), "\(room)")
         }

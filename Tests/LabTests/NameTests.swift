@@ -274,7 +274,7 @@ import Testing
             ])
         try lab.waitUntil("the port answers on n1") { try lab.answers(8099, at: lab.address(of: "n1")) }
         try lab.waitUntil("the check names the program") {
-            try check().contains("port 8099/tcp of this node is python3 (pid")
+            try check().contains("port 8099/tcp of this node is in use by python3 (pid")
         }
         #expect(try answer().contains("SimpleHTTP"))
         try end(first)
@@ -284,7 +284,7 @@ import Testing
         try lab.waitUntil("the service has the port", seconds: 40) { try answer().contains("here") }
         let third = try program()
         #expect(try answer().contains("here"))
-        #expect(try check().contains("listens there, too"))
+        #expect(try check().contains("also listens on it"))
         try end(third)
         try lab.on("n1", "service", "rm", "late")
     }
@@ -303,7 +303,7 @@ import Testing
         try lab.waitUntil("the port answers on n1") { try lab.answers(8100, at: lab.address(of: "n1")) }
         let answer = try lab.exec("outside", ["curl", "-sS", "-m", "2", "-i", "http://\(node):8100/"]).output
         #expect(answer.contains("SimpleHTTP"), "\(answer)")
-        let owner = "port 8100/tcp of this node is python3 (pid"
+        let owner = "port 8100/tcp of this node is in use by python3 (pid"
         #expect(try lab.exec("n3", ["swarmctl", "network", "check"]).output.contains(owner))
         #expect(try String(contentsOfFile: "\(lab.folder)/n3/swarmd.log", encoding: .utf8).contains(owner))
         try lab.stop(program, on: "n3")

@@ -145,24 +145,24 @@ extension NodeNetwork {
         }
         var looks = Looks()
         _ = looks.look(ports(), nil)
-        #expect(conflicts(looks, .failure(.fileTooLarge)).first?.contains("led to no service yet") == true)
+        #expect(conflicts(looks, .failure(.fileTooLarge)).first?.contains("is not published yet") == true)
         _ = looks.look(ports(), [all])
         #expect(
             conflicts(looks, .success([all])) == [
-                "port 8080/tcp of this node is nginx (pid 7)'s: the service that publishes it is not reached by it here"
+                "port 8080/tcp of this node is in use by nginx (pid 7): the service cannot publish it here until it is free"
             ])
         #expect(conflicts(looks, .success([])).first?.contains("was just released by another program") == true)
         looks = Looks()
         _ = looks.look(ports(), [local])
         let apart =
-            "port 127.0.0.1:8080/tcp of this node is nginx (pid 7)'s: the service that publishes it is not reached "
-            + "by it here"
+            "port 127.0.0.1:8080/tcp of this node is in use by nginx (pid 7): the service cannot publish it "
+            + "here until it is free"
         #expect(conflicts(looks, .success([local])) == [apart] && conflicts(looks, .failure(.fileTooLarge)).isEmpty)
         let released = "port 127.0.0.1:8080/tcp of this node was just released"
         #expect(conflicts(looks, .success([])).first?.hasPrefix(released) == true)
         let vain =
-            "port 8080/tcp of this node leads to the containers that publish it, and nginx (pid 7) listens there, too: "
-            + "its clients do not reach it"
+            "port 8080/tcp of this node is forwarded to the containers that publish it, but nginx (pid 7) also "
+            + "listens on it: clients cannot reach that program"
         #expect(conflicts(looks, .success([all])) == [apart, vain])
         looks = Looks()
         _ = looks.look(ports(), [])

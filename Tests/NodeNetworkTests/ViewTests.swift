@@ -81,8 +81,8 @@ import Testing
         let texts = Example.view.hidden(routes)
         #expect(texts.count == 1)
         #expect(
-            texts.first?.hasPrefix("network shop has the subnet 10.0.1.0/24, and this node reaches 10.0.0.0/23 ")
-                == true)
+            texts.first?.hasPrefix(
+                "network shop has the subnet 10.0.1.0/24, which overlaps this node's route to 10.0.0.0/23:") == true)
     }
 
     @Test(arguments: [

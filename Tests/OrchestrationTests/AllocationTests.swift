@@ -249,7 +249,7 @@ import Testing
         try world.settle(.allocation)
         #expect(try world.stored(web).ports.map(\.publishedPort) == [30_000])
         let error = world.active(other).first?.status.error ?? ""
-        #expect(error.contains("in use by service 'web'") && error.contains("still have it"))
+        #expect(error.contains("in use by service 'web'") && error.contains("still hold it"))
         #expect(world.active(other).first?.status.state == .new)
         try world.settle(.updates, .allocation)
         #expect(try world.stored(other).ports.map(\.publishedPort) == [8443])
@@ -288,8 +288,8 @@ import Testing
         let waiting = try #require(world.active(other).first)
         #expect(
             waiting.status.error
-                == "port '8080' is already in use by service 'web' (\(web.id)), whose tasks of before its update or removal "
-                + "still have it")
+                == "port '8080' is already in use by service 'web' (\(web.id)), whose old tasks still hold it after "
+                + "an update or removal")
         var loop = AllocationLoop(mtu: 1398)
         _ = loop.run(world.tables, changes: nil, now: world.now, random: &world.random)
         // A lost task does not hold the port.

@@ -115,8 +115,8 @@ import Testing
         let waiting = world.active(services[0]).filter { $0.status.state == .new }
         #expect(
             waiting.map(\.status.error) == [
-                "network \"back\" has no free address: all 6 of 10.2.0.0/29 are in use, 1 as virtual IPs (which a "
-                    + "service with endpoint mode dnsrr has not); remove tasks or use a network with a larger subnet"
+                "network \"back\" has no free address: all 6 of 10.2.0.0/29 are in use, 1 as virtual IPs (services "
+                    + "with endpoint mode dnsrr need none); remove tasks or use a network with a larger subnet"
             ])
         try world.update(services[0]) { $0.endpointMode = .dnsrr }
         try world.settle(.replicas, .allocation)

@@ -26,7 +26,7 @@ public struct PayloadTemplate {
     /// - Parameter what: names the file in errors, such as `config web.conf`.
     public func filled(_ data: [UInt8], of what: String) throws(Failure) -> [UInt8] {
         guard let text = String(validating: data, as: UTF8.self) else {
-            throw Failure(.invalidArgument, "the \(what) is a template, and not UTF-8 text")
+            throw Failure(.invalidArgument, "the \(what) is a template, but is not valid UTF-8")
         }
         var result = ""
         var rest = text[...]
@@ -54,7 +54,8 @@ public struct PayloadTemplate {
                 guard let data = name == "secret" ? secret(argument) : config(argument) else {
                     throw Failure(
                         .invalidArgument,
-                        "the \(what) is a template that names the \(name) \(argument), which the service has not")
+                        "the \(what) is a template that names the \(name) \(argument), which the service does not use: "
+                            + "add the \(name) to the service, or correct the name")
                 }
                 return String(decoding: data, as: UTF8.self)
             default: break
@@ -62,8 +63,8 @@ public struct PayloadTemplate {
         }
         throw Failure(
             .unimplemented,
-            "the \(what) is a template with \(placeholder): only names as .Service.Name, env, secret, config and texts are filled in"
-        )
+            "the \(what) is a template with the unsupported placeholder \(placeholder): "
+                + "use only fields such as .Service.Name, the functions env, secret and config, and quoted strings")
     }
 
     private func environment(_ name: String) -> String {

@@ -36,7 +36,7 @@ struct KernelSetting: Hashable {
         if isOptional, !File.exists(path) { return nil }
         let present = present
         if isLeast, let number = present.flatMap({ Int($0) }), let least = Int(value), number >= least { return nil }
-        return present == value ? nil : "\(path) is \(present ?? "not to be read") and should be \(value)"
+        return present == value ? nil : "\(path) is \(present ?? "unreadable") and should be \(value)"
     }
 }
 

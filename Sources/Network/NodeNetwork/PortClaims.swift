@@ -128,7 +128,7 @@ extension PortClaims {
 
     /// The message for a port that a service does not get on this node.
     static func text(_ port: BoundPort, isOf owner: String) -> String {
-        "\(title(port)) is \(owner)'s: the service that publishes it is not reached by it here"
+        "\(title(port)) is in use by \(owner): the service cannot publish it here until it is free"
     }
 
     /// Messages about published ports that host programs also use or listen on.
@@ -150,7 +150,7 @@ extension PortClaims {
                 return left + (program.map { [PortClaims.text(port, isHiddenFrom: $0)] } ?? [])
             case (.failure(let error), nil):
                 let title = PortClaims.title(port)
-                return ["\(title) is led to no service yet: who listens there cannot be read: \(error)"]
+                return ["\(title) is not published yet: cannot check whether another program uses it: \(error)"]
             case (nil, _), (.success, nil), (.failure, _): return []
             }
         }
@@ -165,7 +165,7 @@ extension PortClaims {
     }
 
     private static func text(_ port: BoundPort, isHiddenFrom program: String) -> String {
-        "\(title(port)) leads to the containers that publish it, and \(program) listens there, too: "
-            + "its clients do not reach it"
+        "\(title(port)) is forwarded to the containers that publish it, but \(program) also listens on it: "
+            + "clients cannot reach that program"
     }
 }

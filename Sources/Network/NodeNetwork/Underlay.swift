@@ -83,9 +83,10 @@ extension NetworkView {
                 return nil
             }
             return
-                "network \(network.spec.name) has an MTU of \(mtu), but packets of more than \(underlay) bytes do not leave this "
-                + "node whole: full ones travel in pieces, slower, or not at all where these are dropped. Make the network anew, or raise "
-                + "the MTU of the interface between the nodes to \(Int(mtu) + Int(outer))"
+                "network \(network.spec.name) has an MTU of \(mtu), but packets of more than \(underlay) bytes to "
+                + "other nodes are fragmented: full-size packets are slower, or lost where fragments are dropped. "
+                + "Recreate the network, or raise the MTU of the interface between the nodes to "
+                + "\(Int(mtu) + Int(outer))"
         }
     }
 }
@@ -96,8 +97,9 @@ extension NetworkView {
         networks.flatMap { network -> [String] in
             guard network.spec.isOverlay, let subnet = network.allocation?.subnet else { return [] }
             return routes.filter(subnet.overlaps).map {
-                "network \(network.spec.name) has the subnet \(subnet), and this node reaches \($0) outside of it: containers of the "
-                    + "network do not. Make the network anew with another subnet (`--subnet`)"
+                "network \(network.spec.name) has the subnet \(subnet), which overlaps this node's route to \($0): "
+                    + "the network's containers cannot reach hosts in the overlap. Recreate the network with another "
+                    + "subnet (`--subnet`)"
             }
         }
     }

@@ -38,8 +38,9 @@ struct ViewFile: Sendable {
     /// A message if the file could not be written.
     var difference: String? {
         missing.map {
-            "the managers' view of the networks cannot be kept in \(path): \($0.reason); should swarmd and its network process both end, "
-                + "the node's containers find no names and no other nodes until a manager is reached: make room there"
+            "cannot save the cluster's network state to \(path): \($0.reason); if swarmd and its network process both "
+                + "exit, this node's containers cannot resolve names or reach other nodes until a manager is "
+                + "reachable: free some space on that file system"
         }
     }
 }

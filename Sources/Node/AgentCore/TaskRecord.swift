@@ -60,7 +60,7 @@ public struct TaskRecord: Hashable, Sendable {
         status.container?.exitCode = ContainerExit.unknownCode
         status = TaskStatus(
             state: .failed, timestamp: wallClock, message: "lost",
-            error: "this node has no container of it any more", container: status.container)
+            error: "the task's container is gone from its node", container: status.container)
     }
 }
 

@@ -27,7 +27,7 @@ actor BuildCache {
             if let known = CacheIndex(decoding: bytes) {
                 index = known
             } else {
-                log.warning("\(path) is not of this version, or damaged: steps of builds are done anew")
+                log.warning("the build cache index \(path) is damaged or from another version: the cache starts empty")
             }
         }
         let known = index
@@ -132,7 +132,7 @@ actor BuildCache {
         let sizes = await images.fileBytes(of: gone)
         let shared = await images.layersOfImages
         await keepLayers()
-        do { try await images.removeUnneeded() } catch { log.error("layers of the build cache are left: \(error)") }
+        do { try await images.removeUnneeded() } catch { log.error("cannot remove unused cache layers: \(error)") }
         saveSoon()
         return gone.subtracting(shared).reduce(0) { $0 + (sizes[$1] ?? 0) }
     }
@@ -150,6 +150,6 @@ actor BuildCache {
         do {
             let bytes = try index.encoded()
             try await pool.run { [path] in try File.replace(path, with: bytes, isDurable: false) }
-        } catch { log.error("the build cache is forgotten with the next start: \(error)") }
+        } catch { log.error("cannot save the build cache to \(path), so a restart loses its new entries: \(error)") }
     }
 }

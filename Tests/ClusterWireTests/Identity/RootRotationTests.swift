@@ -103,8 +103,8 @@ import struct Foundation.Date
         #expect(try rotated.rootCertificate == own.certificatePEM())
         let leaf = try member(first)
         for (certificate, key, reason) in [
-            (try own.certificatePEM(), try other.keyPEM(), "another certificate's"),
-            (try leaf.certificatePEM(), try leaf.keyPEM(), "not signed by itself"),
+            (try own.certificatePEM(), try other.keyPEM(), "does not match"),
+            (try leaf.certificatePEM(), try leaf.keyPEM(), "not self-signed"),
             ("x", "y", "not readable"), (first.rootCertificate, first.signingKey, "already"),
         ] {
             let failure = await #expect(throws: Failure.self) {

@@ -22,7 +22,9 @@ struct BuildTable {
         if let known = builds[reference] { return known }
         let active = builds.values.count { !$0.hasEnded }
         guard active < BuildKitLimits.builds, builds.count < BuildKitLimits.builds + BuildKitLimits.endedBuilds else {
-            throw Failure(.resourceExhausted, "\(BuildKitLimits.builds) builds are under way: try again later")
+            throw Failure(
+                .resourceExhausted,
+                "this node has too many builds (the limit is \(BuildKitLimits.builds) at a time): try again later")
         }
         let new = ClientBuild(reference: reference, at: now)
         builds[reference] = new

@@ -55,7 +55,10 @@ struct SmallFiles {
         guard let path = open[id] else { return }
         bytes += data.count
         guard bytes <= BuildKitLimits.textBytes else {
-            throw Failure(.invalidArgument, "\(path) is larger than \(BuildKitLimits.textBytes) bytes")
+            throw Failure(
+                .invalidArgument,
+                "\(path) is too large: a Dockerfile and its ignore file may have \(BuildKitLimits.textBytes) bytes "
+                    + "in total")
         }
         contents[path, default: Data()] += data
         guard data.isEmpty else { return }

@@ -33,7 +33,7 @@ actor RegistryUploads {
         try table.claim(id, in: repository, part.range, at: Clock.now)
         defer { table.release(id, at: Clock.now) }
         guard let receiver = receivers[id] else {
-            throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended")
+            throw RegistryErrorResponse(.blobUploadUnknown, "upload \(id) is no longer active: push again")
         }
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { [self] in
@@ -59,7 +59,7 @@ actor RegistryUploads {
         // The upload ends whatever the outcome: a retry cannot fix a digest mismatch.
         try table.claim(id, in: repository, nil, at: Clock.now)
         guard let receiver = receivers[id] else {
-            throw RegistryErrorResponse(.blobUploadUnknown, "the upload has ended")
+            throw RegistryErrorResponse(.blobUploadUnknown, "upload \(id) is no longer active: push again")
         }
         end(id)
         do { try await receiver.finish(expecting: digest.description) } catch let failure as Failure
@@ -87,7 +87,7 @@ actor RegistryUploads {
             try await Task.sleep(for: rest)
         }
         end(id)
-        throw RegistryErrorResponse(.blobUploadInvalid, "nothing more of the blob has come")
+        throw RegistryErrorResponse(.blobUploadInvalid, "upload \(id) timed out or was cancelled: push again")
     }
 
     private func expireLater() {
@@ -122,6 +122,6 @@ struct UploadPart: Hashable, Sendable {
     func check(received count: Int64) throws(RegistryErrorResponse) {
         let promised = range.map { $0.upperBound - $0.lowerBound + 1 } ?? length
         guard let promised, promised != count else { return }
-        throw RegistryErrorResponse(.sizeInvalid, "\(count) bytes of \(promised) have come")
+        throw RegistryErrorResponse(.sizeInvalid, "received \(count) bytes, but the request declared \(promised)")
     }
 }

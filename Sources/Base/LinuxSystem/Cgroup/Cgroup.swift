@@ -186,7 +186,9 @@ public struct Cgroup: Hashable, Sendable {
                 try DeviceProgram.attach(rules, toFolder: folder)
             } catch { throw Failure(path: folder + " (device program)", errno: error) }
         } else {
-            throw Failure(path: "cgroups: there is no tree that confines devices", errno: .noDevice)
+            throw Failure(
+                path: "\(path): cannot restrict devices: neither cgroup v2 nor the v1 devices controller is mounted",
+                errno: .noDevice)
         }
     }
 

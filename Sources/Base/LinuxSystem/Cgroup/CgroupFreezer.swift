@@ -35,7 +35,9 @@ extension Cgroup {
     /// only when the I/O completes. On timeout the group is thawed again.
     public func freeze(deadlineMilliseconds: Int = 10_000) throws(Failure) {
         guard let freezer else {
-            throw Failure(path: "\(path): there is no tree that stops processes", errno: .noDevice)
+            throw Failure(
+                path: "\(path): cannot freeze it: neither cgroup v2 nor the v1 freezer controller is mounted",
+                errno: .noDevice)
         }
         try freezer.set(frozen: true)
         for _ in 0..<deadlineMilliseconds {

@@ -130,7 +130,7 @@ struct AddressBook {
             .resourceExhausted,
             "network \"\(pool.name)\" has no free address: all \(pool.range.count) of \(pool.source) are in use"
                 + (pool.virtualIPs == 0
-                    ? "" : ", \(pool.virtualIPs) as virtual IPs (which a service with endpoint mode dnsrr has not)")
+                    ? "" : ", \(pool.virtualIPs) as virtual IPs (services with endpoint mode dnsrr need none)")
                 + "; remove tasks or use a network with a larger subnet")
     }
 

@@ -68,7 +68,7 @@ enum PublishedPorts {
             guard let owner = others.first(where: { $0.mode == .ingress || port.mode == .ingress }) else { return nil }
             let suffix = owner.mode == .host ? " as a host-published port" : ""
             return "port '\(port.publishedPort)' is already in use by service '\(owner.name)' (\(owner.service))"
-                + suffix + (owner.isLeaving ? ", whose tasks of before its update or removal still have it" : "")
+                + suffix + (owner.isLeaving ? ", whose old tasks still hold it after an update or removal" : "")
         }
 
         func isFree(_ number: UInt16, _ protocol: PortProtocol) -> Bool {

@@ -52,7 +52,7 @@ public struct TrialPlacement: Sendable {
         guard count <= OrchestrationLimits.trialTasks else {
             throw Failure(
                 .resourceExhausted,
-                "where \(count) new tasks would run is not tried out: the limit is \(OrchestrationLimits.trialTasks)")
+                "cannot preview the placement of \(count) new tasks: the limit is \(OrchestrationLimits.trialTasks)")
         }
         var found = deployed.map { outcome(of: $0, $1) }
         for _ in 0..<OrchestrationLimits.trialPasses {

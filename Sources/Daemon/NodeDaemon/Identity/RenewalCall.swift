@@ -33,7 +33,7 @@ struct RenewalCall {
                 switch try await answer(of: address, until: end) {
                 case .admission(let admission): return admission
                 case .notLeader(let leader):
-                    problems.append("\(address) does not lead")
+                    problems.append("\(address) is not the leader")
                     if !leader.isEmpty { candidates.insert(leader, at: 0) }
                 }
             } catch let error as RPCError {

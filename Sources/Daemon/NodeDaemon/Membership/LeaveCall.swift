@@ -43,10 +43,10 @@ struct LeaveCall {
                 if answer.isGone { return .gone(isTakenBack: answer.isTakenBack) }
                 if answer.isCopy { return .copy }
                 if let leader = answer.leader {
-                    problem = "\(address) does not lead"
+                    problem = "\(address) is not the leader"
                     hint = leader.isEmpty ? nil : leader
                 } else {
-                    problem = "\(address) has not let it go yet"
+                    problem = "\(address) has not finished processing this node's request to leave"
                     hint = address
                 }
             } catch let error as RPCError {

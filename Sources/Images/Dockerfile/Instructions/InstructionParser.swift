@@ -214,7 +214,7 @@ extension InstructionParser {
         var stage: String?
         if words.count == 3 {
             guard words[1].text.uppercased() == "AS" else {
-                throw error("\"\(words[1].text)\" is not AS, which a stage's name comes behind", at: words[1].place)
+                throw error("expected AS before the stage name, found \"\(words[1].text)\"", at: words[1].place)
             }
             let name = words[2].text.lowercased()
             guard let first = name.utf8.first, (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(first),

@@ -54,13 +54,13 @@ public struct CacheLocation: Hashable, Sendable {
         }
         switch type {
         case "registry":
-            guard place.reference != nil else { throw failure("ref is missing: the name that the cache has") }
+            guard place.reference != nil else { throw failure("type=registry requires ref=NAME") }
         case "inline":
-            guard isTarget else { throw failure("give the image's name, which has its own cache with it") }
+            guard isTarget else { throw failure("to import an inline cache, give the name of its image instead") }
             guard place.reference == nil, !place.hasAllStages else {
-                throw failure("an image has its own steps with it alone, under its own name: take type=registry")
+                throw failure("type=inline supports neither ref nor mode=max: use type=registry")
             }
-        default: throw failure("type is one of registry\(isTarget ? ", inline" : "")")
+        default: throw failure("type must be registry\(isTarget ? " or inline" : "")")
         }
         return place
     }

@@ -159,7 +159,7 @@ struct Expansion {
         depth += 1
         defer { depth -= 1 }
         guard depth <= DockerfileLimits.nestedVariables else {
-            throw Fault("more than \(DockerfileLimits.nestedVariables) variables stand in each other")
+            throw Fault("variables are nested more than \(DockerfileLimits.nestedVariables) levels deep")
         }
         let name = name()
         guard !name.isEmpty else {
@@ -170,7 +170,7 @@ struct Expansion {
         case "}": return lookUp(name) ?? ""
         case ":":
             guard let modifier = take(), "-+?".unicodeScalars.contains(modifier) else {
-                throw Fault("${\(name):…}: after the colon comes one of -, + and ?")
+                throw Fault("${\(name):…}: expected -, + or ? after the colon")
             }
             return try conditional(name, modifier, emptyIsUnset: true)
         case let modifier? where "-+?".unicodeScalars.contains(modifier):

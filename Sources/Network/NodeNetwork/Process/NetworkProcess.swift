@@ -270,7 +270,7 @@ final class NetworkProcess: Sendable {
     }
 
     private static func text(_ name: String, _ reason: String) -> String {
-        "the node's network process does not do its duty \"\(name)\": \(reason); it is told again every "
+        "the node's network process cannot apply the configuration of \"\(name)\": \(reason); swarmd retries every "
             + "\(NetworkLimits.repairSeconds) s"
     }
 

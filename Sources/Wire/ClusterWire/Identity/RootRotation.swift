@@ -75,13 +75,13 @@ extension Authority {
             authority = try CertificateAuthority(certificatePEM: own.certificate, keyPEM: own.key)
         } catch { throw unfit("certificate or key is not readable PEM (\(error))") }
         let root = authority.certificate
-        guard authority.holdsItsKey else { throw unfit("the key is another certificate's") }
-        guard root.isSelfSigned else { throw unfit("it is not signed by itself") }
+        guard authority.holdsItsKey else { throw unfit("the key does not match the certificate") }
+        guard root.isSelfSigned else { throw unfit("it is not self-signed") }
         guard case .isCertificateAuthority(let length)? = try root.extensions.basicConstraints, length != 0 else {
-            throw unfit("it must be an authority that lets at least one other stand below it (path length)")
+            throw unfit("its basic constraints must have CA:TRUE, and no path length or one of at least 1")
         }
         if let usage = try root.extensions.keyUsage, !usage.keyCertSign {
-            throw unfit("its key may not sign certificates")
+            throw unfit("its key usage does not include keyCertSign")
         }
         if let problem = root.validityProblem(at: now) {
             throw unfit(problem.text("it", "this manager's clock", now: now))
