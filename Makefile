@@ -4,33 +4,34 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
 RELEASE := .build/release
-# With Swift's libraries inside: the programs run on machines without Swift.
+# Links Swift's libraries statically, so that the programs run on machines without Swift.
 SWIFT_RELEASE := swift build -c release --static-swift-stdlib
 SIMULATOR_RELEASE := CORE_ONLY=1 swift build -c release --scratch-path .build/core
 SEEDS ?= 1000
 FIRST ?= 1
 LAB_DIR ?= /run/swarm-demo
 FUZZ_SECONDS ?= 60
-# Where `make install` puts things; below DESTDIR, which is empty but for those who make packages.
+# `make install` installs to PREFIX below DESTDIR, which only packagers set.
 PREFIX ?= /usr/local
 DESTDIR ?=
-# Other input each time, unless it is given.
+# The first seed differs on each run, unless it is set.
 FUZZ_FIRST := $(or $(FUZZ_FIRST),$(shell date +%s)000000)
 
-# To build and run.
+# Packages needed to build and run.
 DEPS := libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev pkg-config iproute2 nftables util-linux procps busybox-static curl python3
-# What the programs link, by its names for pkg-config.
+# The pkg-config names of the libraries that the programs link.
 LIBRARIES := libsodium libseccomp libarchive libisal libnftables
-# Peers and tools that the tests look with.
+# Servers and tools that the tests use.
 TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker
-# Programs of others that use containers, and a browser, for `make test-all`: they are large. docker-py is the newest, from PyPI.
+# Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
+# version, from PyPI.
 CLIENT_DEPS := docker-compose prometheus ansible chromium python3-pip
 DOCKER_PY := docker==7.1.0
-# The virtual machine with cgroup v2, and what takes its kernel from Debian's package.
+# QEMU for the cgroup v2 tests, and tools to extract the kernel from Debian's package.
 CGROUP2_DEPS := qemu-system-x86 cpio kmod xz-utils binutils
-# What makes a Debian for the virtual machine that tries the package, and shells whose completions it has.
+# Tools to build the Debian VM that tests the package, and the shells for which the package has completions.
 PACKAGE_DEPS := debootstrap e2fsprogs zsh fish
-# Peers that the benchmarks measure beside this project; their services are never started.
+# Programs that the benchmarks compare with; their services are never started.
 BENCH_DEPS := etcd-server openssl docker.io runc docker-registry
 
 .PHONY: help
@@ -42,13 +43,13 @@ deps: ## Install the libraries and tools to build and run (Debian).
 	@Tests/scripts/install.sh "to build and run" $(DEPS)
 
 .PHONY: test-deps
-test-deps: deps ## Install what the tests need beside that; starts no service.
+test-deps: deps ## Install what the tests need in addition; starts no service.
 	@Tests/scripts/install.sh "for the tests" $(TEST_DEPS) $(CGROUP2_DEPS)
 	@[ "$$(uname -m)" != x86_64 ] || Tests/scripts/cgroup2.sh fetch
 	@Tests/scripts/docker-clients.sh || echo "without today's docker command, its tests are skipped" >&2
 
 .PHONY: client-deps
-client-deps: test-deps ## Install programs of others that `make test-all` tries; starts no service.
+client-deps: test-deps ## Install the third-party programs that `make test-all` uses; starts no service.
 	@Tests/scripts/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS)
 	@[ -d .build/docker-py ] || { \
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/docker-py.new $(DOCKER_PY) && \
@@ -58,7 +59,7 @@ client-deps: test-deps ## Install programs of others that `make test-all` tries;
 build: ## Build release binaries: swarmd, swarmctl, container-init.
 	@command -v swift >/dev/null || { \
 	    echo "swift is not in PATH: https://swift.org/install/linux/swiftly has Swift 6.3" >&2; exit 1; }
-	@# Otherwise the compiler says so, minutes later.
+	@# Check early: the compiler would report this only minutes later.
 	@pkg-config --exists $(LIBRARIES) 2>/dev/null || { \
 	    echo "some of these libraries are missing: $(LIBRARIES); on Debian install them with: sudo make deps" >&2; exit 1; }
 	PROGRAMS_ONLY=1 $(SWIFT_RELEASE)
@@ -69,7 +70,7 @@ package: deps build ## Make a Debian package and an archive of the programs, in 
 
 .PHONY: install
 install: deps ## Install the programs with their systemd service, manual and completions: PREFIX, DESTDIR.
-	@# Root may have no Swift: `make build && sudo make install`.
+	@# Swift may not be in the PATH of root: `make build && sudo make install`.
 	@if command -v swift >/dev/null || [ ! -x $(RELEASE)/swarmd ]; then $(MAKE) --no-print-directory build; fi
 	@deploy/install.sh $(RELEASE) "$(DESTDIR)" "$(PREFIX)"
 	@deploy/activate.sh install "$(DESTDIR)" "$(PREFIX)"
@@ -91,7 +92,7 @@ demo-down: ## Remove what `make demo` left running.
 	@$(RELEASE)/swarmctl lab down --dir $(LAB_DIR)
 
 .PHONY: test
-test: test-deps build ## Run the tests of every change, the root lanes included.
+test: test-deps build ## Run the tests that every change must pass, including those that need root.
 	@Tests/scripts/test.sh
 
 .PHONY: test-one
@@ -99,7 +100,7 @@ test-one: ## Run the tests whose names match T. They start the programs of the l
 	@Tests/scripts/test-one.sh '$(value T)'
 
 .PHONY: test-all
-test-all: client-deps bench-deps build ## Run these with more simulated clusters and other programs' clients, the demo, the package and all benchmarks.
+test-all: client-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks.
 	@Tests/scripts/test.sh all
 	@Tests/scripts/inside.sh deploy/demo.sh $(RELEASE)
 	@Tests/scripts/package.sh
@@ -121,7 +122,7 @@ package-deps: test-deps ## Install what `make test-package` needs.
 	@Tests/scripts/install.sh "to try the package" $(PACKAGE_DEPS)
 
 .PHONY: test-package
-test-package: package-deps build ## Install, upgrade, start again and remove the package on a Debian in a virtual machine (QEMU).
+test-package: package-deps build ## Test the package in a Debian virtual machine (QEMU): install, upgrade, reboot, remove.
 	@Tests/scripts/package.sh
 
 .PHONY: simulate
@@ -130,11 +131,11 @@ simulate: ## Simulate SEEDS (1000) faulty clusters from seed FIRST (1) on.
 	@.build/core/release/simulator --seeds $(SEEDS) --first $(FIRST)
 
 .PHONY: simulate-mutants
-simulate-mutants: ## Build deliberate bugs in, one by one, and look whether it finds them.
+simulate-mutants: ## Check that the simulator finds each deliberate bug.
 	@SEEDS=$(SEEDS) Tests/SimulationTests/mutants.sh
 
 .PHONY: fuzz
-fuzz: ## Read random and damaged input for FUZZ_SECONDS (60) a test, from seed FUZZ_FIRST on.
+fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test, from seed FUZZ_FIRST on.
 	swift build --product swarmPackageTests
 	@echo "FUZZ_FIRST=$(FUZZ_FIRST)"
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) FUZZ_FIRST=$(FUZZ_FIRST) \
@@ -149,7 +150,7 @@ bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervi
 	@Tests/benchmarks/scale.py $(RELEASE)
 
 .PHONY: bench-raft
-bench-raft: bench-deps build ## Measure replicated writes beside etcd.
+bench-raft: bench-deps build ## Measure replicated writes, compared with etcd.
 	$(SWIFT_RELEASE) --product raft-bench
 	@Tests/benchmarks/raft.py $(RELEASE)
 
@@ -163,25 +164,25 @@ bench-failover: deps build ## Measure how long writes stop when the leader is ki
 	@Tests/benchmarks/failover.py $(RELEASE)
 
 .PHONY: bench-snapshot
-bench-snapshot: deps ## Measure a snapshot of a million tasks beside writes.
+bench-snapshot: deps ## Measure a snapshot of a million tasks under concurrent writes.
 	$(SWIFT_RELEASE) --product snapshot-bench
 	@Tests/benchmarks/snapshot.py $(RELEASE)
 
 .PHONY: bench-api
-bench-api: bench-deps build ## Measure how long a manager's lists take, beside Docker's.
+bench-api: bench-deps build ## Measure how long a manager's lists take, compared with Docker.
 	@Tests/benchmarks/api.py $(RELEASE)
 
 .PHONY: bench-run
-bench-run: bench-deps build ## Measure `docker run` and `exec` beside Docker, and the runtime beside runc.
+bench-run: bench-deps build ## Measure `docker run` and `exec` against Docker, and the runtime against runc.
 	$(SWIFT_RELEASE) --product runtime-bench
 	@Tests/benchmarks/run.py $(RELEASE)
 
 .PHONY: bench-pull
-bench-pull: bench-deps build ## Measure `docker pull` beside Docker, and tar.
+bench-pull: bench-deps build ## Measure `docker pull`, compared with Docker and tar.
 	@Tests/benchmarks/pull.py $(RELEASE)
 
 .PHONY: bench-build
-bench-build: bench-deps build ## Measure builds of images beside Docker's builder.
+bench-build: bench-deps build ## Measure image builds, compared with Docker's builder.
 	@Tests/benchmarks/build.py $(RELEASE)
 
 .PHONY: bench-rollout
@@ -189,7 +190,7 @@ bench-rollout: deps build ## Update a web service 20 times under RATE (200) requ
 	@Tests/benchmarks/rollout.py $(RELEASE)
 
 .PHONY: bench-names
-bench-names: bench-deps build ## Measure containers' resolver beside Docker's, and how soon a change is known on all nodes.
+bench-names: bench-deps build ## Measure the containers' resolver against Docker's, and how fast a change reaches all nodes.
 	$(SWIFT_RELEASE) --product names-bench
 	@Tests/benchmarks/names.py $(RELEASE)
 
@@ -198,7 +199,7 @@ bench-containers: bench-deps build ## Measure what 1,000 idle containers cost a 
 	@Tests/benchmarks/containers.py $(RELEASE)
 
 .PHONY: bench-overlay
-bench-overlay: deps ## Measure the encrypted overlay beside wireguard-go, where there is one.
+bench-overlay: deps ## Measure the encrypted overlay, compared with wireguard-go if it is installed.
 	$(SWIFT_RELEASE) --product overlay-bench
 	@Tests/benchmarks/overlay.py $(RELEASE)
 
@@ -211,7 +212,7 @@ fmt: ## Format the code.
 	swift format -i -r Sources Tests Package.swift
 
 .PHONY: lint
-lint: ## Check format, generated code, the layers' imports, what the compiler gets wrong, and the documents' links.
+lint: ## Check format, generated code, the layers' imports, known compiler bugs, and the documents' links.
 	Protocols/check.sh
 	Tests/scripts/layers.sh
 	Tests/scripts/tuples.py

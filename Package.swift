@@ -1,13 +1,14 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// CORE_ONLY=1 declares the pure targets and their tests alone: no TLS stack.
+// CORE_ONLY=1 declares only the pure targets and their tests, which need no TLS stack.
 let coreOnly = Context.environment["CORE_ONLY"] == "1"
 
-// PROGRAMS_ONLY=1 declares what people install, without tests and tools: one `swift build` then makes the three programs at once.
+// PROGRAMS_ONLY=1 omits tests and tools, so that one `swift build` builds just the three installed programs.
 let programsOnly = Context.environment["PROGRAMS_ONLY"] == "1"
 
-// MUTANT=TARGET/NAME builds one deliberate bug in, for `make simulate-mutants`: `#if MUTANT_NAME`. The others are not built again.
+// MUTANT=TARGET/NAME enables one deliberate bug (`#if MUTANT_NAME`) for `make simulate-mutants`. Only that target gets
+// the flag, so the others are not rebuilt.
 let mutant = Context.environment["MUTANT"]?.split(separator: "/").map(String.init) ?? []
 precondition(mutant.isEmpty || mutant.count == 2, "MUTANT is TARGET/NAME")
 
@@ -16,8 +17,8 @@ let language: [SwiftSetting] = [
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
-    // This pass of Swift 6.3 removes the return to an actor after some awaits: the method goes on unprotected.
-    // `Tests/scripts/isolation.py` says when it may be enabled again. https://github.com/swiftlang/swift/issues/86083
+    // This pass of Swift 6.3 removes the hop back to an actor after some awaits, so the method continues unisolated.
+    // `Tests/scripts/isolation.py` shows when it can be re-enabled. https://github.com/swiftlang/swift/issues/86083
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=optimize-hop-to-executor"]),
 ]
 let settings = language + [.treatAllWarnings(as: .error)]
@@ -349,8 +350,8 @@ let shells: [Target] = [
 ]
 
 let labTests: [Target] = [
-    // Tests the built programs from outside. They use no module except for the simulator's checkers.
-    // The benchmarks' programs are named so that each build of the tests compiles them.
+    // Black-box tests of the built programs. They use no module except for the simulator's checkers.
+    // The benchmark programs are listed so that every test build compiles them.
     .testTarget(
         name: "LabTests",
         dependencies: ["Simulation", "raft-bench", "control-bench", "snapshot-bench", "runtime-bench", "names-bench"],

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Fails where generated code is stale: buildkit.proto or a generated file was changed, added or removed since generate.sh last ran. Needs no
-# generator.
+# Fails if generated code is stale: buildkit.proto or a generated file was changed, added or removed since generate.sh
+# last ran. Needs no generator.
 set -eu
 
 cd "$(dirname -- "$0")/.."

@@ -1,7 +1,7 @@
 #!/bin/bash
-# activate.sh install|uninstall|forget ROOT PREFIX: what systemd of this machine has to know of what `make install` put there, is about to
-# remove, or has removed.
-# Nothing where ROOT is another machine's, or a package's, or where there is no systemd.
+# activate.sh install|uninstall|forget ROOT PREFIX: updates this machine's systemd after `make install` (install),
+# before the files are removed (uninstall), or after that (forget).
+# Does nothing if ROOT is set (another machine or a package), if not run as root, or without systemd.
 set -eu
 cd "$(dirname "$0")/.."
 . deploy/common.sh
@@ -19,7 +19,7 @@ install)
         say_how_to_replace "$unit" "$program"
         exit
     fi
-    # They would go on with the former programs. Containers are left alone.
+    # Restart the services, which still run the old programs. Containers keep running.
     systemctl try-restart swarm-dashboard || true
     case $(systemctl is-active swarmd || true) in
     inactive | failed) echo "Next: systemctl enable --now swarmd && swarmctl init" ;;
@@ -27,7 +27,7 @@ install)
     esac
     ;;
 uninstall)
-    # Another installation's services go on.
+    # Leave the services of another installation running.
     [ -z "$(other_unit "$program")" ] || exit 0
     systemctl disable "${units[@]}" 2>/dev/null || true
     end_services "${units[@]}" 2>/dev/null

@@ -1,11 +1,12 @@
-# For sh: what activate.sh and the package's scripts have in common. deploy/package.sh puts it into the latter.
+# POSIX sh functions shared by activate.sh and the package's maintainer scripts, into which deploy/package.sh inlines
+# them.
 
-# unit_file: what systemd takes for swarmd.service, if there is any. It is asked first, where it runs.
+# unit_file: prints the unit file in effect for swarmd.service, if any. Asks systemd first, if it is running.
 unit_file() {
     for file in "$(systemctl show --property FragmentPath --value swarmd.service 2>/dev/null)" \
         /etc/systemd/system/swarmd.service /usr/local/lib/systemd/system/swarmd.service \
         /usr/lib/systemd/system/swarmd.service /lib/systemd/system/swarmd.service; do
-        # An empty one says that the service is masked: without that, the next one would count.
+        # An empty file masks the service. Skip it to find the unit that would apply without the mask.
         if [ -s "$file" ]; then
             echo "$file"
             return
@@ -13,7 +14,7 @@ unit_file() {
     done
 }
 
-# command_of UNIT: what it starts, with its options.
+# command_of UNIT: prints the unit's ExecStart command with its options.
 command_of() {
     sed -e ':next' -e '/\\$/{N;s/ *\\\n */ /;b next' -e '}' "$1" |
         sed -n 's/^ExecStart *= *[-@:+!]*\([^ ]\)/\1/p' | tail -n 1
@@ -27,16 +28,17 @@ starts() {
     esac
 }
 
-# other_unit PROGRAM: what systemd takes for swarmd.service, if it starts another program.
+# other_unit PROGRAM: prints the unit file in effect for swarmd.service if it starts a different program.
 other_unit() {
     unit=$(unit_file)
     if [ -n "$unit" ] && ! starts "$unit" "$1"; then echo "$unit"; fi
 }
 
-# is_installed UNIT PROGRAM: it came with this program, or is a copy that `systemctl edit --full` has made of that one.
+# is_installed UNIT PROGRAM: whether the unit was installed with this program, or is a copy of that unit made by
+# `systemctl edit --full`.
 is_installed() { starts "$1" "$2" && grep -q '^Requires=swarm-cgroup' "$1"; }
 
-# say_how_to_replace UNIT PROGRAM: systemd takes this unit for swarmd.service, and it did not come with the program.
+# say_how_to_replace UNIT PROGRAM: prints instructions for when the unit in effect was not installed with the program.
 say_how_to_replace() {
     command=$(command_of "$1")
     other=${command%% *}
@@ -47,7 +49,7 @@ say_how_to_replace() {
     fi
     written=
     grep -q '^Requires=swarm-cgroup' "$1" || written=yes
-    # A changed copy of the package's unit goes alone.
+    # An edited copy of the package's unit needs no uninstall: only the file is removed, below.
     if [ -z "$written" ] && [ "$other" != /usr/bin/swarmd ]; then
         echo "To change over:"
         echo "    make uninstall PREFIX=${other%/bin/swarmd}    # in its source; stops the containers"
@@ -60,7 +62,7 @@ say_how_to_replace() {
     files=$1
     case $other in
     "$2" | /usr/bin/swarmd) ;;
-    # Otherwise `swarmctl` would go on being that one's.
+    # Remove the other installation's programs too, or its `swarmctl` would still be used.
     */swarmd) files="$files $other ${other%/*}/swarmctl ${other%/*}/container-init" ;;
     esac
     echo "To change over; containers go on:"
@@ -68,17 +70,19 @@ say_how_to_replace() {
     echo "    systemctl daemon-reload && systemctl reenable swarmd && systemctl restart swarmd"
 } >&2
 
-# end_services UNIT...: containers, each with its signal and its time, then the daemon, then these.
+# end_services UNIT...: stops the containers, each with its stop signal and grace period, then the daemon, then the
+# given units.
 end_services() {
     if systemctl --quiet is-active swarmd.service swarm-containers.service; then
-        # The daemon alone knows how each container is to end, and they go on without it. The other one asks it to end them.
+        # Start both units first: containers outlive the daemon, and only the daemon knows how to stop each one.
+        # Stopping swarm-containers asks it to do so.
         timeout 60 systemctl start swarmd.service swarm-containers.service || true
     fi
     systemctl stop swarm-containers.service swarmd.service || true
     systemctl stop "$@" || true
 }
 
-# Applies what sysctl.d says of watched files, an administrator's own numbers too, and lowers none.
+# Applies the inotify limits from sysctl.d, including the administrator's, but never lowers a current value.
 raise_limits() {
     before=$(cd /proc/sys/fs/inotify && grep . max_user_instances max_user_watches)
     /lib/systemd/systemd-sysctl --prefix=/fs/inotify || true

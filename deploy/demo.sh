@@ -1,5 +1,5 @@
 #!/bin/bash
-# demo.sh PROGRAMS: a cluster on this machine, used as a person would. `make demo` calls it.
+# demo.sh PROGRAMS: starts a cluster on this machine and runs typical commands on it. `make demo` calls it.
 set -eu
 programs=$(cd "$1" && pwd)
 dir=${LAB_DIR:-/run/swarm-demo}
@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 
 say() { printf '\n\033[1m$ %s\033[0m\n' "$*"; }
 run() { say "$*"; "$@"; }
-# What a person would type on a node.
+# Prints a command and runs it on a node.
 on() {
     local node=$1
     shift
@@ -25,12 +25,12 @@ started=$(date +%s)
 run swarmctl lab up --managers 3 --dir "$dir"
 on n1 swarmctl node ls
 
-# A small image, made here: the machine may have no internet. It goes through a registry of the lab's own.
+# Build a small image locally, because the machine may be offline. It is distributed through the lab's own registry.
 work=$(mktemp -d)
 "$here/examples/web/image.sh" "$work"
 registry=10.213.47.3:5000
 if command -v docker-registry >/dev/null; then
-    # Its images stay as long as the cluster: people go on with that.
+    # Keep the registry's images as long as the cluster, which users may keep using after the demo.
     printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s/images}}\nhttp: {addr: ":5000"}\n' "$dir" >"$work/registry.yml"
     swarmctl lab exec --dir "$dir" registry -- sh -c 'docker-registry serve "$1" >"$2" 2>&1 &' sh "$work/registry.yml" "$dir/registry.log"
     tries=0
@@ -54,7 +54,7 @@ fi
 
 on n1 env "REGISTRY=$registry" "${deploy[@]}"
 on n2 swarmctl service scale shop_web=5
-# Optimized programs once left tasks out, and those of the other tests are not optimized.
+# Check that `top` lists every task: the optimizer can miscompile this, and unoptimized test builds would not show it.
 listed=$(swarmctl lab exec --dir "$dir" n2 -- swarmctl top shop_web | grep -c '^shop_web\.[1-5] on n' || true)
 [ "$listed" = 5 ] || { echo "swarmctl top shop_web lists $listed of 5 tasks"; exit 1; }
 

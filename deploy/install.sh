@@ -1,23 +1,23 @@
 #!/bin/bash
-# install.sh PROGRAMS ROOT PREFIX: installs swarmd with all that belongs to it below the folder ROOT, to be found at PREFIX:
-# the built programs, systemd units, manual pages, completions, settings, examples. `make install` and deploy/package.sh call it.
-# install.sh --remove ROOT PREFIX: removes that again, but for the settings.
+# install.sh PROGRAMS ROOT PREFIX: installs the programs, systemd units, manual pages, completions, settings and
+# examples to PREFIX below the directory ROOT. `make install` and deploy/package.sh call it.
+# install.sh --remove ROOT PREFIX: removes them, except for the settings.
 set -eu
 cd "$(dirname "$0")/.."
 
-# Debian's zsh looks elsewhere for what packages have.
+# Debian's zsh has a separate directory for completions from packages.
 zsh_folder() { [ "$1" = /usr ] && echo share/zsh/vendor-completions || echo share/zsh/site-functions; }
-# Where systemd finds what belongs to it.
+# The parent directory of systemd/, sysusers.d/ and sysctl.d/ for a prefix.
 system_folder() {
     case $1 in
     /usr | /usr/local) echo "$1/lib" ;;
     *) echo /etc ;;
     esac
 }
-# A package's own, and one for what is installed beside it: each goes with its programs.
+# The package and a local installation use different files, so that each is removed with its own programs.
 needrestart_file() { [ "$1" = /usr ] && echo etc/needrestart/conf.d/swarmd.conf || echo etc/needrestart/conf.d/swarmd-local.conf; }
 
-# For who forgets to be root.
+# Fails with a hint to use sudo if the directory is not writable.
 may_write() {
     local folder=$1
     until [ -e "$folder" ]; do folder=$(dirname "$folder"); done
@@ -43,10 +43,10 @@ system=$root$(system_folder "$prefix")
 may_write "$to/bin"
 for program in swarmd swarmctl container-init; do
     [ -x "$programs/$program" ] || { echo "install.sh: $programs/$program is not there: make build" >&2; exit 1; }
-    # Swift's metadata is in sections that are loaded, and stays.
+    # Stripping is safe: Swift's metadata is in loaded sections, which strip keeps.
     install -D -m 755 "$programs/$program" "$to/bin/$program.new"
     strip --strip-all "$to/bin/$program.new"
-    # In one step: the program may be running.
+    # Replace atomically, because the program may be running.
     mv "$to/bin/$program.new" "$to/bin/$program"
 done
 for unit in deploy/systemd/*.service; do
@@ -54,12 +54,12 @@ for unit in deploy/systemd/*.service; do
     sed "s|@BIN@|$prefix/bin|" "$unit" >"$system/systemd/system/$(basename "$unit")"
 done
 install -D -m 644 deploy/sysusers.conf "$system/sysusers.d/swarmd.conf"
-# The last one counts: no administrator's file comes before it.
+# Later files win, so the prefix 00 lets any file of the administrator override this one.
 install -D -m 644 deploy/sysctl.conf "$system/sysctl.d/00-swarmd.conf"
 rm -f "$system/sysctl.d/60-swarmd.conf"
 install -D -m 644 deploy/needrestart.conf "$root/$(needrestart_file "$prefix")"
 for file in deploy/observe/*; do install -D -m 644 "$file" "$to/share/doc/swarmd/examples/observe/$(basename "$file")"; done
-# Somebody's own settings stay.
+# Keep existing settings.
 [ -e "$root/etc/swarm/swarmd.conf" ] || install -D -m 644 deploy/swarmd.conf "$root/etc/swarm/swarmd.conf"
 
 help=$(mktemp -d)

@@ -1,6 +1,7 @@
 #!/bin/bash
-# package.sh PROGRAMS FOLDER: makes a Debian package and an archive for other distributions of the built programs. The same programs
-# and files give the same bytes: times are those of SOURCE_DATE_EPOCH, or of the last change of what goes in. `make package` calls it.
+# package.sh PROGRAMS FOLDER: builds a Debian package, and an archive for other distributions, from the built programs.
+# The output is reproducible: timestamps are SOURCE_DATE_EPOCH, or the time of the last commit that changed the inputs.
+# `make package` calls it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 programs=$(realpath "$1")
@@ -15,13 +16,13 @@ architecture=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Debian's packages that have the libraries which the programs name, and the C library's version that they need.
-# Those that no package has are refused, unless the machine is to have them anyway (FOREIGN_LIBRARIES=1).
+# Prints the Debian packages that provide the programs' shared libraries, and the required glibc version. Fails on a
+# library that no package provides, unless the target machine is known to have it (FOREIGN_LIBRARIES=1).
 libraries() {
     local name path file owner owners=()
     for name in $(objdump -p "$programs/swarmd" "$programs/swarmctl" | sed -n 's/^ *NEEDED *//p' | sort -u); do
         path=$( (ldd "$programs/swarmd" && ldd "$programs/swarmctl") | awk -v name="$name" '$1 == name && $2 == "=>" { print $3; exit }')
-        # The loader, which is the C library's.
+        # The dynamic loader has no such entry; it is part of libc6.
         [ -n "$path" ] || continue
         file=$(realpath "$path")
         # A package may have been made before /lib became a link to /usr/lib.
@@ -36,13 +37,13 @@ libraries() {
     echo "libc6 (>= $(objdump -p "$programs/swarmd" "$programs/swarmctl" | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1 | sed 's/GLIBC_//'))"
 }
 
-# --- the Debian package, named as the daemon: Debian's own `swarm` compares genes ------------------------------------
+# --- the Debian package, named swarmd because Debian's `swarm` is a bioinformatics tool -------------------------------
 
 root=$work/root
 deploy/install.sh "$programs" "$root" /usr
 install -D -m 644 LICENSE "$root/usr/share/doc/swarmd/copyright"
 gzip -9n <CHANGELOG.md >"$root/usr/share/doc/swarmd/changelog.gz"
-# postinst makes the settings of it.
+# postinst copies this file to /etc/swarm if there are no settings yet.
 install -D -m 644 "$root/etc/swarm/swarmd.conf" "$root/usr/share/swarmd/swarmd.conf"
 rm -r "$root/etc/swarm"
 mkdir "$root/DEBIAN"
@@ -70,17 +71,18 @@ END
 (cd "$root" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$root/DEBIAN/md5sums"
 find "$root" -print0 | xargs -0 touch --no-dereference --date "@$SOURCE_DATE_EPOCH"
 package=$folder/swarmd_${version}_$architecture.deb
-# More threads write other bytes.
+# One thread, because the compressed bytes depend on the thread count.
 dpkg-deb --root-owner-group --threads-max=1 "-Z${PACKAGE_COMPRESSION:-xz}" -z1 --build "$root" "$package" >/dev/null
 
 # --- the archive: to be unpacked at / ----------------------------------------------------------------------------------
 
 tree=$work/tree
 deploy/install.sh "$programs" "$tree" /usr/local
-# Unpacking a newer archive must not replace somebody's settings.
+# Unpacking a newer archive must not overwrite existing settings.
 mv "$tree/etc/swarm/swarmd.conf" "$tree/etc/swarm/swarmd.conf.example"
 archive=$folder/swarm-$version-$(uname -m).tar.gz
-# No folders: tar would give the machine's own these modes, and replace a link such as Fedora CoreOS' /usr/local.
+# Omit directories: tar would apply their modes to the machine's own, and replace a symlink such as /usr/local on Fedora
+# CoreOS.
 (cd "$tree" && find usr etc -type f | sort) |
     tar --create --directory "$tree" --files-from - --owner=0 --group=0 --numeric-owner --mtime "@$SOURCE_DATE_EPOCH" --format=gnu |
     gzip -6n >"$archive"

@@ -10,7 +10,7 @@ failed = 0
 
 
 def from_two_nodes():
-    """What both scripts need: the programs that containers run and the helpers around them."""
+    """Loads the container programs and their helpers from two-nodes.py."""
     text = open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "two-nodes.py")).read()
     scope = {"__name__": "shared", "__file__": __file__}
     exec(compile(text[:text.index("\ndef main():")], "two-nodes.py", "exec"), scope)
@@ -49,7 +49,7 @@ class Node:
 
 
 def state():
-    """All of a host that could be left behind."""
+    """Returns all host state that could be left behind."""
     forwarding = "cd /proc/sys/net; grep . ipv4/ip_forward ipv4/conf/*/forwarding ipv6/conf/*/forwarding ipv6/conf/*/accept_ra"
     return [run(*inside("n1", *words)) for words in (
         ("ip", "-o", "link"), ("ip", "-4", "-o", "addr"), ("ip", "route"), ("nft", "list", "ruleset"), ("ss", "-Hltun"),
@@ -57,12 +57,12 @@ def state():
 
 
 def change(before):
-    """What of a host's state has come or gone."""
+    """Returns the host state that was added or removed."""
     now = state()
     return [line for old, new in zip(before, now) for line in set(old.splitlines()) ^ set(new.splitlines())]
 
 
-# Listens at the address that it is told, of the host.
+# Listens on the given address of the host.
 GATEWAY = r"""
 import socket, sys
 s = socket.socket(); s.bind((sys.argv[1], 5432)); s.listen(8); print("listens", flush=True)
@@ -70,7 +70,7 @@ while True:
     c, peer = s.accept(); c.sendall(("host " + peer[0] + "\n").encode()); c.close()
 """
 
-# Says who has called.
+# Replies with the client's address.
 SERVER6 = r"""
 import socket, sys
 s = socket.create_server(("::", 82), family=socket.AF_INET6); print("ready", flush=True)
@@ -83,7 +83,7 @@ LOCALS = ["1 bridge 172.17.0.0/16 172.17.0.1 default", "2 back 172.18.0.0/16 172
 
 
 def dual(n1):
-    """Networks whose containers have IPv6, too: as apart from each other and from the outside as by IPv4."""
+    """Dual-stack networks must be as isolated from each other and from the outside over IPv6 as over IPv4."""
     names = {"six": "106 %d six 4=172.20.0.2 -", "apart": "107 %d apart 5=172.21.0.2 -", "cell": "108 %d cell 6=172.22.0.2 -"}
     containers = {name: container(name) for name in names}
     servers = []
@@ -114,7 +114,7 @@ def dual(n1):
     for process in [*containers.values(), *servers]: process.kill(); process.wait()
 
 
-# As firewalld has it: no other program can change the table. What it lets pass is not for a reader of rules to see.
+# A table like firewalld's: no other program can change it, and its rules alone do not show what it accepts.
 OWNED = """add table inet firewalld { flags owner; }
 add chain inet firewalld forward { type filter hook forward priority filter + 10; policy accept; }
 add rule inet firewalld forward ct state { new, established, related } accept
@@ -123,7 +123,7 @@ add rule inet firewalld forward reject
 
 
 def firewalls(n1):
-    """A firewall that only its own program can change does not keep another one closed."""
+    """A firewall table with an owner must not prevent swarmd from opening another table."""
     owner = subprocess.Popen(inside("n1", "nft", "-i"), stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True)
     owner.stdin.write(OWNED); owner.stdin.flush()
     until(lambda: "reject" in run(*inside("n1", "nft", "list", "ruleset")))
@@ -136,7 +136,7 @@ def firewalls(n1):
 
 
 def parameters(n1):
-    """Kernel parameters of interfaces, which are there only once the network has made them."""
+    """Sysctls of interfaces that exist only after the network has created them."""
     own = container("own")
     value = lambda: run(*inside("own", "cat", "/proc/sys/net/ipv4/conf/eth0/arp_ignore")).strip()
     n1.must("sysctl net.ipv4.conf.eth0.arp_ignore 1"); n1.must("plain 110 %d own 2=172.18.0.10 -" % own.pid)
@@ -217,7 +217,7 @@ def main():
     for address in ("172.17.0.2", "172.17.0.1"):
         got = connect("outside", address, 80, timeout=0.5)
         expect("whoever routes to %s gets no answer" % address, "." not in got, got)
-    # What a port's rules say is not for those who are called at their own address.
+    # The rules of a published port must not apply to connections to a container's own address.
     expect("the host finds a port of a container, published by another or not",
            "refused" in connect("n1", "172.18.0.2", 8080), connect("n1", "172.18.0.2", 8080))
     for address, name, client in (("172.17.0.1", "web", "172.17.0.2"), ("172.19.0.1", "safe", "172.19.0.3")):

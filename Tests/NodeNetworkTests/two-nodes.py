@@ -70,7 +70,8 @@ while True:
     s.sendto(q[:2] + b"\x81\x80\0\1\0\1\0\0\0\0" + question + b"\xc0\x0c\0\1\0\1\0\0\0\x3c\0\4\x09\x09\x09\x09", peer)
 """
 
-# Keeps its port, as a forwarder of syslog does, and says who answers from where it was asked.
+# Sends from a fixed source port, like a syslog forwarder, and prints which task answers from the address that it sent
+# to.
 SENDER = r"""
 import socket, sys, time
 s = socket.socket(socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET, socket.SOCK_DGRAM); s.bind(("", 5140)); s.settimeout(0.1)
@@ -91,7 +92,7 @@ print("waits", flush=True)
 print(s.makefile().readline() if select.select([], [s], [], 12)[1] and not s.setblocking(True) else "nothing", flush=True)
 """
 
-# Keeps its connection, and says what becomes of it.
+# Keeps a connection open, and prints whether it survives.
 KEEPER = r"""
 import socket, sys, time
 s = socket.create_connection((sys.argv[1], int((sys.argv + ["80"])[2])), timeout=3); lines = s.makefile()
@@ -103,8 +104,9 @@ try:
 except OSError as error: print(type(error).__name__, flush=True)
 """
 
-# A connection, and beside it one packet far beyond its window, as a network may deliver it late. Whoever gets that as it is knows no such
-# connection, and resets it. Arguments: the caller's namespace, address and port, and the namespace that the packet is from: `-` is the server's.
+# Opens a connection and injects one packet far beyond its window, like a packet that the network delivers late. If that
+# packet is not translated, its receiver knows no such connection and sends a reset. Arguments: the caller's namespace,
+# the address, the port, and the namespace that sends the packet (`-` for the server's).
 LATE = r"""
 import ctypes, os, socket, struct, sys
 caller, address, port, sender = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4]
@@ -157,7 +159,7 @@ def until(condition, seconds=10):
 
 
 def programs(host, half):
-    """Those of the network process on a host."""
+    """Returns the pids of one half of the network process on a host."""
     pids = run("ip", "netns", "pids", host).split()
     return [int(p) for p in pids if open("/proc/%s/cmdline" % p).read().split("\0")[:2] == ["swarm-network", half]]
 
@@ -210,7 +212,7 @@ ENDPOINTS = [
     "4 113 2 10.50.0.7 six six.3.iii - 1 -",
 ]
 
-# Sends back what comes, and from whom.
+# Echoes TCP and UDP over IPv6.
 SERVER6 = r"""
 import socket, threading
 t = socket.create_server(("::", 81), family=socket.AF_INET6); u = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM); u.bind(("::", 81))
@@ -225,7 +227,7 @@ threading.Thread(target=datagrams, daemon=True).start(); print("ready", flush=Tr
 while True: threading.Thread(target=serve, args=(t.accept()[0],), daemon=True).start()
 """
 
-# A megabyte by TCP, and thirty datagrams that the kernel cuts (UDP_SEGMENT), from the address that is told.
+# Sends a megabyte by TCP and thirty datagrams that the kernel segments (UDP_SEGMENT), and prints its own address.
 CLIENT6 = r"""
 import os, socket, sys, threading
 c = socket.create_connection((sys.argv[1], 81), timeout=5); own = c.getsockname()[0]
@@ -285,7 +287,7 @@ def late(caller, address, port, sender="-"):
 
 
 def timeouts(*place):
-    """Of a namespace's table of connections: while they are idle, after the client has closed its sending side, and of UDP."""
+    """Returns a namespace's conntrack timeouts: established TCP, TCP close-wait, and UDP streams."""
     names = " ".join("nf_conntrack_" + n for n in ("tcp_timeout_established", "tcp_timeout_close_wait", "udp_timeout_stream"))
     return [int(n) for n in run(*place, "sh", "-c", "cd /proc/sys/net/netfilter && cat " + names).split()]
 
@@ -304,7 +306,7 @@ def resolve(namespace, name, kind=1, transport="udp"):
 def container(namespace):
     run("ip", "netns", "add", namespace)
     process = subprocess.Popen(inside(namespace, "python3", "-c", SERVER, namespace))
-    # It begins where this program is.
+    # The process starts in this program's namespace, so wait until it has entered its own.
     until(lambda: os.path.samefile("/proc/%d/ns/net" % process.pid, "/run/netns/" + namespace))
     return process
 
@@ -329,7 +331,7 @@ def by_ipv6(node):
     """Ports of services at a node's IPv6 addresses, one of which is not the kernel's first choice for an answer."""
     got = {connect("outside", node.address6, 8080).split()[0] for _ in range(30)}
     expect("a published port of %s leads to both by IPv6" % node.name, got == {"web1", "web2"}, got)
-    # Each datagram may be lost: what is not answered is sent again, and later answers to it are none to the next.
+    # Any datagram may be lost: resend unanswered ones, and do not take a late reply for the reply to the next one.
     code = ("import socket\ns=socket.socket(socket.AF_INET6,socket.SOCK_DGRAM);s.settimeout(0.5)\ns.connect((%r,514))\n"
             "def ask(line):\n"
             "  for _ in range(10):\n"
@@ -351,13 +353,13 @@ def without(*tasks):
 
 
 def forwarding(namespace, value=None):
-    """All settings of forwarding, after ip_forward was set."""
+    """Sets ip_forward if a value is given, and returns all forwarding settings."""
     if value is not None: run(*inside(namespace, "sh", "-c", "echo %d > /proc/sys/net/ipv4/ip_forward" % value))
     return run(*inside(namespace, "sh", "-c", "cd /proc/sys/net/ipv4; grep . ip_forward conf/*/forwarding"))
 
 
 def neighbours():
-    """A host of the same segment that sends the node what is meant for its inside."""
+    """A host on the same segment sends the node packets for its internal addresses."""
     sysctl = "for s in all eth0; do cd /proc/sys/net/ipv4/conf/$s; echo 0 > rp_filter; echo 1 > route_localnet; done"
     run(*inside("neighbour", "sh", "-c", sysctl))
     for network in ("127.0.0.0/8", "169.254.57.0/30", "10.20.0.0/24"):
@@ -375,7 +377,7 @@ def neighbours():
 
 
 def router(n2):
-    """A host between two networks forwards for containers alone, until somebody makes it a router."""
+    """A host between two networks forwards only for containers, until an administrator makes it a router."""
     def passes(): return connect("outside", "10.8.0.9", 80, timeout=0.5) == "cellar 10.9.0.9"
     expect("a node is no router", not passes())
     answer = n2.ask("check")
@@ -386,7 +388,7 @@ def router(n2):
     expect("its containers are reached and reach out on both sides", containers())
     n2.process.kill(); n2.process.wait()
     expect("nor is it while the daemon is away", not passes())
-    # As the version before left it.
+    # Simulate the state that the previous version leaves.
     open(n2.folder + "/host-ip-forward", "w").write("0"); forwarding("n2", 1)
     n2.start(fresh=False)
     expect("nor after an upgrade", not passes())
@@ -403,7 +405,7 @@ def router(n2):
 
 
 def datagrams(nodes, host, address, port, endpoints):
-    """A client that keeps its port is led away from a task at once that no longer serves."""
+    """A client with a fixed source port is moved at once from a task that no longer serves."""
     sender = subprocess.Popen(inside(host, "python3", "-c", SENDER, address, port), stdout=subprocess.PIPE, text=True)
     answers = []
     def read():
@@ -444,7 +446,7 @@ def virtual(nodes):
 
 
 def leads(nodes, address, endpoints):
-    """What calls to a virtual IP come to."""
+    """Checks where connections to a virtual IP arrive."""
     for caller in ("client", "web1", "web2"):
         got = {connect(caller, address, 80).split()[0] for _ in range(16)}
         expect("%s reaches each task at %s" % (caller, address), got == {"web1", "web2"}, got)
@@ -458,7 +460,7 @@ def leads(nodes, address, endpoints):
 
 
 def connections(nodes, address, endpoints):
-    """They last as long as the task, also where that could not say that it ended."""
+    """Connections last as long as the task, even if it ended without closing them."""
     for node in nodes: node.view(endpoints(), nodes)
     keeper = subprocess.Popen(inside("client", "python3", "-c", KEEPER, address), stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, text=True)
@@ -469,7 +471,7 @@ def connections(nodes, address, endpoints):
 
 
 def nested(nodes, address, endpoints):
-    """What a container forwards, for a namespace of its own or a VPN's clients."""
+    """Traffic that a container forwards, for a nested namespace or for VPN clients."""
     hasIPv6 = ":" in address
     family, network, idle = ("ip6", "fd07::", "fd20::33") if hasIPv6 else ("ip", "10.7.0.", "10.20.0.51")
     run("ip", "netns", "add", "nested")
@@ -501,7 +503,7 @@ def nested(nodes, address, endpoints):
 
 
 def lone(node):
-    """Where services of all stacks meet, none has a name."""
+    """Service names do not resolve in the ingress network, which all stacks share."""
     process = container("lone")
     answer = node.ask("attach 105 %d lone.1.eee 2=10.30.0.15 -" % process.pid)
     expect("attach to the ingress network alone", answer.startswith("ok"), answer)
@@ -538,7 +540,7 @@ def large(nodes):
         underlay(mtu)
         found = set()
         for node in nodes * 8:
-            # What was learned of the way is forgotten.
+            # Forget the cached path MTU.
             run(*inside("outside", "ip", "route", "flush", "cache"))
             client = inside("outside", "python3", "-c", code % (node.address, repeats, size))
             done = subprocess.run(client, capture_output=True, text=True)
@@ -548,7 +550,7 @@ def large(nodes):
 
 
 def flows(nodes):
-    """Of clients outside, to a published port."""
+    """Flows from outside clients to a published port."""
     n1, n2 = nodes
     datagrams(nodes, "outside", "10.9.0.1", "514", without)
 
@@ -564,7 +566,7 @@ def flows(nodes):
 
 
 def removed(node, nodes):
-    """Whoever is connected with a task of another node that the managers have removed: it may be dead."""
+    """A connection to a task on a removed node is reset, because that node may be dead."""
     node.view(ENDPOINTS, nodes)
     for _ in range(50):
         keeper = subprocess.Popen(inside("outside", "python3", "-c", KEEPER, node.address, "8080"), stdin=subprocess.PIPE,
@@ -593,7 +595,7 @@ def alone(node):
 
 
 def replaced(node, attached, nodes):
-    """By a daemon of another version, which is another file."""
+    """A daemon of another version, which is a different file, replaces the network process."""
     former = programs(node.name, "carry")
     stream = subprocess.Popen(inside("client", "python3", "-c",
         "import socket,sys,time,select\ns=socket.create_connection(('10.20.0.12',80),timeout=30); f=s.makefile('rb',0); f.readline()\n"
@@ -610,7 +612,7 @@ def replaced(node, attached, nodes):
     node.view(ENDPOINTS, nodes)
     def others(): return programs(node.name, "carry") != former and len(programs(node.name, "carry")) == 1
     expect("its network process takes the former one's place", until(others), (former, programs(node.name, "carry")))
-    # As of the last tick.
+    # The counters are updated only on each tick.
     until(lambda: "sessions=1" in node.ask("counters"), 2)
     counters = dict(word.split("=") for word in node.ask("counters").split()[1:])
     expect("with its sessions, not with new ones", (counters.get("sessions"), counters.get("initiations_sent")) == ("1", "0"), counters)
@@ -633,7 +635,7 @@ def main():
         for address in ("10.9.0.%d/24", "fd09::%d/64", "fd09::%d01/64"):
             run(*inside(host, "ip", "addr", "add", address % number, "dev", "eth0", *["nodad"] * (":" in address)))
         run(*inside(host, "ip", "link", "set", "eth0", "up"))
-        # 127.0.0.1 of the neighbour is to be the node's.
+        # Leave the neighbour's loopback down, so that its packets for 127.0.0.1 go to the node.
         if host != "neighbour": run(*inside(host, "ip", "link", "set", "lo", "up"))
     run(*inside("n1", "ip", "addr", "add", "10.9.0.101/24", "dev", "eth0"))
     run("ip", "netns", "add", "cellar"); run(*inside("cellar", "ip", "link", "set", "lo", "up"))
@@ -643,7 +645,7 @@ def main():
         run(*inside(host, "ip", "link", "set", link, "up"))
     run(*inside("cellar", "ip", "route", "add", "default", "via", "10.8.0.2"))
     run(*inside("outside", "ip", "route", "add", "10.8.0.0/24", "via", "10.9.0.2"))
-    # Whatever this machine is, these are no routers.
+    # Turn forwarding off on the nodes, whatever they inherit from this machine.
     for host in ("n1", "n2"): forwarding(host, 1); forwarding(host, 0)
     subprocess.Popen(inside("cellar", "python3", "-c", SERVER, "cellar"))
     subprocess.Popen(inside("outside", "python3", "-c", UPSTREAM))
@@ -808,7 +810,7 @@ def main():
     removed(n1, nodes)
 
     def named():
-        # Again where the repair, every ten seconds, was in between.
+        # Repeat the change if the repair, which runs every ten seconds, came in between.
         run(*inside("n1", "nft", "flush", "chain", "ip", "swarm", "prerouting"))
         run("nsenter", "--net=" + n1.folder + "/node.netns", "ip", "link", "set", "br001001", "down")
         answer = n1.ask("check")

@@ -1,12 +1,13 @@
 #!/bin/bash
-# Builds one deliberate bug after the other into the simulator (`#if MUTANT_NAME`) and looks whether it finds them: first by the seed in
-# the ledger, then by the first SEEDS seeds. A seed that finds a bug must pass without it: a checker that refuses everything would find all.
+# Builds each deliberate bug (`#if MUTANT_NAME`) into the simulator and checks that it is found: first with the seed in
+# the ledger, then with the first SEEDS seeds. That seed must pass without the bug, because a checker that rejects
+# everything would find every bug.
 #
 # The programs are not optimized, since that takes longer than the runs. Assertions are off: the checkers have to find the bugs.
 set -u
 cd "$(dirname "$0")/../.."
 seeds=${SEEDS:-1000}
-# By module, so that each is built without a bug once.
+# Grouped by module, so that each module is rebuilt without a bug only once.
 mutants=${MUTANTS:-$(grep -rohE '#if !?MUTANT_[A-Z_]+' Sources | sed 's/.*MUTANT_//')}
 ledger=Tests/SimulationTests/testdata/ledger.txt
 folder=.build/mutants
@@ -14,7 +15,7 @@ simulator=$folder/release/simulator
 unchanged=$folder/unchanged
 found=0
 all=0
-# Lines for the ledger, of bugs that its seeds do not find.
+# New ledger lines, for bugs that the recorded seeds do not find.
 new=
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
@@ -24,7 +25,7 @@ row() { printf '%-32s %-8s %-8s %s\n' "$@"; }
 build() {
     local target
     if [ -n "$1" ]; then
-        # Sources/SUBJECT/TARGET/...: the others stay as they are built, which takes seconds in place of minutes.
+        # Paths are Sources/SUBJECT/TARGET/... Rebuilding only that target takes seconds instead of minutes.
         target=$(grep -rlw "MUTANT_$1" Sources | head -n 1 | cut -d / -f 3)
         [ -n "$target" ] || { echo "error: no MUTANT_$1 in Sources" >"$log"; return 1; }
         export MUTANT=$target/$1
@@ -35,7 +36,7 @@ build() {
         -Xswiftc -Onone -Xswiftc -assert-config -Xswiftc Release >"$log" 2>&1
 }
 
-# Whether the checkers see something in the run of seed $1 with $2 seconds of faults. A crash does not count.
+# Whether a checker fails for seed $1 with $2 seconds of faults. A crash does not count.
 finds() {
     "$simulator" "$1" --fault-seconds "$2" >"$log" 2>/dev/null
     case $? in 1 | 2) ;; *) return 1 ;; esac

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""api.py PROGRAMS: how long one manager's lists take to answer, beside Docker's (Debian's docker.io) where it is installed.
+"""api.py PROGRAMS: measures the latency of one manager's list requests, compared with Docker (Debian's docker.io) if it
+is installed.
 
-Each daemon runs in mount, network and pid namespaces of its own, with its folders and its socket below a temporary one (FOLDER,
-/var/tmp). They get the same services, whose tasks no node takes, and are asked in turns over a connection that is kept: REQUESTS
-(200) times each, the time until the whole answer was read. The first answer after a restart, for which nothing can be ready, is told
-apart. It ends with 1 where a daemon does not list what it was given.
+Each daemon runs in its own mount, network and pid namespaces, with its data and socket in a temporary directory
+(FOLDER, /var/tmp). Both get the same services, whose tasks stay pending, and are queried alternately over a keep-alive
+connection: REQUESTS (200) times each, timed until the whole response is read. The first response after a restart, with
+cold caches, is reported separately. Exits with 1 if a daemon does not list what it was given.
 """
 import json
 import os
@@ -27,7 +28,7 @@ INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../scripts/in
 
 
 def spec(number):
-    """A service as people have them, but for a constraint that no node meets: its tasks wait."""
+    """A typical service, except for a constraint that no node meets, so its tasks stay pending."""
     return {
         "Name": f"web{number}",
         "Labels": {"com.docker.stack.namespace": "bench", "com.docker.stack.image": "registry.example/web:1"},
@@ -47,7 +48,7 @@ def spec(number):
 
 
 class Daemon:
-    """One that is started with a command; its namespaces end with it."""
+    """A daemon started from a command; its namespaces end with it."""
 
     def __init__(self, name, folder, command):
         self.name, self.folder, self.command = name, folder, command
@@ -56,7 +57,7 @@ class Daemon:
 
     def start(self):
         with open(f"{self.folder}/{self.name}.log", "a") as log:
-            # A daemon must not find the machine's own ones, whose sockets are below /run.
+            # Hide the sockets of the machine's own daemons, which are in /run.
             self.process = subprocess.Popen(
                 [INSIDE, "sh", "-c", 'mount -t tmpfs none /run && exec "$@"', "sh", *self.command], stdout=log, stderr=log,
                 stdin=subprocess.DEVNULL)
@@ -98,7 +99,7 @@ class Daemon:
             task["Status"]["State"] for task in self.api.call("GET", "/tasks")] == ["pending"] * count)
 
     def get(self, path):
-        """Milliseconds until the answer was read, and its body."""
+        """Returns the milliseconds until the response was read, and its body."""
         started = time.perf_counter()
         self.api.connection.request("GET", path)
         answer = self.api.connection.getresponse()
@@ -110,7 +111,7 @@ class Daemon:
 
 
 def measure(daemons, path, count):
-    """Each daemon's times for a path, asked in turns, so that a machine that is slower for a while is so for both."""
+    """Returns each daemon's latencies for a path. Requests alternate, so that a temporary slowdown affects both."""
     times = {daemon.name: [] for daemon in daemons}
     for turn in range(max(1, REQUESTS // TURN)):
         for daemon in daemons if turn % 2 else reversed(daemons):
@@ -142,7 +143,7 @@ def make_daemons(programs, work):
 
 def main():
     refuse_memory(FOLDER)
-    # The daemons are to end with it, too.
+    # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("api.py: ended by a signal"))
     work = tempfile.mkdtemp(prefix="swarm-api.", dir=FOLDER)
     daemons = []
@@ -159,7 +160,7 @@ def main():
             daemon.start()
             daemon.wait("has its services", lambda: daemon.api.call("GET", "/services/web0"))
         first = {daemon.name: round(daemon.get("/tasks")[0], 2) for daemon in daemons}
-        # With their status `docker service ls` asks for them.
+        # `docker service ls` requests the services with status=true.
         for path, count in (("/services", SERVICES), ("/services?status=true", SERVICES), ("/tasks", SERVICES * REPLICAS)):
             found[f"GET {path}, {count}"] = measure(daemons, path, count)
         versions = {daemon.name: daemon.api.call("GET", "/version")["Version"] for daemon in daemons}

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""build.py PROGRAMS: how long images take that are built of a Dockerfile, by `docker build` without buildx. The same client asks swarmd and
-Docker's own daemon (Debian's docker.io), in turns. Beside it `swarmctl build`.
+"""build.py PROGRAMS: measures Dockerfile builds with `docker build`, without buildx. The same client alternates between
+swarmd and Docker's daemon (Debian's docker.io). `swarmctl build` is measured too.
 
-unchanged   ten steps that the cache has
-last step   one of which the last has changed
-ten steps   all of them from nothing
-FILES files a context of so many (50,000), of which one has changed, and which is copied as a whole
+unchanged   ten steps, all cached
+last step   the same, with the last step changed
+ten steps   the same, without the cache
+FILES files a context of FILES (50,000) files, one of them changed, copied as a whole
 
-Both daemons have folders, sockets and namespaces of their own, which end with this program. ROUNDS is how often each is done (10), and
-LARGE_ROUNDS the last one (3); FOLDER is where the files are (below /var/tmp).
+Each daemon has its own directories, socket and namespaces, which end with this program. ROUNDS (10) sets the
+repetitions of each case, LARGE_ROUNDS (3) those of the last one, and FOLDER the location of the files (below /var/tmp).
 """
 import json
 import os
@@ -26,10 +26,10 @@ ROUNDS = setting("ROUNDS", 10, 1)
 LARGE_ROUNDS = setting("LARGE_ROUNDS", 3, 1)
 FILES = setting("FILES", 50_000, 500)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
-# As many as most projects have in one.
+# A typical number of files per directory.
 FILES_IN_FOLDER = 50
 FILE_BYTES = 2000
-# Daemons and the kernel clear up behind a build: whoever is next is not to pay for that.
+# Pause after each build, so that cleanup by the daemon and the kernel does not slow down the next one.
 REST_SECONDS = 0.5
 
 
@@ -69,15 +69,15 @@ class Large:
 
 
 def build(daemon, words, folder):
-    """Milliseconds."""
+    """Returns the build's duration in milliseconds."""
     started = time.monotonic()
     daemon.must(*words, "--tag", "bench", folder)
     return (time.monotonic() - started) * 1000
 
 
 def in_turns(builders, rounds, context, text, *options):
-    """Each so many times, every other round backwards. `text` is what changes, by the round and the builder: swarmd is asked by two clients,
-    and one is not to find what the other one has built."""
+    """Runs each builder `rounds` times, reversing the order every other round. `text` gives the changing content per
+    round and builder, so that swarmd's two clients do not hit each other's cache entries."""
     figures = {name: [] for name in builders}
     for number in range(rounds):
         for name in list(builders)[::1 if number % 2 == 0 else -1]:
@@ -103,7 +103,7 @@ def measure(programs, folder):
             print(f"without Docker's daemon: {reason}", file=sys.stderr)
         builders["swarmctl, swarmd"] = (swarm, [f"{programs}/swarmctl", "build"])
         for daemon, _ in builders.values():
-            # Where buildx is installed it would be asked.
+            # Use the classic builder even if buildx is installed.
             daemon.environment["DOCKER_BUILDKIT"] = "0"
         small, large = Small(f"{folder}/small"), Large(f"{folder}/large")
         small.prepare("first")
@@ -128,7 +128,7 @@ def main():
     for name in ["docker", "dockerd"]:
         if not shutil.which(name):
             sys.exit(f"build.py: there is no {name} here: make bench-deps, and Docker's client")
-    # So that the daemons end with this program, too.
+    # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("build.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-build.", dir=FOLDER)
     try:

@@ -13,17 +13,17 @@ import time
 import urllib.parse
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-# Debian's own, which is on each machine.
+# Debian's Python, which every machine has.
 PYTHON = "/usr/bin/python3"
 # web-load.py answers at once, on a machine that is not overloaded.
 ANSWER_SECONDS = 60
 
-# Set, each benchmark only shows that it works, within a minute or two: its figures say nothing.
+# If set, each benchmark is only a smoke test of a minute or two, and its figures are meaningless.
 SHORT = os.environ.get("BENCH_SHORT", "") not in ("", "0")
 
 
 def setting(name, usual, short):
-    """The number in an environment variable; without one the usual one, or the short form's."""
+    """Returns the number in an environment variable, or else the default for a normal or a short run."""
     return type(usual)(os.environ.get(name, short if SHORT else usual))
 
 
@@ -41,7 +41,7 @@ class UnixConnection(http.client.HTTPConnection):
 
 
 class API:
-    """Docker's HTTP API at a unix socket; one connection, kept."""
+    """Docker's HTTP API on a unix socket, over one keep-alive connection."""
 
     def __init__(self, path):
         self.connection = UnixConnection(path)
@@ -59,7 +59,7 @@ class API:
         return json.loads(text) if text else None
 
     def running(self, service):
-        """How many tasks of a service are to run and run."""
+        """Counts the service's tasks whose desired and actual state is running."""
         tasks = self.call("GET", "/tasks", query={"filters": {"service": [service], "desired-state": ["running"]}})
         return sum(task["Status"]["State"] == "running" for task in tasks)
 
@@ -149,7 +149,7 @@ class Lab:
         return API(f"{self.folder}/{node}/swarm.sock")
 
     def import_image(self, extend=None):
-        """`extend` gets the archive's path and may add files to it."""
+        """`extend` is called with the archive's path and may add files to it."""
         with tempfile.TemporaryDirectory() as work:
             subprocess.run([f"{HERE}/../../deploy/examples/web/image.sh", work], check=True)
             if extend:
@@ -174,7 +174,7 @@ class Lab:
 
 
 class Diary:
-    """What goes on in the cluster, by the monotonic clock."""
+    """A log of the steps applied to the cluster, with monotonic timestamps."""
 
     def __init__(self):
         self.began, self.steps = time.monotonic(), []
@@ -184,20 +184,20 @@ class Diary:
         print(f"{time.monotonic() - self.began:7.1f} s  {step}", flush=True)
 
     def during(self, begin, end):
-        """The step that went on when something began, and those that came until its end."""
+        """Returns the step that was in progress at `begin`, and those that started before `end`."""
         before = [step for at, step in self.steps if at <= begin]
         return "; ".join(before[-1:] + [step for at, step in self.steps if begin < at <= end])
 
 
 class Load:
-    """web-load.py on a host of the lab; what it tells is read by a thread."""
+    """Runs web-load.py on a host of the lab; a thread reads its output."""
 
     def __init__(self, lab, host, rate, ways, diary, inside=None):
         enter = ["nsenter", f"--net=/proc/{inside}/ns/net", "--"] if inside else []
         self.process = subprocess.Popen(
             [lab.swarmctl, "lab", "exec", "--dir", lab.folder, host, "--", *enter, PYTHON, f"{HERE}/web-load.py", str(rate), *ways],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        # Of each way two: by new connections and by kept ones.
+        # Two lanes per route: new connections and keep-alive connections.
         self.diary, self.totals, self.lanes = diary, queue.Queue(), 2 * len(ways)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
@@ -213,7 +213,7 @@ class Load:
                   f"went on: {self.diary.during(lost['begin'], lost['end'])}", flush=True)
 
     def count(self):
-        """The lanes' totals since the last time."""
+        """Returns the lanes' totals since the previous call."""
         self.process.stdin.write("\n")
         self.process.stdin.flush()
         try:
@@ -230,7 +230,7 @@ class Load:
 
 
 def refuse_memory(folder):
-    """Ends where writes to the folder would not meet a disk."""
+    """Exits if the directory is not backed by a disk."""
     kind = subprocess.run(["stat", "-f", "-c", "%T", folder], capture_output=True, text=True).stdout.strip()
     if kind == "tmpfs":
         sys.exit(f"{folder} is in memory: name a folder on a disk with FOLDER=…")

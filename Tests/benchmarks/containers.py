@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""containers.py PROGRAMS: what plain containers that do nothing cost a node of a lab. They are started one after the other through the
-API; then it is measured what swarmd, the network process and the containers' supervisors use of a processor, at rest and while Docker's
-client shows the figures of some of them.
+"""containers.py PROGRAMS: measures the cost of idle plain containers on a lab node. Starts them one by one through the
+API, then measures the CPU use of swarmd, the network process and the supervisors, both idle and while `docker stats`
+follows some of the containers.
 
-CONTAINERS is how many there are (1000), FOLLOWED how many `docker stats` shows (100), MEASURE_SECONDS how long each use is measured (20),
-LAB_DIR and LAB_PREFIX where the lab is.
+CONTAINERS (1000) sets their number, FOLLOWED (100) how many `docker stats` shows, MEASURE_SECONDS (20) the length of
+each measurement, and LAB_DIR and LAB_PREFIX the lab's location.
 """
 import json
 import os
@@ -21,13 +21,13 @@ FOLLOWED = min(CONTAINERS, setting("FOLLOWED", 100, 3))
 MEASURE_SECONDS = setting("MEASURE_SECONDS", 20.0, 2)
 FOLDER = os.environ.get("LAB_DIR", "/run/swarm-bench-containers")
 PREFIX = os.environ.get("LAB_PREFIX", "10.213.49")
-# What the last start leaves to do is over by then, and supervisors have given memory back.
+# Time for background work to finish after the last start, and for supervisors to release memory.
 SETTLE_SECONDS = 12
 TICKS = os.sysconf("SC_CLK_TCK")
 
 
 def used_seconds(pids):
-    """Of a processor, by processes that may end meanwhile."""
+    """Returns the CPU seconds used by the processes, which may exit meanwhile."""
     total = 0
     for pid in pids:
         try:
@@ -47,7 +47,7 @@ def load(groups):
 
 
 def start_all(api):
-    """The ids, and how long each start took."""
+    """Returns the containers' ids and the duration of each start."""
     ids, seconds = [], []
     for number in range(CONTAINERS):
         started = time.monotonic()
@@ -60,13 +60,13 @@ def start_all(api):
 
 
 def follow(lab, ids, groups):
-    """What the groups use while `docker stats` runs."""
+    """Returns the groups' CPU use while `docker stats` runs."""
     with tempfile.NamedTemporaryFile() as output:
         client = subprocess.Popen(
             ["docker", "--host", f"unix://{lab.folder}/n1/swarm.sock", "stats", "--format", "{{.Name}} {{.CPUPerc}}", *ids],
             stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
         try:
-            # Until then its lines are without figures.
+            # Wait for the first figures; earlier lines have none.
             while b"%" not in open(output.name, "rb").read():
                 if client.poll() is not None:
                     raise RuntimeError(f"docker stats has ended: {open(output.name).read()[-300:]}")

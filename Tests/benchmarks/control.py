@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
-"""control.py PROGRAMS: what three managers do with AGENTS (1,000) nodes and TASKS (100,000) tasks of SERVICES (100) services.
+"""control.py PROGRAMS: measures three managers with AGENTS (1,000) nodes and TASKS (100,000) tasks of SERVICES (100)
+services.
 
-The managers are those of a lab, and run no tasks. The nodes are control-bench on another host: each has a certificate, a connection and
-an agent of its own, and no containers. Measured are
+The managers run in a lab and have no tasks. control-bench simulates the nodes on another host: each has its own
+certificate, connection and agent, but no containers. It measures:
 
-- placements a second: from the first request until the last node has its last task, and when each tenth was there;
+- placements a second: from the first request until the last node has its last task, and the time of each 10 % step;
 - from `scale` of one service by SCALED (1,000) tasks until a node has each of them, ROUNDS (3) times;
-- a forced update of a tenth of the services, and a drain of a tenth of the nodes, until all is as it is to be;
+- a forced update of a tenth of the services, and a drain of a tenth of the nodes, until the cluster has converged;
 - the leader's death, until all nodes have another one, and until it has placed a task;
 - the managers' memory, and the processor time that they use for IDLE_SECONDS (20) when nothing happens.
 
-It ends with 1 where a task was touched by the leader's death, or something takes longer than WAIT_SECONDS (900).
+Exits with 1 if the leader's death affected a task, or if a step takes longer than WAIT_SECONDS (900).
 """
 import json
 import os
@@ -29,7 +30,7 @@ ROUNDS = setting("ROUNDS", 3, 1)
 IDLE_SECONDS = setting("IDLE_SECONDS", 20.0, 2)
 WAIT_SECONDS = setting("WAIT_SECONDS", 900.0, 120)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
-# What is under way when the last task has come is done: statuses, and the snapshot that they bring about.
+# Time for status updates, and the snapshot that they trigger, to finish after the last task has arrived.
 REST_SECONDS = 10
 
 
@@ -61,7 +62,7 @@ class Agents:
         return self.read()
 
     def wait(self, what, condition, first=0, pause=0.1):
-        """The report with which something has come true."""
+        """Returns the first report that satisfies the condition."""
         deadline = time.monotonic() + WAIT_SECONDS
         while True:
             report = self.report(first)
@@ -93,7 +94,7 @@ def set_availability(api, nodes, availability):
 
 
 def processor_seconds(pids):
-    """User's and the kernel's (proc_pid_stat(5)), of all together."""
+    """Returns the total user and system CPU time of the processes (proc_pid_stat(5))."""
     total = 0
     for pid in pids:
         fields = open(f"/proc/{pid}/stat").read().rsplit(")", 1)[1].split()
@@ -110,7 +111,7 @@ class Bench:
 
     @property
     def api(self):
-        """A new connection: one that rests for minutes is closed."""
+        """Opens a new connection, because one that is idle for minutes gets closed."""
         return self.lab.api("n1")
 
     def memory_mb(self):
@@ -143,7 +144,7 @@ class Bench:
         self.figures["idle_cpu_percent"] = round(share * 100, 1)
 
     def scale(self):
-        """Of one service, by as many tasks each time."""
+        """Scales one service up by the same number of tasks in each round."""
         rounds = []
         for _ in range(ROUNDS):
             found = self.api.call("GET", "/services/service-0")
@@ -158,7 +159,7 @@ class Bench:
 
     def update(self):
         api, count = self.api, 0
-        # Not the one that was scaled, where there are others.
+        # Skip the service that was scaled, if there are others.
         numbers = {number % SERVICES for number in range(1, 1 + max(1, SERVICES // 10))}
         self.agents.mark()
         for number in numbers:
@@ -182,7 +183,7 @@ class Bench:
         self.figures |= {"drained_nodes": count, "drained_tasks": moved, "drain_s": max(report["last_start_s"], report["last_end_s"])}
 
     def kill_leader(self):
-        """The other managers have what it had; nobody's task is touched."""
+        """Kills the leader. The other managers have its state, so no task may be affected."""
         leader = self.lab.leader()
         other = next(node for node in self.lab.nodes if node != leader)
         api = self.lab.api(other)

@@ -1,5 +1,5 @@
-"""swarmd and Docker's own daemon (Debian's docker.io), used by the benchmarks: each with folders, socket and namespaces of its own, which
-end with the program that started it."""
+"""Starts swarmd and Docker's daemon (Debian's docker.io) for the benchmarks. Each has its own directories, socket and
+namespaces, which end with the calling program."""
 import os
 import shlex
 import subprocess
@@ -8,7 +8,7 @@ import time
 INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../scripts/inside.sh")
 CGROUP = "swarm-bench-daemons"
 IMAGE = "box:1"
-# Its first process waits for what the daemon leaves behind; /run and Docker's settings are its own.
+# The namespace's init process reaps the daemon's orphans. /run and Docker's settings are private to it.
 OWN_MACHINE = """
 mount -t tmpfs tmpfs /run
 if [ -d /etc/docker ]; then mount -t tmpfs tmpfs /etc/docker; fi
@@ -18,11 +18,11 @@ wait
 
 
 class Missing(Exception):
-    """A peer that cannot be measured here, and why."""
+    """A program to compare with cannot run here; the message says why."""
 
 
 class Daemon:
-    """A daemon in namespaces of its own, which the host's docker client asks."""
+    """A daemon in its own namespaces, used through the host's docker client."""
 
     def __init__(self, name, folder, socket, command):
         self.name, self.log = name, f"{folder}/{name}.log"
@@ -54,18 +54,18 @@ class Daemon:
         self.must("docker", "run", "--rm", IMAGE, "/bin/true")
 
     def end(self):
-        # The whole pid namespace goes with this one.
+        # Killing this process ends the whole pid namespace.
         self.process.kill()
         self.process.wait()
 
 
 def with_company(command, beside):
-    """A command that has another one beside it, which ends with it."""
+    """Wraps a command so that `beside` runs in the background and ends with it."""
     return ["sh", "-c", f'{shlex.join(beside)} & exec "$0" "$@"', *command] if beside else command
 
 
 def start_swarm(programs, folder, name="swarm", options=(), beside=None):
-    """swarmd with its files under a name; `beside` is a command that runs with it."""
+    """Starts swarmd with files named after `name`; `beside` is a command to run alongside it."""
     return Daemon(f"{name}d", folder, f"{folder}/{name}.sock", with_company([
         f"{programs}/swarmd", "--state", f"{folder}/{name}", "--run", f"{folder}/{name}-run", "--socket", f"{folder}/{name}.sock",
         "--cgroup-parent", f"/{CGROUP}/{name}", *options], beside))
@@ -78,7 +78,7 @@ def start_docker(folder, beside=None):
 
 
 def start_both(programs, folder):
-    """swarmd, then Docker's, which may turn out not to run here once it is waited for."""
+    """Starts swarmd, then Docker's daemon. Whether the latter can run here shows only when the caller waits for it."""
     return start_swarm(programs, folder), start_docker(folder)
 
 

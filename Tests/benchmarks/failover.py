@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""failover.py PROGRAMS: how long a cluster of three managers takes no writes when its leader dies, or hangs.
+"""failover.py PROGRAMS: measures how long three managers accept no writes after their leader dies or hangs.
 
-The leader is killed (SIGKILL) and stopped (SIGSTOP) in turns, KILLS times (20), and started or continued again 5 s later. Measured
-is the time from just before the signal to the answer of the next write, a config, through a manager that is left. Meanwhile six
-tasks run: none may be replaced, no container may be started again. The state is on a disk, in FOLDER (below /var/tmp). It ends
-with 1 where a task was touched, where an acknowledged write is gone, or where the 99th percentile is not below 2 s.
+The leader is alternately killed (SIGKILL) and stopped (SIGSTOP), KILLS (20) times, and restarted or continued 5 s
+later. The time runs from just before the signal until a remaining manager acknowledges the next write, a config. Six
+tasks run meanwhile: none may be replaced, and no container may restart. The state is on disk, in FOLDER (below
+/var/tmp). Exits with 1 if a task was affected, an acknowledged write is lost, or the 99th percentile is 2 s or more.
 """
 import json
 import os
@@ -20,12 +20,12 @@ FOLDER = os.environ.get("FOLDER", "/var/tmp")
 SECONDS_AWAY = 5
 TASKS = 6
 P99_BELOW_S = 2
-# What is done to the leader, by which signal, and the lab's command that brings it back.
+# Each kind of fault: its name, its signal, and the lab command that brings the leader back.
 KINDS = (("kill", signal.SIGKILL, "start"), ("stop", signal.SIGSTOP, "cont"))
 
 
 def start_time(lab, pid):
-    """When a process of the lab started, in clock ticks since the machine did (proc(5))."""
+    """Returns the start time of a lab process, in clock ticks since boot (proc(5))."""
     stat = lab.run("lab", "exec", "--dir", lab.folder, "n1", "--", "cat", f"/proc/{pid}/stat")
     return stat.rsplit(")", 1)[1].split()[19]
 
@@ -38,7 +38,7 @@ def tasks(lab):
 
 
 def wait_for_leader(lab, seconds=30):
-    """All three managers, and a leader among them."""
+    """Waits for all three managers, with a leader among them."""
     deadline = time.monotonic() + seconds
     while True:
         try:
@@ -100,7 +100,7 @@ def main():
 
 
 def judge(lost, before, restarted, p99):
-    """What is not as required."""
+    """Returns the violated requirements."""
     problems = []
     if lost:
         problems.append(f"acknowledged and gone: the writes {', '.join(f'after-{number}' for number in lost)}")

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""names.py PROGRAMS: queries a second that a container's resolver answers, beside Docker's own (Debian's docker.io) where that runs here, and
-how long a change takes to be in the answers on all nodes.
+"""names.py PROGRAMS: measures the queries per second of a container's resolver, compared with Docker's (Debian's
+docker.io) if that runs here, and how long a change takes to reach the answers on all nodes.
 
-For the first, one name of 6 containers is asked for in a container of each daemon, in turns: ROUNDS (5) times for SECONDS (3), with 100
-queries under way. Beside it the processor time of the answering program, the kernel's work for it included. For the second a lab of 3
-managers has a service of 10 tasks; CHANGES (20) times one is killed, and followed by another. FOLDER is where files are (/var/tmp).
+Throughput: a container of each daemon in turn queries a name that has 6 containers, ROUNDS (5) times for SECONDS (3),
+with 100 queries in flight. The resolver's CPU time, including system time, is reported too. Propagation: a lab of 3
+managers runs a service of 10 tasks, and CHANGES (20) times one task is killed and replaced. FOLDER is the location of
+the files (/var/tmp).
 """
 import datetime
 import json
@@ -30,7 +31,7 @@ CHANGE_SECONDS = 60
 
 
 class Resolver:
-    """A container of a daemon that asks for the others; `server` is the program that answers."""
+    """A container that resolves the name of the daemon's other containers; `server` is the resolver program."""
 
     def __init__(self, daemon, program, server):
         daemon.must("docker", "network", "create", "names")
@@ -56,7 +57,7 @@ class Resolver:
         return ticks / os.sysconf("SC_CLK_TCK")
 
     def measure(self):
-        """Queries a second, and microseconds of the processor for each."""
+        """Returns queries per second, and CPU microseconds per query."""
         before = self.processor_seconds()
         run = subprocess.run(self.command, capture_output=True, text=True)
         if run.returncode != 0:
@@ -68,7 +69,7 @@ class Resolver:
 
 
 def measure_resolvers(programs, folder):
-    """By daemon, the rounds of each."""
+    """Returns the results of all rounds, by daemon."""
     subprocess.run([f"{HERE}/../../deploy/examples/web/image.sh", folder], check=True)
     swarm, docker = start_both(programs, folder)
     try:
@@ -93,7 +94,7 @@ def measure_resolvers(programs, folder):
 
 
 class Watch:
-    """What a name leads to in a container of a node, from its first answer on."""
+    """Records what a name resolves to in a container on a node, from the first answer on."""
 
     def __init__(self, lab, node, name):
         lab.on(node, "run", "--detach", "--init", "--name", "asks", "--network", "bench", "box:1", "sleep", "1000000")
@@ -105,7 +106,7 @@ class Watch:
         threading.Thread(target=lambda: self.answers.extend(json.loads(line) for line in self.process.stdout), daemon=True).start()
 
     def first(self, since, condition):
-        """When the answer was first so, at or after a time; it waits for that."""
+        """Waits for the first answer at or after `since` that satisfies the condition, and returns its time."""
         deadline = time.monotonic() + CHANGE_SECONDS
         while True:
             for at, addresses in list(self.answers):
@@ -137,7 +138,8 @@ def successor(api, former):
 
 
 def measure_changes(programs):
-    """Milliseconds from a task's end until no node names it, and from its successor's start until all do."""
+    """Returns the milliseconds from a task's end until no node resolves it, and from its successor's start until all
+    nodes resolve that one."""
     gone, there = [], []
     with Lab(programs) as lab:
         lab.import_image()
@@ -150,7 +152,7 @@ def measure_changes(programs):
         watches = [Watch(lab, node, "tasks.web") for node in lab.nodes]
         for watch in watches:
             watch.first(0, lambda addresses: len(addresses) == REPLICAS)
-        # It is there already when it is to kill.
+        # Start the shell in advance, so that its startup is not measured.
         shell = subprocess.Popen([lab.swarmctl, "lab", "exec", "--dir", lab.folder, "n1", "--", "sh"], stdin=subprocess.PIPE, text=True)
         for number in range(CHANGES):
             former = running(api)[number % REPLICAS + 1]
@@ -171,7 +173,7 @@ def main():
     refuse_memory(FOLDER)
     if not shutil.which("docker"):
         sys.exit("names.py: there is no docker client here, which both daemons are asked with")
-    # So that the daemons end with this program, too.
+    # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("names.py: ended"))
     with tempfile.TemporaryDirectory(prefix="swarm-bench-names.", dir=FOLDER, ignore_cleanup_errors=True) as folder:
         rounds = measure_resolvers(programs, folder)

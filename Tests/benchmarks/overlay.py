@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""overlay.py PROGRAMS: one TCP stream and one of UDP datagrams (1,370 bytes each) between containers of two nodes, through the encrypted overlay
-and, where there is one, through wireguard-go; in turns, on network namespaces that end with each turn. Beside the rate: what the two nodes'
-programs used of the processors for a gigabyte, the kernel's work for them included.
+"""overlay.py PROGRAMS: measures one TCP stream and one UDP stream (datagrams of 1,370 bytes) between containers on two
+nodes, alternately through the encrypted overlay and, if available, through wireguard-go. Each turn has fresh network
+namespaces. Reports the rate, and the CPU time per gigabyte of both nodes' programs, including system time.
 
-Then one side alone, with one thread and with two: frames in memory sealed for an address that drops, recorded datagrams opened for a TAP behind
-which nobody is. There the processors have nothing else to do.
+Then measures each side in isolation, with one and with two threads and otherwise idle CPUs: sealing in-memory frames
+for an address that drops them, and opening recorded datagrams for a TAP device with no receiver.
 
-ROUNDS is how often each is measured (3), SECONDS_EACH for how long, WIREGUARD_GO the peer's program (the one in PATH). Debian 12's is of 2022 and
-ten times slower than those since 2023, which send and receive in batches: compare with a new one.
+ROUNDS (3) sets the repetitions, SECONDS_EACH their duration, and WIREGUARD_GO the program to compare with (default:
+from PATH). Use a recent one: Debian 12's is from 2022 and ten times slower than versions since 2023, which batch their
+I/O.
 """
 import json
 import os
@@ -26,7 +27,7 @@ KINDS = ["tcp", "udp"]
 
 
 def pair(program, mode, environment):
-    """Runs pair.sh, and returns what finds numbers in its output."""
+    """Runs pair.sh, and returns a function that extracts numbers from its output."""
     run = subprocess.run([INSIDE, "sh", PAIR, program, mode], env=environment, capture_output=True, text=True)
     if run.returncode != 0:
         sys.exit(f"overlay.py: {mode}: {run.stdout}{run.stderr}")
@@ -41,7 +42,7 @@ def pair(program, mode, environment):
 
 
 def sides(program, environment):
-    """What each side carries alone by its threads: medians of all rounds."""
+    """Returns each side's throughput by thread count, as medians of all rounds."""
     rounds = [pair(program, "sides", environment) for _ in range(ROUNDS)]
     figures = {}
     for side in ("seal", "open"):

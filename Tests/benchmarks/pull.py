@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""pull.py PROGRAMS: how long `docker pull` takes of an image with LAYERS (3) layers of LAYER_MB (230) each, from a registry on this machine,
-by swarmd, by one with --layer-images and by Docker's own daemon (Debian's docker.io), in turns. Beside it what `tar` needs for the same
-layers.
+"""pull.py PROGRAMS: measures `docker pull` of an image with LAYERS (3) layers of LAYER_MB (230) each from a local
+registry. Alternates between swarmd, swarmd with --layer-images, and Docker's daemon (Debian's docker.io). Also measures
+`tar` on the same layers.
 
-The layers have files of this machine, from below /usr, and are compressed by gzip, as Docker does it. Each daemon has a registry of its
-own beside it, with the same files. ROUNDS is how often each pulls (5), FOLDER where the files are (below /var/tmp).
+The layers contain files from this machine's /usr, compressed with gzip as Docker does. Each daemon has its own registry
+with the same files. ROUNDS (5) sets the pulls per daemon, and FOLDER the location of the files (below /var/tmp).
 """
 import hashlib
 import http.client
@@ -27,7 +27,7 @@ LAYERS = setting("LAYERS", 3, 2)
 LAYER_BYTES = setting("LAYER_MB", 230, 10) * 1000 * 1000
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
 SOURCES = ["/usr/share", "/usr/include", "/usr/lib/python3", "/usr/lib"]
-# One that is larger says nothing of the work that files make.
+# Larger files are skipped, because they would hide the per-file cost.
 LARGEST_FILE = 20 * 1000 * 1000
 REGISTRY_PORT = 5000
 IMAGE = f"127.0.0.1:{REGISTRY_PORT}/bench:1"
@@ -55,7 +55,7 @@ def members():
 
 
 def layer_names():
-    """A list of paths for each layer, as tar takes it. What is above a folder is in the layer, too."""
+    """Returns a list of paths per layer, for tar. A layer also includes the parents of its directories."""
     layers, names, size = [], [], 0
     for path, bytes_ in members():
         if not names:
@@ -79,7 +79,7 @@ def digest(path):
 
 
 def make_layers(folder):
-    """Compressed layers, all at the same time, with their diff ids; and how many files there are."""
+    """Compresses the layers in parallel. Returns them with their diff ids, and the number of files."""
     layers, running, count = [], [], 0
     for number, names in enumerate(layer_names()):
         path = f"{folder}/layer{number}"
@@ -165,7 +165,8 @@ def registry(folder, port):
 
 
 def timed(run):
-    """Seconds until it has ended, and until the disk has what it has written. What others have written does not count."""
+    """Returns the seconds until `run` returns, and until its writes are on disk. Earlier writes are flushed first and
+    do not count."""
     os.sync()
     started = time.monotonic()
     run()
@@ -258,7 +259,7 @@ def main():
     for name in ["docker", "dockerd", "docker-registry"]:
         if not shutil.which(name):
             sys.exit(f"pull.py: there is no {name} here: make bench-deps, and Docker's client")
-    # So that the daemons end with this program, too.
+    # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("pull.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-pull.", dir=FOLDER)
     try:

@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""raft.py PROGRAMS: replicated writes of 1 KiB, three managers beside three members of etcd, state on a disk.
+"""raft.py PROGRAMS: measures replicated writes of 1 KiB on three managers and on three etcd members, with state on
+disk.
 
-Both run on the same three hosts of a lab, with mutual TLS among members and to clients; the load comes from a fourth host. They
-are loaded in turns, so that a machine that is slower for a while is so for both; what is told are the medians over ROUNDS (3).
-A write counts when it is acknowledged: a config that is applied, a key that is put. SECONDS_MEASURED sets the length of a
-turn (4), FOLDER where the state is (below /var/tmp). Beside both: requests to the managers that write nothing, which is what the
-API, TLS and the load cost by themselves.
+Both run on the same three lab hosts, with mutual TLS among members and to clients; the load comes from a fourth host.
+They are loaded alternately, so that a temporary slowdown affects both. The figures are medians over ROUNDS (3). A write
+counts when it is acknowledged: an applied config, or a put key. SECONDS_MEASURED (4) sets the length of a turn, and
+FOLDER the location of the state (below /var/tmp). Requests to the managers that write nothing are measured too, to show
+the cost of the API, TLS and the load generator.
 
-Afterwards the digests of all three managers' states must agree and every acknowledged write must be on each; every member of
-etcd must count as many keys. It ends with 1 where they do not, or where a request failed.
+Afterwards the three managers' state digests must agree, each manager must have every acknowledged write, and each etcd
+member must have the matching number of keys. Exits with 1 otherwise, or if a request failed.
 """
 import json
 import os
@@ -41,7 +42,7 @@ def fdatasync_ms(folder):
 
 
 def make_certificates(folder, addresses):
-    """An authority, a certificate for all members, one for the client."""
+    """Creates a CA, one certificate for all members, and one for the client."""
     def openssl(*arguments):
         subprocess.run(["openssl", *arguments], check=True, capture_output=True, cwd=folder)
 
@@ -73,8 +74,8 @@ class Bench:
         return Lab(self.programs, folder=f"{self.work}/lab", prefix=self.prefix, options=["--swarmd", self.wrapper])
 
     def load(self, lab, peer, port, clients, prefix):
-        """What raft-bench says of each number of clients; no two loads of a peer may have the same prefix."""
-        # The first client asks the first member: a write through another one takes longer.
+        """Returns raft-bench's results for each number of clients. Each load on a peer needs a distinct prefix."""
+        # List the leader first: the first client uses the first member, and writes through a follower take longer.
         leader = self.etcd_leader(lab) if peer == "etcd" else self.addresses[lab.nodes.index(lab.leader())]
         endpoints = ",".join(f"{address}:{port}" for address in sorted(self.addresses, key=lambda address: address != leader))
         output = lab.run(
@@ -85,14 +86,14 @@ class Bench:
         return [json.loads(line) for line in output.splitlines()]
 
     def curl(self, lab, url, *arguments):
-        """What etcd answers to the client; nothing where it does not answer."""
+        """Returns etcd's response; empty if it does not respond."""
         return subprocess.run(
             [lab.swarmctl, "lab", "exec", "--dir", lab.folder, "outside", "--", "curl", "-s", "-m", "10", "--cacert",
              f"{self.work}/ca.pem", "--cert", f"{self.work}/client.pem", "--key", f"{self.work}/client-key.pem", *arguments, url],
             capture_output=True, text=True).stdout
 
     def etcd_leader(self, lab):
-        """The address of the member that leads."""
+        """Returns the leader's address."""
         for address in self.addresses:
             status = json.loads(self.curl(lab, f"https://{address}:2379/v3/maintenance/status", "--data", "{}"))
             if status["leader"] == status["header"]["member_id"]:
@@ -164,10 +165,10 @@ def main():
 
 
 def take_turns(bench, lab):
-    """Loads both again and again, now one first, now the other, and the managers without writes.
+    """Loads both systems repeatedly in alternating order, and also the managers with requests that write nothing.
 
-    Whoever is not loaded costs little, but for a manager that still writes the snapshot of its own turn: the requests that write
-    nothing come behind the managers' turn, so that etcd's is free of that.
+    The idle system costs little, unless a manager is still writing a snapshot from its turn. The requests that write
+    nothing therefore follow the managers' turn, so that the snapshot does not affect etcd's turn.
     """
     runs = {"swarm": [], "etcd": [], "ping": []}
     for turn in range(ROUNDS):
@@ -178,7 +179,7 @@ def take_turns(bench, lab):
 
 
 def medians(runs):
-    """Of the turns with each number of clients; the longest request and the failures are those of all."""
+    """Returns the medians for each number of clients; the maximum latency and the failures cover all turns."""
     found = []
     for clients in CLIENTS:
         turns = [run for run in runs if run["clients"] == clients]
@@ -191,7 +192,7 @@ def medians(runs):
 
 
 def ratios(ours, etcd):
-    """The median over the rounds, whose turns are close to each other, and the least and the largest."""
+    """Returns the median, minimum and maximum of the throughput ratios per round, whose turns are close in time."""
     found = []
     for clients in CLIENTS:
         rates = zip(*([run["per_s"] for run in runs if run["clients"] == clients] for runs in (ours, etcd)))

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""rollout.py PROGRAMS: whether a web service loses requests while it is updated again and again, and its cluster is worked on.
+"""rollout.py PROGRAMS: checks whether a web service loses requests during repeated updates and cluster maintenance.
 
-A lab of 3 managers and 2 workers has a service of REPLICAS (6) tasks that updates start-first. It gets RATE (200) requests a second for at
-least SECONDS (500): from a container by its tasks' name and by its own name, which is looked up only once, and from outside by its
-published port; half of each by new connections, half by kept ones. Meanwhile it is updated UPDATES (20) times, and during some of these
-updates a node is drained, the leader is killed, the update is rolled back half-way, and every swarmd is killed and started again, one after
-the other.
+A lab of 3 managers and 2 workers runs a service of REPLICAS (6) tasks that updates start-first. It gets RATE (200)
+requests per second for at least SECONDS (500) by three routes: from a container by its tasks' name, from a container by
+its own name (resolved only once), and from outside by its published port. Half of each use new connections, half
+keep-alive connections. Meanwhile the service is updated UPDATES (20) times. During some updates a node is drained, the
+leader is killed, the update is rolled back halfway, or every swarmd in turn is killed and restarted.
 
-Each lost request is printed at once, with what went on just then; web-load.py says what counts as lost. It ends with 1 where one was
-lost.
+Each lost request is printed at once, with the step in progress; web-load.py defines what counts as lost. Exits with 1
+if any request was lost.
 """
 import http.client
 import json
@@ -24,16 +24,16 @@ RATE = setting("RATE", 200.0, 30)
 UPDATES = setting("UPDATES", 20, 5)
 REPLICAS = setting("REPLICAS", 6, 6)
 PORT = 8080
-# A step of the cluster, as an update, takes seconds; this is when it hangs.
+# Timeout for a step such as an update, which normally takes seconds.
 STEP_SECONDS = 180
-# How long the killed leader is away, and how long requests go on behind the last step.
+# How long the killed leader stays down, and how long requests continue after the last step.
 AWAY_SECONDS = 5
 REST_SECONDS = 5
 DRAINED, CLIENT = "n4", "n5"
 
 
 def spec(network):
-    """A web server that answers as soon as it is healthy, and ends in order."""
+    """A web server that answers as soon as it is healthy, and shuts down gracefully."""
     second = 1_000_000_000
     rollout = {"Parallelism": 2, "Order": "start-first", "Monitor": second, "FailureAction": "pause"}
     return {
@@ -42,7 +42,7 @@ def spec(network):
             "ContainerSpec": {
                 "Image": "box:1", "Command": [PYTHON, "-IS", "/web-server.py"], "Env": ["VERSION=0"],
                 "StopGracePeriod": 20 * second,
-                # Python is the machine's own.
+                # The container uses the host's Python.
                 "Mounts": [{"Type": "bind", "Source": "/usr", "Target": "/usr", "ReadOnly": True}],
                 "Healthcheck": {
                     "Test": ["CMD", "test", "-e", "/tmp/ready"], "Interval": 60 * second, "StartPeriod": 60 * second,
@@ -57,7 +57,7 @@ def spec(network):
 
 
 def add_server(archive):
-    """Into the lab's small image: the web server, and the links by which the machine's Python finds its libraries."""
+    """Adds the web server to the lab's image, and the symlinks that the host's Python needs to find its libraries."""
     with tarfile.open(archive, "a") as image:
         for name in ("lib", "lib64"):
             if os.path.islink(f"/{name}"):
@@ -80,7 +80,7 @@ class Cluster:
             for node in self.managers:
                 try:
                     api = self.lab.api(node)
-                    # It is answered with a leader alone.
+                    # This request succeeds only if there is a leader.
                     api.call("GET", "/nodes")
                     return api
                 except (OSError, RuntimeError, http.client.HTTPException) as error:
@@ -100,7 +100,7 @@ class Cluster:
             time.sleep(0.2)
 
     def tasks(self):
-        """Those of the service that are to run and run."""
+        """Returns the service's tasks whose desired and actual state is running."""
         found = self.api().call("GET", "/tasks", query={"filters": {"service": ["web"], "desired-state": ["running"]}})
         return [task for task in found if task["Status"]["State"] == "running"]
 
@@ -131,7 +131,7 @@ class Cluster:
             return all(node["Status"]["State"] == "ready" for node in nodes) and reachable == [True] * len(self.managers)
         self.wait("all nodes are ready", are_ready)
 
-    # What happens during updates.
+    # Disruptions during updates.
 
     def set_availability(self, hostname, availability):
         node = next(node for node in self.get("/nodes") if node["Description"]["Hostname"] == hostname)
@@ -174,7 +174,7 @@ class Cluster:
 
 
 def work(cluster):
-    """All updates, spread over the time, and evenly among them what else happens."""
+    """Runs all updates, spread over the duration, with the disruptions distributed evenly among them."""
     others = [cluster.drain, cluster.kill_leader, cluster.roll_back, cluster.restart_all]
     among = {UPDATES * (index + 1) // (len(others) + 1): what for index, what in enumerate(others)}
     began = time.monotonic()
@@ -182,7 +182,7 @@ def work(cluster):
         time.sleep(max(0, began + SECONDS * (number - 1) / UPDATES - time.monotonic()))
         cluster.diary.say(f"update {number} of {UPDATES}")
         cluster.begin_update(number)
-        # Each waits for the update, too.
+        # Each disruption also waits for the update to finish.
         among.get(number, cluster.finish)()
         cluster.diary.say(f"update {number} is over")
     time.sleep(max(0, began + SECONDS - time.monotonic()) + REST_SECONDS)
@@ -224,7 +224,7 @@ def main():
     print(json.dumps({
         "updates": UPDATES, "seconds": round(seconds), "requests": sum(total["requests"] for total in totals), "lost": lost,
         "lost_by_way": {total["way"]: total["lost"] for total in totals}, "longest_gap_s": max(total["gap_s"] for total in totals),
-        # Without a processor for long, neither the load nor the cluster says much.
+        # If the load generator was starved of CPU for long, the results mean little.
         "load_paused_s": max(total["pause_s"] for total in totals),
     }))
     if lost and not SHORT:

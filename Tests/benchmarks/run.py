@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""run.py PROGRAMS: how long /bin/true takes in a new container, by `docker run --rm` on the default bridge, and in one that runs, by
-`docker exec`. The same client asks swarmd and Docker's own daemon (Debian's docker.io), in turns. Beside it `swarmctl`, and the
-runtimes without a daemon: this project's, and `runc run`.
+"""run.py PROGRAMS: measures /bin/true in a new container (`docker run --rm` on the default bridge) and in a running one
+(`docker exec`). The same client alternates between swarmd and Docker's daemon (Debian's docker.io). Also measures
+`swarmctl`, and the runtimes without a daemon: this project's and `runc run`.
 
-Both daemons have folders, sockets and namespaces of their own, which end with this program. ROUNDS is how often each is done (50),
-FOLDER where the files are (below /var/tmp).
+Each daemon has its own directories, socket and namespaces, which end with this program. ROUNDS (50) sets the
+repetitions, and FOLDER the location of the files (below /var/tmp).
 """
 import json
 import os
@@ -20,7 +20,7 @@ from daemons import CGROUP, IMAGE, Missing, remove_cgroups, start_both
 
 ROUNDS = setting("ROUNDS", 50, 2)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
-# Daemons and the kernel clear up behind a container: whoever is next is not to pay for that.
+# Pause after each container, so that cleanup by the daemon and the kernel does not slow down the next one.
 REST_SECONDS = 0.2
 
 
@@ -31,7 +31,7 @@ def timed(run):
 
 
 def in_turns(subjects):
-    """Each ROUNDS times, every other round backwards: milliseconds by name."""
+    """Runs each subject ROUNDS times, reversing the order every other round. Returns milliseconds by name."""
     figures = {name: [] for name in subjects}
     for number in range(ROUNDS):
         for name in list(subjects)[::1 if number % 2 == 0 else -1]:
@@ -127,7 +127,7 @@ def main():
     for name in ["docker", "dockerd", "runc"]:
         if not shutil.which(name):
             sys.exit(f"run.py: there is no {name} here: make bench-deps, and Docker's client")
-    # So that the daemons end with this program, too.
+    # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("run.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-run.", dir=FOLDER)
     try:

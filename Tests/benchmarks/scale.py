@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """scale.py PROGRAMS: 3 -> 43 tasks of one service on an overlay network of a 3-manager lab, until the API says all run.
 
-Beside it the memory: the leader's (VmRSS) with 5 services of 3 tasks after 120 s without requests, and a supervisor's
-(PSS, the largest of the 40). SETTLE_SECONDS shortens the wait, ROUNDS sets how often tasks are added (3).
+Also measures memory: the leader's (VmRSS) with 5 services of 3 tasks after 120 s without requests, and a supervisor's
+(PSS, the largest of the 40). SETTLE_SECONDS shortens the wait; ROUNDS (3) sets how often tasks are added.
 """
 import json
 import sys

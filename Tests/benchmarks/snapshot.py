@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""snapshot.py PROGRAMS: a snapshot of a million tasks, written beside writes and read back by a process of its own.
+"""snapshot.py PROGRAMS: measures a snapshot of a million tasks, written under concurrent writes and read back by a
+separate process.
 
-One manager's Raft thread with its log on a disk and TASKS tasks (1,000,000) in its state takes writes of 1 KiB, one after the
-other, and begins a snapshot by the rule it always has. FOLDER is where the log is (below /var/tmp). It ends with 1 where a write
-takes as long as the shortest election timeout while the snapshot is written, or where the snapshot is in memory as a whole:
-where more than half of its bytes come to what is there without it, and without the writes, when it is written or read. A task that is read and is not
-what was written ends it, too.
+One manager's Raft thread, with its log on disk and TASKS (1,000,000) tasks in its state, takes sequential writes of
+1 KiB and starts a snapshot by its normal rule. FOLDER is the location of the log (below /var/tmp). Exits with 1 if:
+- a write during the snapshot takes as long as the shortest election timeout;
+- the snapshot is not streamed: writing or reading it needs more extra memory than half its size, not counting the
+  concurrent writes;
+- a task that is read back differs from the one that was written.
 """
 import json
 import os
@@ -17,7 +19,7 @@ from cluster import SHORT, refuse_memory, setting, table
 
 TASKS = setting("TASKS", 1_000_000, 20_000)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
-# A leader that does not answer for so long may lose its place.
+# A leader that is unresponsive for this long may lose its leadership.
 LONGEST_WRITE_MS = 500
 
 
@@ -29,7 +31,7 @@ def run(program, command, folder):
 
 
 def judge(written, read):
-    """What is not as required."""
+    """Returns the violated requirements."""
     problems = []
     beside = written["writes_beside"]
     if SHORT:
@@ -39,7 +41,7 @@ def judge(written, read):
     elif beside["longest_ms"] >= LONGEST_WRITE_MS:
         problems.append(f"a write took {beside['longest_ms']} ms while the snapshot was written, it must take less than "
                         f"{LONGEST_WRITE_MS} ms")
-    # The entries of the writes beside it are in memory until the snapshot stands for them.
+    # Subtract the log entries of the concurrent writes, which stay in memory until a snapshot covers them.
     for what, more in (("written", written["peak_above_resident_mb"] - written["log_mb"]), ("read", read["peak_above_state_mb"])):
         if more > written["snapshot_mb"] / 2:
             problems.append(f"while the snapshot was {what}, {more} MB came to what is in memory without it: of a stream of "

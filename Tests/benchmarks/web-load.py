@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
 """web-load.py RATE WAY=PLACE:PORT[/PATH]...: HTTP requests at a constant rate until its input ends.
 
-PLACE is a name, looked up at 127.0.0.11 for each connection (NAME! only once, as nginx and Java do), or addresses with commas between,
-taken in turns. Each way gets as many requests as the others, half of them by new connections, half by kept ones. A request is lost when its
-name has no address, when its connection is refused or reset, when its answer is cut or is not 200, and when all of that takes 5 s. None is
-tried again. It is begun when its time has come, whatever the others do. Time in which this program itself had no processor counts for nobody.
+PLACE is a name, resolved at 127.0.0.11 for each connection (with NAME! only once, as nginx and Java do), or a
+comma-separated list of addresses, used round-robin. Each WAY gets the same number of requests, half on new connections
+and half on keep-alive connections. A request is lost if its name does not resolve, its connection is refused or reset,
+its response is truncated or not 200, or it takes 5 s in total. There are no retries. Each request starts on schedule,
+regardless of the others. Time in which this program had no CPU does not count towards the timeout.
 
-AGAIN=1 in the environment is for servers that close kept connections without a word, as nginx does when it ends: a request that gets no
-byte of an answer on such a connection is sent once more by a new one, as browsers do.
+AGAIN=1 in the environment is for servers that close keep-alive connections without notice, as nginx does at shutdown: a
+request that gets no response byte on such a connection is retried once on a new one, as browsers do.
 
-Each line of its output is JSON: {"lost": …} for each that is lost, at once, and {"total": …} for each way at the end, and whenever it
-reads a line: of all since the last one. Times are those of the monotonic clock.
+Each output line is JSON: {"lost": …} immediately for each lost request, and {"total": …} for each WAY at the end and
+after each input line, counted since the previous total. Times are from the monotonic clock.
 """
 import asyncio
 import contextlib
@@ -29,7 +30,7 @@ REQUEST = b"GET %s HTTP/1.1\r\nHost: web\r\nConnection: %s\r\n\r\n"
 
 
 class Lost(Exception):
-    """Why an answer is none."""
+    """A request is lost; the message says why."""
 
 
 class Unanswered(Lost):
@@ -37,7 +38,7 @@ class Unanswered(Lost):
 
 
 class Patience:
-    """Ends what takes too long, counted in ticks: on a busy machine the answers may be here and nobody has read them."""
+    """Times requests out by counting ticks: on a busy machine a response may have arrived without being read yet."""
 
     def __init__(self):
         self.limits = {}
@@ -53,7 +54,7 @@ class Patience:
             self.pause = max(self.pause, loop.time() - due)
             self.ticks += 1
             for limit in [limit for limit, begun in self.limits.items() if self.ticks - begun > TIMEOUT_SECONDS / TICK_SECONDS]:
-                # Once: one that is over cannot be moved.
+                # Expire it only once: an expired timeout cannot be rescheduled.
                 del self.limits[limit]
                 limit.reschedule(loop.time())
 
@@ -79,7 +80,7 @@ async def look_up(name):
         answer = await loop.sock_recv(peer, 4096)
     if answer[3] & 15 or answer[6:8] == b"\0\0":
         raise Lost(f"{name} has no address (code {answer[3] & 15})")
-    # Behind the question and the record's own 12 bytes.
+    # The address follows the question and the record's 12-byte header.
     return socket.inet_ntoa(answer[len(query) + 12:len(query) + 16])
 
 
@@ -106,7 +107,7 @@ async def ask(peer, path, is_last):
 
 
 class Lane:
-    """One way to the service, by new connections or by kept ones."""
+    """One route to the service, with either new or keep-alive connections."""
 
     def __init__(self, way, place, port, path, is_kept, patience):
         self.patience = patience
@@ -118,7 +119,7 @@ class Lane:
         is_address = place.replace(".", "").replace(",", "").isdigit()
         self.host, self.addresses = (None, deque(place.split(","))) if is_address else (place, None)
         self.idle = deque()
-        # Kept connections, those in use among them.
+        # Number of keep-alive connections, including those in use.
         self.open = 0
         self.answered_at = time.monotonic()
         self.count_anew()
@@ -149,10 +150,10 @@ class Lane:
         return peer, address
 
     async def request(self):
-        """Never fails: what goes wrong is counted."""
+        """Never raises: failures are counted."""
         begin = time.monotonic()
         self.requests += 1
-        # What it did last is what went wrong.
+        # The last entry names the step that failed.
         progress = []
         peer, stays = None, False
         if self.is_kept and self.idle and self.open >= KEPT_CONNECTIONS:
@@ -199,7 +200,7 @@ class Lane:
             "way": self.name, "begin": begin, "end": time.monotonic(), "reason": f"{reason} while it {step}"}}), flush=True)
 
     def total(self):
-        """What was counted since the last time."""
+        """Returns the counts since the previous call."""
         gap = max(self.gap, time.monotonic() - self.answered_at)
         total = {"way": self.name, "requests": self.requests, "lost": self.lost, "slowest_s": round(self.slowest, 3),
                  "gap_s": round(gap, 3), "pause_s": round(self.patience.pause, 3), "servers": sorted(self.servers)}

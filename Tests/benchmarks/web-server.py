@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""web-server.py: answers HTTP/1.1 at port 80 with its host's name, and ends in order at SIGTERM.
+"""web-server.py: answers HTTP/1.1 on port 80 with its hostname, and shuts down gracefully on SIGTERM.
 
-From then on each answer says `Connection: close`, and the program ends once all connections are closed: who keeps one hears of it
-before asking again, and has read the answer before the container's network goes. /tmp/ready exists as soon as it listens.
+After SIGTERM each response has `Connection: close`, and the program exits once all connections are closed. A keep-alive
+client thus learns of the shutdown before its next request, and has read the response before the container's network is
+removed. /tmp/ready is created as soon as the server listens.
 """
 import select
 import signal
@@ -32,7 +33,7 @@ class Server:
 
     def run(self):
         while True:
-            # Who has connected is served, also when it was at the last moment.
+            # Serve every client that has connected, even at the last moment.
             is_over = self.is_ending and not self.peers
             events = self.poll.poll(0 if is_over else None)
             if is_over and not events:

@@ -1,7 +1,7 @@
-"""What a load was told to be written, and whether the members hold it: raft-bench's lines beside each member's state.
+"""Checks that the members hold all acknowledged writes, by comparing raft-bench's output with each member's state.
 
-raft-bench says of each client the highest sequence number that was acknowledged, and those that were refused or never
-answered; names are `prefix-client-sequence`. Of the latter nobody knows whether they were written.
+For each client, raft-bench reports the highest acknowledged sequence number, and the numbers that were refused or never
+answered. Those may or may not have been written. Names are `prefix-client-sequence`.
 """
 import base64
 import hashlib
@@ -10,18 +10,18 @@ import time
 import urllib.parse
 
 
-# Whose objects make up the state. Networks of one node are in its own list only.
+# The lists that make up the state. Node-local networks are excluded, because only their own node lists them.
 PATHS = ("/configs", "/nodes", "/services", "/tasks", "/networks?filters=" + urllib.parse.quote('{"scope":["swarm"]}'), "/secrets")
 
 
 def names(runs):
-    """Names that were acknowledged, and those that may be there."""
+    """Returns the acknowledged names, and those with an unknown outcome."""
     acknowledged, unknown = set(), set()
     for run in runs:
         for client, (last, failed) in enumerate(run["by_client"]):
             unknown.update(f"{run['prefix']}-{client}-{number}" for number in failed)
             acknowledged.update(f"{run['prefix']}-{client}-{number}" for number in set(range(1, last + 1)).difference(failed))
-    # Books that do not add up would make every check below one of something else.
+    # Inconsistent counts would make all checks below meaningless.
     if len(acknowledged) != sum(run["acknowledged"] for run in runs):
         raise RuntimeError(f"raft-bench counted {sum(run['acknowledged'] for run in runs)} acknowledged writes and named "
                            f"{len(acknowledged)}: its lines cannot be checked")
@@ -29,7 +29,7 @@ def names(runs):
 
 
 def refused(name, runs):
-    """What to say of requests that failed."""
+    """Returns messages about failed requests."""
     return [f"{name}, {run['clients']} clients: {run['failures']} of {run['failures'] + run['acknowledged']} requests failed, the "
             f"first with: {run['first_failure']}" for run in runs if run["failures"]]
 
@@ -49,7 +49,7 @@ def digest(state):
 
 
 def judge(states, acknowledged, unknown):
-    """What is wrong with the members' states, {node: (digest, names)}."""
+    """Returns the problems in the members' states, given as {node: (digest, names)}."""
     problems = []
     if len({state for state, _ in states.values()}) > 1:
         problems.append("the state digests differ: " + ", ".join(f"{node} {state}" for node, (state, _) in states.items()))
@@ -63,7 +63,7 @@ def judge(states, acknowledged, unknown):
 
 
 def check_managers(lab, runs, limit=60):
-    """Each manager's own state, as its API shows it once everything that was committed before is applied there.
+    """Checks each manager's own state through its API, once it has applied everything committed so far.
 
     Returns problems, the digest of the first and how many configs it holds.
     """
@@ -81,7 +81,7 @@ def check_managers(lab, runs, limit=60):
         if not problems or time.monotonic() > deadline:
             first, held = next(iter(states.values()), ("-", ()))
             return [f"{problem} ({limit} s after the load)" for problem in problems], first, len(held)
-        # A write that nobody answered may still be on its way.
+        # An unanswered write may still be in flight.
         time.sleep(0.5)
 
 

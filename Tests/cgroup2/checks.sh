@@ -1,5 +1,5 @@
-# What a container gets on cgroup v2, seen from the machine and from the inside. Runs in the virtual machine of
-# Tests/scripts/cgroup2.sh. Each check is a line: "ok NAME" or "not ok NAME: why".
+# Checks containers on cgroup v2, from the host and from inside. Runs in the virtual machine of
+# Tests/scripts/cgroup2.sh. Each check prints a line: "ok NAME" or "not ok NAME: why".
 groups=/sys/fs/cgroup/swarm/containers
 tasks=/var/lib/swarm/tasks
 
@@ -18,7 +18,7 @@ at_least() { # at_least NAME LEAST FOUND
     if [ "$3" -ge "$2" ] 2>/dev/null; then ok "$1"; else not_ok "$1" "\"$3\" is less than $2"; fi
 }
 
-# What is said of a condition that does not come true.
+# The command whose output is shown when a condition times out.
 EVIDENCE="swarmctl stack ps --no-trunc s"
 
 comes_true() { # comes_true NAME SECONDS CONDITION: waits for it
@@ -38,7 +38,7 @@ seconds() { cut -d. -f1 /proc/uptime; }
 field() { sed -n "s/^$2 //p" "$1"; } # field FILE NAME: of lines "NAME VALUE"
 log() { cat "$tasks/$1/container-json.log" 2>/dev/null; }
 
-# Starting swarmctl costs seconds here: what is asked again and again is asked with curl.
+# Starting swarmctl takes seconds here, so polling uses curl.
 api() { curl -sS --unix-socket /run/swarm/swarm.sock "http://swarm$1" 2>&1; }
 answers() { api /_ping | grep -q OK; }
 says() { api /tasks | grep -q "$1"; }
@@ -56,13 +56,13 @@ id_of() { sed -n 's|^0::/swarm/containers/||p' "/proc/$1/cgroup"; } # id_of PID
 start_time() { sed 's/.*) //' "/proc/$1/stat" | cut -d' ' -f20; }
 runs() { pid=$(pid_of "$1") && id=$(id_of "$pid"); } # sets pid and id
 
-# The programs of all processes but the kernel's, which may be loading a module.
+# Lists the programs of all processes, except for kmod, which the kernel may be running to load a module.
 programs() {
     for link in /proc/[0-9]*/exe; do readlink "$link"; done >/run/programs
     grep -v /kmod /run/programs | sort | uniq -c
 }
 mounts() { cut -d' ' -f2,3 /proc/mounts | sort; }
-# The network process is one before and after.
+# The network process is a member both before and after.
 members() { cat /sys/fs/cgroup/swarm/*/cgroup.procs | sort; }
 
 start_swarmd() { # start_swarmd OPTION...
@@ -84,7 +84,7 @@ if ! start_swarmd || ! phase init || ! swarmctl init --advertise-addr 10.0.2.15 
     exit
 fi
 contains "the node says that it has cgroup v2" "$(api /info)" '"CgroupVersion":"2"'
-# What there is without a container must be there again at the end.
+# Record the state without containers; it must be the same at the end.
 mounts_before=$(mounts)
 programs_before=$(programs)
 members_before=$(members)
@@ -116,7 +116,7 @@ at_least "the kernel counted it" 1 "$(field "$group/pids.events" max)"
 throttled() { [ "$(field "$group/cpu.stat" nr_throttled)" -gt 0 ]; }
 comes_true "the CPU limit throttles" 30 throttled
 touch "/proc/$pid/root/tmp/enough"
-# What the runtime reads of a container's use.
+# The usage counters that the runtime reads.
 at_least "CPU time is counted" 1 "$(field "$group/cpu.stat" usage_usec)"
 at_least "memory is counted" 1 "$(cat "$group/memory.current")"
 at_least "page cache is told apart" 0 "$(field "$group/memory.stat" inactive_file)"

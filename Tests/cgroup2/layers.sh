@@ -1,4 +1,4 @@
-# Layers as file system images on a kernel that shows them through loop devices. checks.sh reads it.
+# Checks layers stored as file system images, on a kernel that mounts them through loop devices. Sourced by checks.sh.
 images=/var/lib/swarm/images
 
 # add_blob FILE: gives the registry a blob, and prints its digest.
@@ -12,7 +12,8 @@ described() { # described TYPE FILE: as a manifest names it
     echo "{\"mediaType\":\"application/vnd.oci.image.$1\",\"digest\":\"$(add_blob "$2")\",\"size\":$(stat -c %s "$2")}"
 }
 
-# Files are all that a registry needs for a pull: busybox with one more layer above it, which hides a file and adds one.
+# Serves static files as a registry, which is enough for a pull. The image is busybox plus a layer that hides one file
+# and adds another.
 start_registry() {
     local layers
     mkdir -p /run/registry/v2/box/blobs /run/registry/v2/box/manifests /run/lower /run/upper/etc

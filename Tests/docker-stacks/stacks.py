@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""What Docker's own client makes of compose files, against what swarmctl makes of them.
+"""Compares how Docker's client and swarmctl interpret compose files.
 
     stacks.py record                    ask `docker` for each file, and write its answers beside this script
     stacks.py compare FILE              compare swarmctl's answers, which DockerStackTests wrote into FILE
     stacks.py show FOLDER/NAME.yml      print what Docker asks of the API for one file
 
-Answers are kept as hashes: the files are other people's. A difference that is meant stands in MEANT.
+Answers are stored as hashes, because the files belong to third parties. Intended differences are listed in MEANT.
 """
 import fnmatch, hashlib, http.server, json, pathlib, re, shutil, socketserver, subprocess, sys, tempfile, threading
 import urllib.parse
@@ -13,14 +13,14 @@ import urllib.parse
 HERE = pathlib.Path(__file__).resolve().parent
 ANSWERS = HERE / "answers.txt"
 STACK = "corpus"
-# Where relative paths lead to, for both clients, and what every file has that a compose file names.
+# The base of relative paths for both clients, and the content of every file that a compose file refers to.
 FOLDER = "/srv/corpus"
 CONTENT = "KEY=value\n"
-# What some of the files require.
+# Variables that some of the files require.
 VARIABLES = {
     "HOME": "/root", "USERNAME": "u", "HASHED_PASSWORD": "p", "DOMAIN": "d.example", "EMAIL": "e", "ADMIN_USER": "a"}
 
-# Differences that are meant: files and kind/object/field as shell patterns, and why.
+# Intended differences: shell patterns for the file and for kind/object/field, and the reason.
 MEANT = [
     ("*", "*/*/EndpointSpec.Mode", "names lead to tasks' addresses unless a stack asks for vip: docs/networks.md"),
     ("*", "*/*/TaskTemplate.ContainerSpec.HostConfig.*", "keys that Docker ignores: docs/compose.md"),
@@ -39,7 +39,7 @@ MEANT = [
     ("094-*", "*", "its paths lead above the folder of the stack, which is another one for each client"),
 ]
 
-# What the API takes where a client says nothing.
+# The API's defaults for omitted fields.
 USUAL = {
     "Driver": "overlay", "IPAM.Driver": "default", "EndpointSpec.Ports.Protocol": "tcp", "EndpointSpec.Ports.PublishMode": "ingress",
     "Mode.Replicated.Replicas": 1, "Mode.ReplicatedJob.MaxConcurrent": 1, "Mode.ReplicatedJob.TotalCompletions": 1,
@@ -58,7 +58,7 @@ for config in "UpdateConfig", "RollbackConfig":
 MAPS = {"Labels", "Options", "Sysctls"}
 # Lists whose order means something.
 ORDERED = {"Args", "Command", "Test"}
-# Ids differ, and stand beside names.
+# Ids differ between runs; the names next to them are compared instead.
 IDS = {"SecretID", "ConfigID"}
 
 
@@ -72,27 +72,30 @@ def path(text): return text.rstrip("/") or text[:1]
 
 
 def unversioned(name):
-    """Names of secrets and configs have the hash of their content here, so that a service is updated with it (docs/services.md)."""
+    """Strips the content hash that swarmctl appends to secret and config names to trigger service updates
+    (docs/services.md)."""
     return re.sub(r"-[0-9a-f]{8}$", "", name)
 
 
-# One of several ways to say the same.
+# Normalizes equivalent spellings.
 SPELLINGS = {
     "Image": image, "Source": path, "Target": path, "SecretName": unversioned, "ConfigName": unversioned,
     "Constraints": lambda texts: [re.sub(r"\s*([!=]=)\s*", r"\1", text) for text in texts],
-    # What a config's hash is where its name is the user's, and where a service's name leads (docs/networks.md).
+    # Drop swarmctl's own labels: the content hash of a config with a user-given name, and the mode in which a service's
+    # name resolves (docs/networks.md).
     "Labels": lambda labels: {name: text for name, text in labels.items() if name not in ("swarm.stack.content", "swarm.names")},
     "Configs": lambda uses: [{**use, "File": {**use["File"], "Name": "/" + use["File"]["Name"].lstrip("/")}} for use in uses]}
 
 
 def says_nothing(value, place):
-    """As Go's zero values; but for a mode, which is said by its name alone, and a 0 where the API would take another number."""
+    """Whether a value is a Go zero value. Exceptions: a mode, whose key alone has meaning, and a 0 where the API has
+    another default."""
     if value is None or place.startswith("Mode."): return value is None
     return not value and not (type(value) is int and place in USUAL)
 
 
 def cleaned(value, place=""):
-    """Without what says nothing, and what is so in any case."""
+    """Removes zero values and defaults."""
     key = place.rpartition(".")[2]
     if isinstance(value, list):
         items = [cleaned(item, place) for item in (SPELLINGS[key](value) if key in SPELLINGS else value)]
@@ -109,7 +112,7 @@ def cleaned(value, place=""):
 
 
 def fields(value, path=""):
-    """Each single value, list, or map of the user's, by its path."""
+    """Returns each scalar, list and user-keyed map by its path."""
     found = {}
     for name, member in value.items():
         inner = f"{path}.{name}" if path else name
@@ -124,10 +127,10 @@ def digest(value):
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:5]
 
 
-# Docker's client, and an API that takes everything and keeps it.
+# Docker's client, and a mock API that accepts and stores everything.
 
 def pinned(service):
-    """As the managers have it after a while."""
+    """Returns the service as the managers would later store it."""
     task = service["TaskTemplate"]
     container = {**task["ContainerSpec"], "Image": task["ContainerSpec"]["Image"].split("@")[0] + "@sha256:" + "1" * 64}
     return {**service, "TaskTemplate": {**task, "ContainerSpec": container, "ForceUpdate": 3}}
@@ -186,7 +189,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
     daemon_threads = True
-    # By kind and name; what an earlier deployment has made is there.
+    # Keyed by kind and name. Objects from an earlier deployment still exist.
     requests, former = {}, {}
 
 
@@ -194,7 +197,7 @@ class Refused(Exception): pass
 
 
 def docker(*arguments, folder, server=None):
-    """What it prints; the server has its requests."""
+    """Returns docker's output; the server records its requests."""
     host = f"unix://{server.server_address}" if server else "unix://none"
     environment = {"PATH": "/usr/bin:/bin", "DOCKER_CONFIG": str(folder), "DOCKER_HOST": host, **VARIABLES}
     while True:
@@ -202,7 +205,7 @@ def docker(*arguments, folder, server=None):
         done = subprocess.run(
             [shutil.which("docker"), *arguments], cwd=folder, env=environment, capture_output=True, text=True, timeout=60)
         if not done.returncode: return done.stdout.replace(str(folder), FOLDER)
-        # Files that the stack names are not in the corpus: they are made as they are asked for.
+        # The corpus lacks the files that a stack refers to, so create them on demand.
         missing = re.search(r"(?:open|stat) (\S+): no such file or directory", done.stderr)
         path = missing and (folder / missing[1]).resolve()
         if not path or path.exists() or not path.is_relative_to(folder):
@@ -212,15 +215,15 @@ def docker(*arguments, folder, server=None):
 
 
 def comparable(config):
-    """What `docker stack config` prints, without sections of the user's own, which swarmctl leaves out once aliases have led to them, and
-    with the whole paths of variables' files."""
+    """Normalizes the output of `docker stack config`: drops `x-` sections, which swarmctl omits after resolving
+    aliases, and makes the paths of env files absolute."""
     config = re.sub(r"(?m)^x-.*\n(?:[ -].*\n)*", "", config)
     def whole(found): return found[1] + re.sub(r"(?m)^( +- )(?!/)(\./)?", rf"\1{FOLDER}/", found[2])
     return re.sub(r"(env_file:\n)((?: +- .*\n)+)", whole, config)
 
 
 def printed(text):
-    """What `docker stack config` makes of a text, or why it does not take it."""
+    """Returns the output of `docker stack config` for a text, or the reason for its refusal."""
     with tempfile.TemporaryDirectory() as scratch:
         folder = pathlib.Path(scratch).resolve()
         (folder / "compose.yml").write_text(text.replace(FOLDER, str(folder)))
@@ -246,7 +249,7 @@ def asked(file):
                 deploy = ["stack", "deploy", "-c", file.name, "--resolve-image", "never", "--detach=true", STACK]
                 docker(*deploy, folder=folder, server=server)
                 requests = server.requests
-                # Of our own files also what a second deployment asks for.
+                # For this project's files, also record the requests of a second deployment.
                 if file.parent == HERE / "files":
                     server.former = requests
                     docker(*deploy, folder=folder, server=server)
@@ -272,7 +275,8 @@ def record(folders):
 
 
 def recorded():
-    """By the file's name: the digest of its config, and the fields' by kind and name; None where Docker refuses it."""
+    """Returns, by file name, the digest of its config and the field digests by kind and name; None if Docker refuses
+    the file."""
     answers = {}
     for line in ANSWERS.read_text().splitlines()[1:]:
         first, second, *rest = line.split()
@@ -287,9 +291,9 @@ def recorded():
 
 
 def differences(answer, objects, asks):
-    """What swarmctl asks for otherwise: kind/object/field, and its own value.
+    """Yields kind/object/field and swarmctl's value wherever its requests differ from Docker's.
 
-    `asks`: whether Docker is shown what `stack config` prints."""
+    `asks`: whether to also pass the output of `stack config` to Docker."""
     config, theirs = answer
     text = objects.pop(("config", ""), None)
     if asks and text is not None:
@@ -318,7 +322,7 @@ def compare(file):
     answers, count, met = recorded(), 0, set()
     for name, objects in files.items():
         if name not in answers: sys.exit(f"{name} is new: run `stacks.py record`")
-        # What Docker refuses may be deployed here.
+        # swarmctl may accept files that Docker refuses.
         if answers[name] is None: continue
         for place, what in differences(answers[name], objects, asks):
             reasons = {
@@ -327,7 +331,7 @@ def compare(file):
             if reasons: continue
             count += 1
             print(f"{name}: {place}: {what}")
-    # Some of these differences are in other people's files alone, which are not everywhere.
+    # Some intended differences occur only in third-party files, which not every machine has.
     for meant in MEANT if files.keys() >= answers.keys() else []:
         if meant in met or not fnmatch.filter(files, meant[0]) or not asks and meant[1] == "config": continue
         count += 1

@@ -1,8 +1,8 @@
 #!/bin/bash
-# A machine with the package, as its owner has it: installs, makes a cluster, upgrades, starts the machine again, removes. Runs in the
-# virtual machine of Tests/scripts/package.sh, once after each start. Each check is a line: "ok NAME" or "not ok NAME: why".
+# Uses the package as an administrator would: install, create a cluster, upgrade, reboot, remove. Runs in the virtual
+# machine of Tests/scripts/package.sh, once after each boot. Each check prints a line: "ok NAME" or "not ok NAME: why".
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive HOME=/root PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-# As on Ubuntu, where needrestart asks nobody.
+# As on Ubuntu, where needrestart restarts services without asking.
 export NEEDRESTART_MODE=a
 cd /checks || exit
 . ./support.sh
@@ -27,13 +27,14 @@ answers() { curl -sS --max-time 5 http://127.0.0.1:8080/ | grep -q .; }
 offers_metrics() { curl -sSf -o /dev/null http://127.0.0.1:9323/metrics; }
 plain_runs() { api /containers/plain/json | grep -q '"Running":true'; }
 has_begun() { [ "$(wc -l <"$words/begin")" = "$1" ]; } # has_begun TIMES
-# Of the first program of the container with this name or id: pid, start time and cgroup.
+# Prints the pid, start time and cgroup of the first process of the container with this name or id.
 process() {
     local pid
     pid=$(api "/containers/$1/json" | grep -o '"Pid":[0-9]*' | head -n 1 | cut -d: -f2)
     echo "$pid $(sed 's/.*) //' "/proc/$pid/stat" | cut -d' ' -f20) $(sed -n 's/^0:://p' "/proc/$pid/cgroup")"
 }
-# All containers, tasks' too, each with its process, and the units that end them when they are stopped, each with the number of its start.
+# Lists all containers, including those of tasks, with their processes, and the invocation ids of the units whose stop
+# would end them.
 running() {
     local id
     for id in $(api /containers/json | grep -o '"Id":"[0-9a-f]*"' | cut -d'"' -f4 | sort); do echo "container $id: $(process "$id")"; done
@@ -43,7 +44,7 @@ went_on() { # went_on NAME: what ran when $before was noted
     local now end=$((SECONDS + 30))
     until now=$(running 2>&1) && [ "$now" = "$before" ]; do
         if [ $SECONDS -ge $end ]; then
-            # For whoever looks for the reason.
+            # Diagnostics for the failure.
             swarmctl stack ps --no-trunc s 2>&1
             journalctl --no-pager -o short-monotonic -n 100 -u 'swarm*' 2>&1
             not_ok "$1" "$(diff <(echo "$before") <(echo "$now"))"
@@ -139,7 +140,7 @@ second_start() {
     said_goodbye "the containers had their signal and their time"
     same "no container runs" "" "$(pgrep -f 'container-init|swarm-network')"
     same "no network is left" "" "$(ip -o link show swarm0 2>/dev/null; nft list tables | grep swarm)"
-    # As a daemon holds it that was started without systemd.
+    # Hold the lock, as a daemon started without systemd would.
     exec 9>>/var/lib/swarm/lock
     flock 9
     says "data that a daemon uses are not purged" "they are also those of a swarmd that runs" "$(apt-get purge -y swarmd 2>&1)"

@@ -1,6 +1,7 @@
 #!/bin/bash
-# files.sh PROGRAMS PACKAGES FOLDER: what `make install`, the package and the archive in PACKAGES consist of; needs no virtual machine.
-# FOLDER is for its files. Tests/scripts/package.sh calls it, with the variables that PACKAGES were made with.
+# files.sh PROGRAMS PACKAGES FOLDER: checks the files of `make install`, and of the package and archive in PACKAGES;
+# needs no virtual machine. FOLDER is its scratch directory. Tests/scripts/package.sh calls it with the variables that
+# PACKAGES were built with.
 cd "$(dirname "$0")/../.." || exit
 . Tests/package/support.sh
 programs=$(realpath "$1") packages=$(realpath "$2")
@@ -11,7 +12,7 @@ clone=$work/clone installed=$work/installed
 archive=$(ls "$packages"/*.tar.gz)
 
 echo "# the same files elsewhere"
-# With what is not committed yet, but not with files that git does not know.
+# Includes uncommitted changes, but not untracked files.
 does "a clone of the source" git clone --quiet "file://$PWD" "$clone"
 git diff --binary HEAD | git -C "$clone" apply --allow-empty
 mkdir "$work/again"
@@ -34,7 +35,7 @@ done
 
 echo "# completions"
 share=$installed/usr/local/share
-# What zsh is told of the last word; which of it fits, it finds out itself.
+# Prints the candidates that zsh gets for the last word; zsh filters them by prefix itself.
 told() { # told PROGRAM WORD...
     zsh -f -c '_describe() { print -l -- "${(@P)argv[-1]}"; }
         words=("${@:2}") CURRENT=$(($# - 1))

@@ -1,4 +1,4 @@
-# For checks.sh: the package beside other installations.
+# Sourced by checks.sh: tests the package alongside other installations.
 
 starts_plain() { # starts_plain: with the image that it needs
     swarmctl image import image.tar box:1 && swarmctl run -d --name plain box:1 sleep 1000000
@@ -35,7 +35,7 @@ own_installation() {
         "$(find /usr/local /etc -name '*swarm*' ! -type d | sort | tr '\n' ' ' | sed 's/ $//')"
 }
 
-# As the manual of 0.1.0 has it, which had no package.
+# A unit written as in the manual of 0.1.0, which had no package.
 own_unit() {
     local before said
     phase "a unit of one's own"
@@ -51,7 +51,7 @@ own_unit() {
     said=$(apt-get install -y ./second.deb 2>&1 | tr -d '\r')
     says "the package names what is in its way" "while /etc/systemd/system/swarmd.service starts /usr/local/bin/swarmd" "$said"
     same "that one goes on" /usr/local/bin/swarmd "$(program swarmd)"
-    # What it says is to be typed then.
+    # Run the commands that the package printed.
     does "the package takes over" bash -e -c "$(echo "$said" | grep '^    ')"
     same "its daemon runs" "active enabled /usr/bin/swarmd" "$(systemctl is-active swarmd) $(systemctl is-enabled swarmd) $(program swarmd)"
     same "containers went on" "$before" "$(process plain)"

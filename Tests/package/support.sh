@@ -1,4 +1,4 @@
-# What the checks of packages say: a line for each, "ok NAME" or "not ok NAME: why".
+# Helpers for the package checks. Each check prints a line: "ok NAME" or "not ok NAME: why".
 ok() { echo "ok $1"; }
 not_ok() { echo "not ok $1: $(echo "$2" | tail -n 5 | tr '\n' ' ')"; }
 

@@ -1,11 +1,12 @@
 #!/bin/bash
-# benchmarks.sh [PROGRAMS [NAME...]]: runs the benchmarks one after the other in their short form (BENCH_SHORT=1), as root, and says
-# of each how long it took. Only whether they work counts, not their figures. PROGRAMS (.build/release) also has raft-bench and the like.
+# benchmarks.sh [PROGRAMS [NAME...]]: runs the benchmarks in sequence in their short form (BENCH_SHORT=1), as root, and
+# prints each one's duration. It checks only that they work, not their figures. PROGRAMS (.build/release) must also
+# contain raft-bench and the other tools.
 set -u
 cd "$(dirname "$0")/../.."
 programs=$(realpath "${1:-${PROGRAMS:-.build/release}}")
 shift
-# Whatever the Makefile runs: a new benchmark is tried without a change here.
+# Take the list from the Makefile, so that a new benchmark needs no change here.
 [ $# -gt 0 ] || set -- $(grep -oE 'Tests/benchmarks/[a-z]+\.py' Makefile | sed 's|.*/||; s|\.py$||')
 logs=.build/benchmarks
 limit=300
@@ -13,7 +14,7 @@ mkdir -p "$logs"
 failed=0
 for name; do
     start=$SECONDS
-    # The limit stands inside: a benchmark that is told to end removes what it made.
+    # The timeout runs inside the namespaces, so that the benchmark gets SIGTERM and can clean up.
     if BENCH_SHORT=1 Tests/scripts/inside.sh timeout --kill-after 30 $limit "Tests/benchmarks/$name.py" "$programs" \
         >"$logs/$name.log" 2>&1; then
         echo "bench-$name: $((SECONDS - start)) s"

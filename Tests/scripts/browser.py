@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""browser.py FOLDER LINK [WIDTH]: opens a page in Chromium without a window, does there what the JavaScript on standard input says, and
-prints what that returns. FOLDER is the browser's own, WIDTH that of its screen. Ends with 1 and the page's text where it fails; after
-SECONDS (120) at the latest."""
+"""browser.py FOLDER LINK [WIDTH]: opens a page in headless Chromium, runs the JavaScript from standard input, and
+prints its result. FOLDER is the browser's own directory, WIDTH the screen width. On failure, or after SECONDS (120),
+exits with 1 and the page's text."""
 import fcntl
 import json
 import os
@@ -11,7 +11,7 @@ import sys
 import time
 
 OPTIONS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe"]
-# Above those that Chromium reads and writes by their number.
+# The lowest descriptor for the pipes, above the fixed ones that Chromium uses.
 FIRST_FREE = 10
 COMMANDS, ANSWERS = 3, 4
 
@@ -41,7 +41,7 @@ class Browser:
         return answer["result"]
 
     def wait_for_page(self, session):
-        """What is asked while a page makes place for the next one has no answer."""
+        """Waits until the page has loaded. Requests sent during a navigation get no answer."""
         question = {"expression": "location.protocol != 'about:' && document.readyState == 'complete'"}
         while self.answer("Runtime.evaluate", session, question).get("result", {}).get("result", {}).get("value") is not True:
             time.sleep(0.05)

@@ -1,9 +1,10 @@
 #!/bin/bash
 # Builds the tests, and links them into .build/test together with the programs of the last `make build`.
 #
-# Whole modules without optimization: the fastest build. Without DEBUG, with which ArgumentParser checks a command's options for seconds at
-# each call; without XCTest, whose tests the compiler would have to find by an index of all sources. This product only: `--build-tests` would
-# also compile the protobuf compiler, which takes longer than all the rest.
+# Whole-module builds without optimization are the fastest. DEBUG is off, because it makes ArgumentParser validate a
+# command's options for seconds on each call. XCTest is off, because finding its tests needs an index of all sources.
+# Only this product is built: `--build-tests` would also compile the protobuf compiler, which takes longer than all the
+# rest.
 set -eu
 cd "$(dirname "$0")/../.."
 swift build -c release --scratch-path .build/unoptimized --disable-xctest -debug-info-format none -Xswiftc -Onone \

@@ -8,7 +8,8 @@ programs=${PROGRAMS:-.build/test}
 timeout_seconds=${CGROUP2_TIMEOUT_SECONDS:-300}
 work=.build/cgroup2
 kernel=$work/kernel
-# With what they depend on; the kernel loads them when they are asked for. The last ones are for package.sh, whose machine has a disk.
+# Kernel modules, copied with their dependencies and loaded on demand. The last ones are for package.sh, whose machine
+# has a disk.
 modules="overlay erofs loop veth bridge tun dummy crc32c_generic nf_tables nft_* virtio_pci virtio_blk virtio_net virtio_rng ext4"
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 
@@ -25,7 +26,7 @@ done
 
 # --- the kernel ----------------------------------------------------------------------------------------------------
 
-# The number of $3 bytes at $2 in the file $1.
+# Prints the unsigned integer of $3 bytes at offset $2 in the file $1.
 number() { od -An "-tu$3" -j "$2" -N "$3" "$1" | tr -d ' '; }
 
 # Takes the kernel out of its compressed image: decompressing it in software takes longer than booting it.
@@ -56,7 +57,7 @@ fetch_kernel() {
     local package made version
     package=$(apt-cache depends linux-image-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p' | head -n 1)
     if [ -e $kernel/made-of ]; then
-        # Without package lists what was fetched once will do.
+        # Without apt's package lists, reuse the kernel that was fetched earlier.
         made=$(cat $kernel/made-of)
         [ "$made" = "$package: $modules" ] || [ -z "$package" ] && return
     fi
@@ -106,7 +107,7 @@ cp "$(command -v busybox)" $root/bin/busybox
 for applet in $(busybox --list | grep -vx busybox); do
     [ -e "$root/bin/$applet" ] || ln -s busybox "$root/bin/$applet"
 done
-# The kernel calls it. Not busybox's, which does not wait for a module that another one is loading.
+# The kernel calls modprobe. Use kmod's: busybox's does not wait for a module that another process is loading.
 ln -s ../bin/kmod $root/sbin/modprobe
 echo 'root:x:0:0:root:/:/bin/sh' >$root/etc/passwd
 

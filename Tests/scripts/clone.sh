@@ -1,6 +1,7 @@
 #!/bin/bash
-# clone.sh: what somebody new does. Clones the project by its URL, builds it there and installs it below another PREFIX, then starts a
-# cluster and a stack from a folder of their own. Needs root; the daemon and all that is installed end with its namespaces.
+# clone.sh: follows a new user's steps. Clones the project by its URL, builds it, installs it below another PREFIX, then
+# starts a cluster and a stack from a separate directory. Needs root; the daemon and the installed files vanish with its
+# namespaces.
 set -eu
 if [ "${1:-}" != inside ]; then
     cd "$(dirname "$0")/../.."
@@ -23,7 +24,7 @@ done
 mkdir -p /var/lib/swarm
 mount -t tmpfs tmpfs /var/lib/swarm
 mount -t tmpfs tmpfs /run
-# A machine has an address.
+# Give the namespace an address, as a real machine has.
 ip link add eth0 type veth peer name other
 ip address add 192.0.2.1/24 dev eth0
 ip link set eth0 up

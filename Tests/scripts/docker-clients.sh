@@ -20,7 +20,7 @@ rm -rf "$work"
 mkdir -p "$work"/apt/{lists,archives}/partial "$work/config/cli-plugins"
 echo "deb [signed-by=$keyring] http://deb.debian.org/debian $release main" >"$work/apt/sources.list"
 
-# Lists and packages of its own: the machine's apt never hears of the other release.
+# Use separate lists and caches, so that the machine's apt never sees the other release.
 apt() {
     apt-get -qq -o "Dir::Etc::sourcelist=$work/apt/sources.list" -o Dir::Etc::sourceparts=- \
         -o "Dir::State::lists=$work/apt/lists" -o "Dir::Cache=$work/apt" -o APT::Sandbox::User="$(id -un)" "$@"

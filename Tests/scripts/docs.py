@@ -11,13 +11,13 @@ faults = []
 
 
 def text_of(path):
-    """Without code, in which brackets mean something else."""
+    """Returns the text without code, in which brackets are not links."""
     text = re.sub(r"^```.*?^```", "", path.read_text(), flags=re.M | re.S)
     return re.sub(r"^    .*", "", text, flags=re.M)
 
 
 def anchors(path):
-    """As GitHub makes them of headings."""
+    """Returns the anchors that GitHub generates from the headings."""
     titles = [re.sub(r"\[([^]]*)]\([^)]*\)", r"\1", line) for line in re.findall(r"^#+ +(.*)", text_of(path), flags=re.M)]
     return {re.sub(r"[^\w\- ]", "", title.strip().lower()).replace(" ", "-") for title in titles}
 

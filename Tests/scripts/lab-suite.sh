@@ -9,7 +9,7 @@ work=.build/test-run
 bundle=${PROGRAMS:-.build/test}/swarmPackageTests.xctest
 mkdir -p $work
 start=$SECONDS
-# The bundle itself: `swift test` keeps all others waiting.
+# Run the bundle directly, because `swift test` would block the other suites.
 timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "$bundle" --testing-library swift-testing --no-parallel \
     --xunit-output "$work/$suite.xml" --filter "LabTests\.$suite/" >"$work/$suite.log" 2>&1
 status=$?

@@ -5,7 +5,7 @@ set -u
 cd "$(dirname "$0")/../.."
 pure="Primitives HostCheck ImageContents Dockerfile ClusterModel ClusterMessages Consensus Sealing DurableLog ClusterState Orchestration ManagerCore AgentCore Simulation OverlayProtocol NameService"
 allowed="$pure DequeModule HashTreeCollections HeapModule OrderedCollections CSodium"
-# With attributes and access levels.
+# Matches an import, including attributes and access level.
 import='^ *(@[A-Za-z_]+(\([^)]*\))? +)*([a-z]+ +)?import +'
 failed=0
 for module in $pure; do
@@ -35,7 +35,7 @@ for subject in $(sed -nE 's/^    "([A-Za-z]+)": \[.*/\1/p' Package.swift | tac);
     fi
     for module in "Sources/$subject"/*; do later="$later|${module##*/}"; done
 done
-# The two shells meet in NodeDaemon alone.
+# ManagerNode and WorkerNode must not import each other; only NodeDaemon imports both.
 if grep -rnE "${import}WorkerNode" Sources/Daemon/ManagerNode >&2; then
     echo "ManagerNode must not import WorkerNode" >&2
     failed=1

@@ -1,7 +1,7 @@
 #!/bin/bash
-# package.sh: what the Debian package does on a machine of its own. Boots Debian with systemd in a virtual machine (QEMU in software, as
-# KVM is not everywhere) and runs Tests/package/checks.sh there, twice: the machine is started again between. Needs root, for the
-# machine's files. The last line is "package: N passed, N failed".
+# package.sh: tests the Debian package on a fresh machine. Boots Debian with systemd in a virtual machine (QEMU in
+# software, as KVM is not always available) and runs Tests/package/checks.sh there twice, with a reboot in between.
+# Needs root to create the machine's files. The last line is "package: N passed, N failed".
 set -eu
 cd "$(dirname "$0")/../.."
 programs=${PROGRAMS:-.build/release}
@@ -9,7 +9,7 @@ timeout_seconds=${PACKAGE_TIMEOUT_SECONDS:-1800}
 work=.build/package
 kernel=.build/cgroup2/kernel
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
-# Beside Debian's smallest: an init, a network, and what the package depends on, so that the machine needs no way out.
+# Added to a minimal Debian: init, networking, and the package's dependencies, so that the machine needs no internet.
 packages=systemd,systemd-sysv,dbus,udev,kmod,ifupdown,iproute2,nftables,procps,curl
 packages+=,libsodium23,libseccomp2,libarchive13,libisal2,libnftables1,ca-certificates,tzdata
 # It restarts services after upgrades, as on Ubuntu.
@@ -31,7 +31,7 @@ Tests/scripts/cgroup2.sh fetch || fail "there is no kernel for the virtual machi
 
 # --- the machine's disk --------------------------------------------------------------------------------------------
 
-# Made once for a list of packages.
+# Rebuilt only when the list of packages changes.
 if [ "$(cat $work/tree/packages 2>/dev/null)" != "$packages" ]; then
     rm -rf $work/tree
     mkdir -p $work

@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
-"""shop.py PROGRAMS SHOP FOLDER: whether a real shop loses requests or orders while its cluster is worked on; shop.sh prepares it.
+"""shop.py PROGRAMS SHOP FOLDER: checks whether a real shop loses requests or orders during cluster maintenance; shop.sh
+prepares it.
 
-Three nodes run the application in the folder SHOP as people write it: nothing in its compose file is made for this product. From outside it
-gets RATE (50) requests a second through nginx for a page without the database, half by new connections, half by kept ones, and ORDERS (5)
-orders a second, each with a text of its own. Meanwhile its web service is updated UPDATES (20) times, every fourth time with a version that
-does not start or is never healthy; each node is drained; the service is scaled to one task and back; and every swarmd is replaced.
+Three nodes run the application in the directory SHOP, whose compose file has nothing specific to this product. From
+outside it gets RATE (50) requests per second through nginx for a page that needs no database, half on new and half on
+keep-alive connections, and ORDERS (5) orders per second, each with a unique text. Meanwhile its web service is updated
+UPDATES (20) times, every fourth time to a version that does not start or never becomes healthy; each node is drained;
+the service is scaled to one task and back; and every swarmd is replaced.
 
-Lost are requests without the right answer (web-load.py says what counts), orders that fail although database and queue are up, and
-acknowledged orders that are not in the database. Database and queue have their volumes on one node each and are away while that is drained.
-Each loss is printed with what went on just then. It ends with 1 where something was lost. "Overload" is the share of the time in which a
-process of the machine waited for a processor: near 100 % the shop cannot keep up, whatever runs it. FOLDER is for the lab.
+A loss is a request without the right response (see web-load.py), an order that fails although database and queue are
+up, or an acknowledged order that is not in the database. Database and queue each have their volume on one node, and are
+down while it is drained. Each loss is printed with the step in progress. Exits with 1 on any loss. "Overload" is the
+share of time in which some process waited for a CPU: near 100 % the shop cannot keep up under any orchestrator. FOLDER
+is the lab's directory.
 """
 import http.client
 import itertools
@@ -29,12 +32,12 @@ ORDERS = setting("ORDERS", 5.0, 5)
 UPDATES = setting("UPDATES", 20, 5)
 PORT = 8080
 PAGE = "healthz"
-# A step takes seconds; this is when it hangs.
+# Timeout for a step, which normally takes seconds.
 STEP_SECONDS = 240
 # Longer than the shop itself waits for its database and queue.
 ORDER_SECONDS = 15
 UPGRADE_PAUSE_SECONDS = 5
-# Of each task, where something was lost.
+# Log lines saved per task after a loss.
 LOG_LINES = 20000
 IMAGES = {"shop/postgres:15": "postgres", "shop/redis:7": "redis", "shop/nginx:1": "nginx"}
 VERSIONS = ["1", "2", "bad", "sick"]
@@ -42,12 +45,12 @@ DATA = {"shop_db", "shop_redis"}
 
 
 def waited_seconds():
-    """How long some process of the machine has waited for a processor: overloaded, it loses requests by itself."""
+    """Returns how long some process has waited for a CPU. An overloaded machine loses requests on its own."""
     try:
         with open("/proc/pressure/cpu") as pressure:
             return int(pressure.readline().rpartition("=")[2]) / 1e6
     except OSError:
-        # Not each kernel counts it.
+        # Not every kernel reports this.
         return 0.0
 
 
@@ -67,7 +70,7 @@ class Orders(threading.Thread):
         self.sent = self.refused = self.lost = 0
 
     def count(self):
-        """Those that were sent, refused without the database, and lost since the last time."""
+        """Returns the orders sent, refused while the database was down, and lost since the previous call."""
         counts = self.sent, self.refused, self.lost
         self.count_anew()
         return counts
@@ -94,7 +97,7 @@ class Orders(threading.Thread):
                   f"went on: {self.diary.during(begin, time.monotonic())}", flush=True)
 
     def send(self, address, item):
-        """Why it was not acknowledged."""
+        """Sends an order. Returns None if it was acknowledged, else the reason."""
         connection = http.client.HTTPConnection(address, PORT, timeout=ORDER_SECONDS)
         try:
             connection.request("POST", "/order", f"item={item}", {"Content-Type": "application/x-www-form-urlencoded"})
@@ -119,7 +122,7 @@ class Shop:
         self.version, self.log = VERSIONS[0], open(f"{source}/../commands.log", "w")
 
     def swarmctl(self, *arguments, expected=0, node="n1", **variables):
-        """What a command prints."""
+        """Runs swarmctl and returns its output."""
         began = time.monotonic()
         result = subprocess.run(
             [self.lab.swarmctl, *arguments], cwd=self.source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -140,10 +143,10 @@ class Shop:
                 raise RuntimeError(f"not so after {STEP_SECONDS} s: {what}: {self.swarmctl('stack', 'ps', 'shop')}")
             time.sleep(0.2)
 
-    # Its life.
+    # Setup and state.
 
     def build(self):
-        """Once: another run loads what this one has saved."""
+        """Builds the images once; later runs load the saved archive."""
         saved = f"{self.source}/../images.tar"
         if os.path.exists(saved):
             self.swarmctl("load", "-i", saved)
@@ -164,7 +167,7 @@ class Shop:
         return set(self.swarmctl("exec", "shop_db", "psql", "-U", "shop", "-Atc", "select item from orders").splitlines())
 
     def tasks(self, **filters):
-        """Those that run, whatever they should do."""
+        """Returns the running tasks, whatever their desired state."""
         return [task for task in self.get("/tasks", filters=filters) if task["Status"]["State"] == "running"]
 
     def is_complete(self):
@@ -173,7 +176,7 @@ class Shop:
         return all(state["RunningTasks"] + state["CompletedTasks"] == state["DesiredTasks"] for state in states)
 
     def keep_logs(self):
-        """For whoever looks for the cause of a loss."""
+        """Saves logs for diagnosing a loss."""
         folder = f"{self.source}/.."
         for node in self.lab.nodes:
             log = f"{self.lab.folder}/{node}/swarmd.log"
@@ -186,7 +189,7 @@ class Shop:
                      "--tail", str(LOG_LINES), f"shop_{service}"],
                     stdout=log, stderr=subprocess.STDOUT, timeout=STEP_SECONDS)
 
-    # What is done to it.
+    # Maintenance steps.
 
     def update(self, number):
         """Every fourth update fails, every third one is a deployment of the whole stack."""
@@ -231,7 +234,8 @@ class Shop:
             self.wait(f"{count} tasks run", lambda count=count: len(self.tasks(service=["shop_web"])) == count)
 
     def upgrades(self, _):
-        """As the package does it: swarmd ends by SIGTERM, and another program starts. The leader is the last."""
+        """Upgrades as the package does: swarmd gets SIGTERM, and the new program starts. The leader is upgraded
+        last."""
         new = f"{self.lab.folder}/new"
         os.mkdir(new)
         for program in ("swarmd", "container-init"):
@@ -248,14 +252,14 @@ class Shop:
             program = os.readlink(f"/proc/{self.lab.daemon(node)}/exe")
             if program != f"{new}/swarmd":
                 raise RuntimeError(f"{node} runs {program} after its upgrade")
-            # What its new network process does wrong shows under load.
+            # Give faults of the new network process time to show under load.
             time.sleep(UPGRADE_PAUSE_SECONDS)
 
     def are_ready(self):
         try:
             nodes = self.get("/nodes")
         except (OSError, RuntimeError, http.client.HTTPException):
-            # Without a leader for a moment.
+            # The cluster may briefly have no leader.
             return False
         return all(node["Status"]["State"] == "ready" and node["ManagerStatus"]["Reachability"] == "reachable" for node in nodes)
 
@@ -301,7 +305,7 @@ class Trial:
 
 def main():
     programs, source, folder = sys.argv[1:]
-    # So that the lab ends, too.
+    # Take the lab down on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("shop.py: was told to end"))
     diary = Diary()
     with Lab(programs, folder=f"{folder}/lab", prefix="10.213.49") as lab:

@@ -34,7 +34,7 @@ if [ "$(cat "$work/state" 2>/dev/null)" != "$state" ]; then
         tail -n 5 "$work/fetch.log" >&2
         fail "cannot get the shop's packages"
     }
-    # Nobody has to know these settings.
+    # Remove product-specific settings: the defaults must work.
     sed -i -E '/^ *(x-sticky|endpoint_mode):/d' "$work/source/compose.yml"
     echo 'services: {nginx: {deploy: {replicas: 2}}}' >"$work/source/two.yml"
     echo "$state" >"$work/state"
@@ -42,7 +42,7 @@ fi
 
 folder=$(mktemp -d)
 trap 'rmdir "$folder"' EXIT
-# In memory, about 4 GB: three nodes' images take minutes to remove from some disks. The limit stands inside: a test that is told to end
-# removes what it made.
+# Use a tmpfs (about 4 GB), because removing three nodes' images takes minutes on some disks. The timeout runs inside
+# the namespaces, so that the test gets SIGTERM and can clean up.
 AGAIN=1 Tests/scripts/inside.sh sh -c 'mount -t tmpfs tmpfs "$1" && shift && exec "$@"' sh "$folder" \
     timeout --kill-after 60 $limit_seconds Tests/scripts/shop.py "$programs" "$work/source" "$folder"

@@ -1,19 +1,19 @@
 #!/bin/bash
-# test.sh [all]: runs unit and simulation tests, then (as root) the lab's, in namespaces that end with one process each, then the
-# runtime's on cgroup v2 in a virtual machine. The tests themselves are built without optimization. The programs that they start are
-# those of `make build`: what is tested is what people get. `all` simulates more clusters, and runs the lab's suites that `lab-budgets`
-# keeps for it.
-# Prints what each step took beside its budget, which is for two cores; the last line is "N passed, N failed".
+# test.sh [all]: runs the unit and simulation tests, then (as root) the lab tests, in namespaces that each end with one
+# process, then the runtime tests on cgroup v2 in a virtual machine. The tests are built without optimization, but start
+# the release programs of `make build`, which users get. `all` simulates more clusters, and adds the lab suites that
+# `lab-budgets` reserves for it.
+# Prints each step's duration and its budget, which assumes two cores. The last line is "N passed, N failed".
 set -u
 cd "$(dirname "$0")/../.."
 here=Tests/scripts
 work=.build/test-run
-# The tests beside the programs, where they look for them.
+# The directory with the tests and the programs, which the tests expect next to them.
 export PROGRAMS=.build/test
-# Suites of the lab at a time: each has a cluster of its own and waits most of the time.
+# Number of lab suites run in parallel: each has its own cluster and mostly waits.
 lanes=${LAB_LANES:-3}
 runs=${1:-each}
-# Simulated clusters: more of them belong to the whole run, and to `make simulate`.
+# Simulate few clusters here; `all` and `make simulate` run more.
 [ "$runs" = all ] || export SEEDS=${SEEDS:-24}
 mkdir -p "$work"
 rm -rf "$work"/* .build/lab-logs
@@ -41,7 +41,7 @@ count() { # count FILE NAME: adds up an xunit file
     echo "$name: $((tests - failures)) passed, $failures failed"
 }
 
-# The lines of a log that say what went wrong or did not run, with what a failed check saw.
+# Prints a log's lines about failed or skipped tests, with the details of failed checks.
 problems() {
     awk '/recorded an issue/ { rest = 5 } rest-- > 0 || /✘|Fatal error|skipped/' "$1" | cut -c 1-1000 | head -60
 }
@@ -83,10 +83,10 @@ report() { # report NAME BUDGET_SECONDS
     took "$name" "$seconds" "$2"
 }
 
-# Tests that wait for programs in namespaces hold a thread meanwhile, of which there are as many as processors. So they
-# have a process of their own.
+# Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
+# separate process.
 waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
-# All tests of a process begin at once: where there are too many, each waits for longer than its time limit allows.
+# All tests of a process start at once. With too many, each waits longer than its time limit.
 api='^(ClusterWireTests|EngineAPITests|ImageBuildTests|NodeDaemonTests|WorkerNodeTests)\.'
 commands='^(SwarmCommandsTests|ComposeTests)\.'
 run "namespaces" 150 --filter "$waiting" &
@@ -95,7 +95,7 @@ wait
 run "api" 100 --filter "$api" --skip "$waiting"
 run "commands" 150 --filter "$commands"
 for name in "unit 120" "api 100" "commands 150" "namespaces 150"; do report $name; done
-# By themselves: they take all threads for so long that others miss their time limits.
+# Run the simulations alone: they occupy all threads for so long that other tests would time out.
 run "simulation" 100 --filter SimulationTests
 report "simulation" 100
 
@@ -129,7 +129,7 @@ if [ -n "$root" ]; then
     done <"$work/suites"
     took "lab" $((SECONDS - start)) 800
     $here/host-state.sh >"$work/after"
-    # The cgroups of a lab that somebody else has run, or left, may go meanwhile.
+    # Ignore the cgroups of labs from other runs, which may disappear meanwhile.
     if diff <(grep -v /swarm-lab- "$work/before") <(grep -vxFf <(grep /swarm-lab- "$work/before") "$work/after") \
         >"$work/leaks"; then
         passed=$((passed + 1))

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Fails where a tuple, or an enum's case, awaits one of its values behind another: `(index, await answer())`.
+"""Fails if a tuple or enum case awaits any value after its first: `(index, await answer())`.
 
-Optimized, Swift 6.3 may write the first value where nobody reads it, and the caller gets anything in its place. A constant in front
-makes it right: `let answer = await answer()`. https://github.com/swiftlang/swift/pull/91911
+With optimization, Swift 6.3 may store the first value in the wrong place, so the caller reads garbage. Await into a
+constant first: `let answer = await answer()`. https://github.com/swiftlang/swift/pull/91911
 """
 import re
 import subprocess
@@ -13,7 +13,7 @@ root = Path(__file__).resolve().parents[2]
 
 
 def awaited_late(text, begin):
-    """Whether the tuple that begins here has an `await` of its own behind a comma."""
+    """Whether the tuple that begins here has an `await` of its own after a comma."""
     brackets, has_comma = [], False
     for place in range(begin, len(text)):
         letter = text[place]
@@ -35,7 +35,7 @@ for name in subprocess.run(["git", "ls-files", "Sources/*.swift"], cwd=root, cap
     path = root / name
     if "/Generated/" in name or not path.exists():
         continue
-    # Neither comments nor texts; of the same length, so that lines stay.
+    # Blank out comments and strings, keeping their length so that line numbers stay correct.
     text = re.sub(r'//[^\n]*|"(\\.|[^"\\\n])*"', lambda match: " " * len(match.group()), path.read_text())
     # A call's arguments are no tuple; `.name(` is a case's values, or looks like them.
     for match in re.finditer(r"(?<![\w\])}>`.?!])(\.[a-z]\w*)?\(", text):

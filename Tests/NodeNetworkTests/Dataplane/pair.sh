@@ -98,7 +98,7 @@ datagrams() { # LABEL FROM TO ADDRESS [COUNT]
     finish sink "$label"
 }
 
-# What a node's program has used of the processors, in microseconds.
+# Prints the CPU time of a node's program, in microseconds.
 used() { cat /proc/"$1"/task/*/schedstat | awk '{ sum += $1 } END { printf "%d\n", sum / 1000 }'; }
 measured() { # stream|datagrams LABEL: from ca to cb, and what both nodes' programs used for it
     kind=$1; measured=$2
@@ -167,7 +167,7 @@ flows)
     nodes_down
     ;;
 sides)
-    # An address that nobody has, on a link that leads nowhere, and a TAP behind which nobody is.
+    # An unused address on a link that drops everything, and a TAP device with no receiver.
     in_ns na ip link add drop type veth peer name nowhere
     in_ns na ip addr add 198.51.100.1/24 dev drop
     in_ns na ip link set drop up
