@@ -43,6 +43,64 @@ import Testing
         try await registry.stop()
     }
 
+    /// Sends one request, and returns the status after all redirects; nil if the request fails.
+    private func status(
+        of url: String, method: HTTPMethod = .GET, insecure: [String] = [], certificates folder: TemporaryFolder
+    ) async throws -> UInt? {
+        let transport = RegistryTransport(
+            insecure: try InsecureRegistries(insecure), proxies: .none, pool: .singleton,
+            certificateFolder: folder.path)
+        var request = HTTPClientRequest(url: url)
+        request.method = method
+        let response = try? await transport.execute(request, timeout: .seconds(60))
+        try await transport.shutdown()
+        return response?.status.code
+    }
+
+    @Test(arguments: ["", "localhost:pw@"])
+    func aRedirectIsVerifiedUnlessItsHostIsInsecure(account: String) async throws {
+        let folder = try TemporaryFolder()
+        let storage = try await FakeRegistry(isSecure: true) { _ in .init() }
+        // 0.0.0.0 reaches the server on loopback, but does not count as insecure.
+        let host = "0.0.0.0" + String(storage.host.drop { $0 != ":" })
+        let registry = try await FakeRegistry(isSecure: true) { _ in
+            .init(status: .temporaryRedirect, headers: [("location", "https://\(account)\(host)/blob")])
+        }
+        let url = "https://\(registry.host)/v2/"
+        #expect(try await status(of: url, certificates: folder) == nil)
+        #expect(storage.requests.isEmpty)
+        #expect(try await status(of: url, insecure: [host], certificates: folder) == 200)
+        try await registry.stop()
+        try await storage.stop()
+    }
+
+    @Test func aRedirectKeepsTheRegistrysCertificates() async throws {
+        let folder = try TemporaryFolder()
+        let storage = try await FakeRegistry(isSecure: true, asksClients: true) { _ in .init() }
+        let location = "//\(storage.host)/blob"
+        let registry = try await FakeRegistry(isSecure: true) { _ in
+            .init(status: .found, headers: [("location", location)])
+        }
+        let files = ["client.cert": LoopbackCertificate.certificate, "client.key": LoopbackCertificate.key]
+        try write(files, for: registry.host, in: folder)
+        #expect(try await status(of: "https://\(registry.host)/v2/", certificates: folder) == 200)
+        try await registry.stop()
+        try await storage.stop()
+    }
+
+    @Test(arguments: [(302, "GET"), (303, "GET"), (307, "POST")])
+    func aRedirectMayBeRelativeAndChangeTheMethod(code: Int, method: String) async throws {
+        let folder = try TemporaryFolder()
+        let registry = try await FakeRegistry { request in
+            guard request.uri == "/v2/a/old" else { return .init() }
+            return .init(status: HTTPResponseStatus(statusCode: code), headers: [("location", "../new?b=%2F")])
+        }
+        #expect(try await status(of: "http://\(registry.host)/v2/a/old", method: .POST, certificates: folder) == 200)
+        let last = try #require(registry.requests.last)
+        #expect(last.uri == "/v2/new?b=%2F" && last.method.rawValue == method)
+        try await registry.stop()
+    }
+
     @Test func authoritiesOfRegistriesAreKnownBesideTheMachines() throws {
         let folder = try TemporaryFolder()
         try write(["ca.crt": LoopbackCertificate.certificate], for: "a:1", in: folder)

@@ -1,4 +1,5 @@
 import AsyncHTTPClient
+import FoundationEssentials
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -31,24 +32,22 @@ final class RegistryTransport: Sendable {
         self.insecure = insecure
         self.proxies = proxies
         self.pool = pool
-        // With proxies, redirects are followed manually, because the new host may need a different client.
-        let follows = proxies.isEmpty
         var clients: [Way: HTTPClient] = [:]
         for proxy in [nil] + proxies.proxies.map(Optional.init) {
             for isTrusting in [false, true] {
-                clients[Way(proxy: proxy, isTrusting: isTrusting)] = RegistryTransport.client(
-                    proxy, isTrusting, follows: follows)
+                clients[Way(proxy: proxy, isTrusting: isTrusting)] = RegistryTransport.client(proxy, isTrusting)
             }
         }
         self.clients = clients
     }
 
-    private static func client(_ proxy: ProxySettings.Proxy?, _ isTrusting: Bool, follows: Bool) -> HTTPClient {
+    private static func client(_ proxy: ProxySettings.Proxy?, _ isTrusting: Bool) -> HTTPClient {
         var tls = TLSConfiguration.makeClientConfiguration()
         tls.certificateVerification = isTrusting ? .none : .fullVerification
         var configuration = HTTPClient.Configuration(
             tlsConfiguration: tls,
-            redirectConfiguration: follows ? .follow(max: ImageStoreLimits.redirects, allowCycles: false) : .disallow,
+            // `execute` follows redirects, because the new host may need another proxy or certificate verification.
+            redirectConfiguration: .disallow,
             timeout: .init(
                 connect: .seconds(ImageStoreLimits.connectTimeoutSeconds),
                 read: .seconds(ImageStoreLimits.idleTimeoutSeconds)))
@@ -72,32 +71,43 @@ final class RegistryTransport: Sendable {
         var message = message
         message.headers.replaceOrAdd(name: "User-Agent", value: "swarm")
         var rest = ImageStoreLimits.redirects
+        let firstURL = message.url
         while true {
-            let (client, tls) = try await way(to: message.url)
+            let (client, tls) = try await way(to: message.url, from: firstURL)
             message.tlsConfiguration = tls
             let response = try await client.execute(message, timeout: timeout)
-            guard !proxies.isEmpty, let next = RegistryTransport.next(message, after: response) else { return response }
+            guard let next = RegistryTransport.next(message, after: response) else { return response }
             guard rest > 0 else { throw HTTPClientError.redirectLimitReached }
             rest -= 1
             message = next
         }
     }
 
-    /// The request that follows a redirect; nil if the response is no redirect, or the request must not be repeated.
+    /// The request that follows a redirect; nil if the response is no redirect to an HTTP or HTTPS URL.
     private static func next(_ message: HTTPClientRequest, after response: HTTPClientResponse) -> HTTPClientRequest? {
-        guard let location = response.headers.first(name: "location") else { return nil }
-        let isRead = message.method == .GET || message.method == .HEAD
-        switch response.status.code {
-        case 301, 302, 303: guard isRead else { return nil }
-        case 307, 308: break
-        default: return nil
-        }
-        let origin = RegistryTransport.origin(of: message.url)
+        let status = response.status.code
+        guard [301, 302, 303, 307, 308].contains(status), let location = response.headers.first(name: "location"),
+            let target = URL(string: location, relativeTo: URL(string: message.url))?.absoluteURL,
+            let scheme = target.scheme?.lowercased(), scheme == "http" || scheme == "https"
+        else { return nil }
         var next = message
-        next.url = RegistryClient.isAbsolute(location) ? location : origin + location
+        next.url = scheme + String(target.absoluteString.dropFirst(scheme.count))
+        // RFC 9110 section 15.4.
+        let becomesGet = status == 303 ? message.method != .HEAD : status < 303 && message.method == .POST
+        if becomesGet {
+            next.method = .GET
+            next.body = nil
+            for name in ["Content-Length", "Content-Type"] { next.headers.remove(name: name) }
+        }
         // Do not send credentials to another origin.
-        if RegistryTransport.origin(of: next.url) != origin { next.headers.remove(name: "Authorization") }
+        if origin(of: next.url) != origin(of: message.url) { next.headers.remove(name: "Authorization") }
         return next
+    }
+
+    /// `HOST:PORT`, without the `USER:PASSWORD@` that may precede it.
+    private static func authority(of url: String) -> String {
+        let whole = url.drop { $0 != ":" }.dropFirst(3).prefix { !"/?#".contains($0) }
+        return String(whole.split(separator: "@").last ?? "")
     }
 
     /// `https://HOST:PORT`.
@@ -122,14 +132,20 @@ final class RegistryTransport: Sendable {
     }
 
     /// The client and TLS settings for a URL. Certificate verification is disabled if its host is listed as insecure.
-    private func way(to url: String) async throws -> (HTTPClient, TLSConfiguration?) {
-        let authority = String(url.drop { $0 != ":" }.dropFirst(3).prefix { $0 != "/" && $0 != "?" })
+    ///
+    /// - Parameter firstURL: the URL before all redirects. Its certificate files also apply to a host that has none,
+    ///   because a registry and its storage often share a private CA.
+    private func way(to url: String, from firstURL: String) async throws -> (HTTPClient, TLSConfiguration?) {
+        let authority = RegistryTransport.authority(of: url)
         let proxy = proxies.proxy(for: url)
         // With a proxy, do not resolve the name: this machine may be unable to.
         let isTrusting = proxy == nil ? await isInsecure(authority) : insecure.contains(authority)
         let way = Way(proxy: proxy, isTrusting: isTrusting)
         guard let client = clients[way] else { throw HTTPClientError.invalidURL }
         var tls = url.hasPrefix("https:") ? try await certificates(for: authority) : nil
+        if tls == nil, url != firstURL, url.hasPrefix("https:") {
+            tls = try await certificates(for: RegistryTransport.authority(of: firstURL))
+        }
         if isTrusting { tls?.certificateVerification = .none }
         return (client, tls)
     }
