@@ -56,6 +56,20 @@ import Testing
         #expect(fault("networks: {n: {ipam: {config: [{subnet: 10.0.0.0/31}]}}}").contains("is too small"))
     }
 
+    @Test(arguments: [
+        "swarm.job.schedule", "swarm.affinity.with", "swarm.autoscale.max", "swarm.disconnect.stop-after",
+        "swarm.readiness.tcp", "swarm.ports.client-address", "swarm.rebalance", "swarm.sticky", "swarm.names",
+    ])
+    func serviceLabelsOnContainersAreNamed(name: String) throws {
+        let advice = "\(name) has no effect on a container: move it to deploy.labels"
+        for lines in ["labels:\n  swarm.cronjob.enable: a\n  \(name): b", "labels:\n- swarm.own=a\n- \(name)=b"] {
+            #expect(try warnings(webFile(lines)) == ["compose.yml:6: services.web.labels: \(advice)"])
+            #expect(try web(lines).spec.task.container.labels[name] == "b")
+        }
+        let plan = try load(webFile("label_file: a.labels"), files: ["/srv/stack/a.labels": "\(name)=b\n"])
+        #expect(plan.warnings.map(\.description) == ["compose.yml:4: services.web.label_file: \(advice)"])
+    }
+
     @Test func quotesOfWebPagesAreNamed() throws {
         #expect(
             try warnings(webFile("hostname: “a”\ncommand: [\"“a”\"]")) == [

@@ -65,10 +65,24 @@ extension ServiceReader {
                 file.text, file: file.name, environment: stack.environment(at: item.place),
                 diagnostics: &stack.diagnostics)
             labels.merge(found) { $1 }
+            for name in found.keys.sorted() { warnIfServiceLabel(name, in: "label_file", at: item.place) }
+        }
+        for pair in try service["labels"]?.pairs() ?? [] {
+            warnIfServiceLabel(pair.key, in: "labels", at: pair.field.keyPlace)
         }
         labels.merge(try service["labels"]?.labels() ?? [:]) { $1 }
         labels[StackLabels.namespace] = stack.stack
         return labels
+    }
+
+    /// Warns about a container label that the managers read only from the service's labels.
+    private mutating func warnIfServiceLabel(_ name: String, in key: String, at place: Place) {
+        let prefixes = [Affinity.labelPrefix, AutoscaleRule.labelPrefix, Disconnect.labelPrefix]
+        let names = [ClientAddress.label, Rebalance.label, SlotHomes.label, StableNames.label]
+        let hasPrefix = prefixes.contains { name.hasPrefix($0) }
+        guard hasPrefix || names.contains(name) || JobSchedule.isLabel(name) || Readiness.isLabel(name) else { return }
+        stack.diagnostics.warn(
+            "\(service.path).\(key): \(name) has no effect on a container: move it to deploy.labels", at: place)
     }
 
     /// - Returns: nil if the file cannot be read, and either is not required or the stack is only printed.
