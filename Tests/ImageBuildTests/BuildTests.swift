@@ -222,6 +222,23 @@ struct BuildTests {
         }
     }
 
+    @Test func ignoredOptionsOfAnAgentAreNamed() async throws {
+        try await TestBuilder.with { test in
+            let text = """
+                FROM scratch
+                RUN --mount=type=ssh,mode=0600,gid=0 write /a 1
+                RUN --mount=type=ssh,mode=0666,gid=5 write /b 2
+                """
+            let image = try await test.build(text) { request in
+                var credentials = GivenCredentials()
+                credentials.agents = ["default": test.folder + "/agent"]
+                request.credentials = credentials
+            }
+            let ignored = "of --mount=type=ssh is ignored: only root can use an ssh agent"
+            #expect(image.warnings == ["gid=5 \(ignored)", "mode=0666 \(ignored)"])
+        }
+    }
+
     @Test func theCacheIsPruned() async throws {
         try await TestBuilder.with { test in
             _ = try await test.build("FROM scratch\nCOPY a /a", ["a": "1"]) { $0.options.names = ["kept:1"] }

@@ -163,7 +163,7 @@ struct StageOutlineReader {
             case .memory: recipe.add("memory", mount.target)
             // The secret's value is not part of the key: it must not reach any layer or cache.
             case .secret(let secret): recipe.add("secret", [mount.target, secret.id, secret.variable ?? ""])
-            case .agent(let id, _, _): recipe.add("agent", [mount.target, id])
+            case .agent(let id, _, _, _, _): recipe.add("agent", [mount.target, id])
             }
         }
         part.recipe = recipe

@@ -320,7 +320,7 @@ extension StageRun {
             command.mounts.append(
                 LaunchMount(.tmpfs(sizeBytes: UInt64(clamping: bytes), mode: 0o1777, settings), target: mount.target))
         case .secret(let secret): try await add(secret, at: mount.target, to: &command)
-        case .agent(let id, let isRequired, let user):
+        case .agent(let id, let isRequired, let user, let group, let mode):
             guard let socket = try await build.request.credentials.agent(id) else {
                 guard isRequired else { return }
                 throw Failure(.invalidArgument, "the ssh agent \"\(id)\" was not given: use --ssh \(id)")
@@ -328,6 +328,10 @@ extension StageRun {
             guard user == 0 else {
                 throw Failure(.invalidArgument, "an ssh agent answers root alone: leave uid=\(user) out")
             }
+            // The socket may be the user's own, so swarmd must not change its group or mode.
+            let ignored = "of --mount=type=ssh is ignored: only root can use an ssh agent"
+            if group != 0 { build.progress.warn("gid=\(group) \(ignored)") }
+            if mode != 0o600 { build.progress.warn("mode=0\(String(mode, radix: 8)) \(ignored)") }
             command.mounts.append(
                 LaunchMount(.bind(source: socket, propagation: .private, isRecursive: false), target: mount.target))
             // With several agents, the first one sets the variable.

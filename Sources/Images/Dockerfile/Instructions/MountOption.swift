@@ -66,7 +66,7 @@ public struct RunMount: Hashable, Sendable {
         case memory(sizeBytes: Int64)
         case secret(SecretMount)
         /// A socket forwarded to the client's `ssh-agent`, owned by a user of the image.
-        case agent(id: String, isRequired: Bool, user: UInt32)
+        case agent(id: String, isRequired: Bool, user: UInt32, group: UInt32 = 0, mode: UInt32 = 0o600)
     }
 
     public var kind: Kind

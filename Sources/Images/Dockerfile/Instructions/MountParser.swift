@@ -128,10 +128,11 @@ struct MountParser {
     }
 
     private func agent(_ target: String) throws(DockerfileError) -> RunMount {
-        _ = (try number("mode", radix: 8), try number("gid"))
         let id = values["id"].flatMap { $0.isEmpty ? nil : $0 } ?? "default"
         return RunMount(
-            kind: .agent(id: id, isRequired: try flag("required"), user: try number("uid")),
+            kind: .agent(
+                id: id, isRequired: try flag("required"), user: try number("uid"), group: try number("gid"),
+                mode: try number("mode", radix: 8, otherwise: 0o600)),
             target: target.isEmpty ? "/run/buildkit/ssh_agent.\(agents)" : target)
     }
 }
