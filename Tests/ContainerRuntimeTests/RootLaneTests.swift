@@ -2,12 +2,8 @@ import Testing
 
 /// Entry point of the lane, where all tests that need root run in one process.
 @Suite struct RootLaneTests {
-    @Test(.enabled(if: Lane.folder == nil))
+    @Test(.enabled(if: Lane.folder == nil), .enabled(if: Lane.obstacle == nil, Comment(rawValue: Lane.obstacle ?? "")))
     func containersInALaneOfTheirOwn() throws {
-        if let obstacle = Lane.obstacle {
-            print("SKIPPED container lane: \(obstacle)")
-            return
-        }
         #expect(try Lane.run(filter: "ContainerLaneTests") == 0, "see the lane's own output above")
     }
 }
