@@ -15,8 +15,10 @@ struct StackDiff: EngineCommand {
 
             EXIT STATUS
               0  nothing would change
-              1  the files cannot be deployed, or another error
-              2  something would change
+              1  the files are invalid, something external is missing, or another error
+              2  something would change, even if the managers would refuse a service
+
+            `stack deploy --dry-run` exits with 1 if the managers would refuse a service.
             """)
 
     @OptionGroup var connection: ConnectionOptions
