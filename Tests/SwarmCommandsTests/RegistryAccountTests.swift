@@ -75,6 +75,19 @@ import Testing
         }
     }
 
+    /// An account in the file would be hidden by the helper's.
+    @Test(arguments: [
+        ("https://index.docker.io/v1/", "docker.io"), ("index.docker.io", "docker.io"),
+        ("https://registry:5000/v1/", "registry:5000"), ("registry:5000", "registry:5000"),
+    ])
+    func loginFindsAHelperProgramUnderEachFormOfItsKey(key: String, registry: String) throws {
+        let account = RegistryAccount(username: "ann", password: "a")
+        var file = try inFolder(#"{"credHelpers": {"\#(key)": "test"}}"#, nil) { try DockerConfigFile(environment: $0) }
+        let failure = #expect(throws: CommandFailure.self) { try file.keep(account, at: registry) }
+        #expect(failure?.message.contains("docker-credential-test") == true)
+        try file.keep(account, at: "other:5000")
+    }
+
     /// GitLab's jobs set `DOCKER_AUTH_CONFIG`.
     @Test func accountsComeFromTheVariableFirst() throws {
         let (file, variable) = (Data("file:a".utf8).base64EncodedString(), Data("ci:b".utf8).base64EncodedString())

@@ -63,7 +63,10 @@ struct DockerConfigFile {
 
     /// Fails if a credential helper stores the account; only Docker's client changes those.
     private func checkHelper(of registry: String) throws {
-        var helper = content["credHelpers"]?[registry]
+        var helper: JSONValue?
+        if case .object(let helpers) = content["credHelpers"] {
+            helper = KnownAccounts.value(of: registry, in: helpers)
+        }
         if helper == nil { helper = content["credsStore"] }
         guard case .string(let name) = helper, !name.isEmpty else { return }
         throw CommandFailure(

@@ -104,7 +104,7 @@ struct KnownAccounts {
     }
 
     /// Looks up the registry, also under URL keys that old clients wrote, such as `https://registry:5000/v1/`.
-    private static func value<Value>(of registry: String, in table: [String: Value]?) -> Value? {
+    static func value<Value>(of registry: String, in table: [String: Value]?) -> Value? {
         table?[registry]
             ?? table?.filter { RegistryLogin.registry(ofServer: $0.key) == registry }.min { $0.key < $1.key }?.value
     }
