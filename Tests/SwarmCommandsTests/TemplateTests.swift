@@ -31,6 +31,18 @@ import Testing
         #expect(try Template(template).render(value) == expected)
     }
 
+    @Test(arguments: ["with .Name", "with .Missing}}{{else", "if .Name", "range .Tags", "range .Empty}}{{else"])
+    func assignmentsOutliveABlockAndDeclarationsDoNot(block: String) throws {
+        func render(_ body: String) throws -> String {
+            try Template("{{$x := 1}}{{\(block)}}\(body){{end}}{{$x}}{{.Name}}").render(value)
+        }
+        #expect(try render("{{$x = 2}}") == "2web")
+        #expect(try render("{{with 3}}{{$x = .}}{{end}}") == "3web")
+        #expect(try render("{{with $x = 4}}{{end}}") == "4web")
+        #expect(try render("{{$x := 2}}{{$x = 3}}") == "1web")
+        #expect(try render("{{with $x := 2}}{{$x = 3}}{{end}}") == "1web")
+    }
+
     @Test(arguments: ["{{.Name", "{{}}", "{{end}}", "{{range .Tags}}", "{{json \"x}}", "{{(.Name}}", "{{.Name)}}"])
     func aBrokenTemplateIsRefused(template: String) {
         #expect(throws: CommandFailure.self) { try Template(template) }

@@ -6,11 +6,18 @@ struct Template: Sendable {
     indirect enum Node: Hashable, Sendable {
         case literal(String)
         case value(Expression)
-        case variable(String, Expression)
-        /// `names` are the variable for the element, or those for the key and the element.
-        case each(Expression, names: [String], [Node], otherwise: [Node])
-        case condition(Expression, name: String?, [Node], otherwise: [Node])
-        case with(Expression, name: String?, [Node], otherwise: [Node])
+        case variable(Binding, Expression)
+        /// The binding names the variable for the element, or those for the key and the element.
+        case each(Expression, Binding, [Node], otherwise: [Node])
+        case condition(Expression, Binding, [Node], otherwise: [Node])
+        case with(Expression, Binding, [Node], otherwise: [Node])
+    }
+
+    /// The variables before `:=` or `=`; none if the action has neither.
+    struct Binding: Hashable, Sendable {
+        var names: [String] = []
+        /// `:=` declares variables that last until the block's `end`; `=` assigns to existing ones.
+        var isDeclaration = true
     }
 
     indirect enum Expression: Hashable, Sendable {
@@ -27,9 +34,21 @@ struct Template: Sendable {
     /// The current value and the variables at a point in the template.
     private struct Scope {
         var current: JSONValue
-        var variables: [String: JSONValue]
+        /// A stack: later variables shadow earlier ones of the same name.
+        var variables: [(name: String, value: JSONValue)]
         /// Whether a field that the value does not have is an error, or prints as `<no value>`.
         var isStrict: Bool
+
+        /// Gives the values to the binding's names, in order. Assigning to an unknown variable declares it.
+        mutating func bind(_ binding: Binding, to values: [JSONValue]) {
+            for (name, value) in zip(binding.names, values) {
+                if !binding.isDeclaration, let index = variables.lastIndex(where: { $0.name == name }) {
+                    variables[index].value = value
+                } else {
+                    variables.append((name: name, value: value))
+                }
+            }
+        }
     }
 
     let nodes: [Node]
@@ -42,7 +61,7 @@ struct Template: Sendable {
 
     /// - Parameter strict: whether a field that the value does not have is an error, or prints as `<no value>`.
     func render(_ value: JSONValue, strict: Bool = false) throws -> String {
-        var scope = Scope(current: value, variables: ["$": value], isStrict: strict)
+        var scope = Scope(current: value, variables: [(name: "$", value: value)], isStrict: strict)
         return try Template.render(nodes, &scope)
     }
 
@@ -85,30 +104,37 @@ struct Template: Sendable {
         switch node {
         case .literal(let text): return text
         case .value(let expression): return text(of: try evaluate(expression, scope))
-        case .variable(let name, let expression):
-            scope.variables[name] = try evaluate(expression, scope)
+        case .variable(let binding, let expression):
+            let value = try evaluate(expression, scope)
+            scope.bind(binding, to: [value])
             return ""
-        case .condition(let expression, let name, let then, let otherwise):
+        case .condition(let expression, let binding, let then, let otherwise):
             let value = try evaluate(expression, scope)
-            var inner = scope
-            if let name { inner.variables[name] = value }
-            let result = try render(value.isTrue ? then : otherwise, &inner)
-            // Assignments to outer variables persist.
-            for key in scope.variables.keys { scope.variables[key] = inner.variables[key] }
-            return result
-        case .with(let expression, let name, let then, let otherwise):
+            return try block(value.isTrue ? then : otherwise, current: scope.current, binding, [value], &scope)
+        case .with(let expression, let binding, let then, let otherwise):
             let value = try evaluate(expression, scope)
-            var inner = scope
-            if value.isTrue { inner.current = value }
-            if let name { inner.variables[name] = value }
-            return try render(value.isTrue ? then : otherwise, &inner)
-        case .each(let expression, let names, let body, let otherwise):
-            return try each(try evaluate(expression, scope), names, body, otherwise, &scope)
+            guard value.isTrue else { return try block(otherwise, current: scope.current, binding, [value], &scope) }
+            return try block(then, current: value, binding, [value], &scope)
+        case .each(let expression, let binding, let body, let otherwise):
+            return try each(try evaluate(expression, scope), binding, body, otherwise, &scope)
         }
     }
 
+    /// Renders the body of a block. Its declarations end with it; its assignments to outer variables persist.
+    private static func block(
+        _ nodes: [Node], current: JSONValue, _ binding: Binding, _ values: [JSONValue], _ scope: inout Scope
+    ) throws -> String {
+        var inner = scope
+        inner.current = current
+        inner.bind(binding, to: values)
+        let result = try render(nodes, &inner)
+        let outerCount = scope.variables.count
+        scope.variables = Array(inner.variables.prefix(outerCount))
+        return result
+    }
+
     private static func each(
-        _ list: JSONValue, _ names: [String], _ body: [Node], _ otherwise: [Node], _ scope: inout Scope
+        _ list: JSONValue, _ binding: Binding, _ body: [Node], _ otherwise: [Node], _ scope: inout Scope
     ) throws -> String {
         let items: [(key: JSONValue, value: JSONValue)] =
             switch list {
@@ -116,15 +142,11 @@ struct Template: Sendable {
             case .object(let members): members.sorted { $0.key < $1.key }.map { (.string($0.key), $0.value) }
             default: []
             }
-        if items.isEmpty { return try render(otherwise, &scope) }
+        if items.isEmpty { return try block(otherwise, current: scope.current, Binding(), [], &scope) }
         var result = ""
         for item in items {
-            var inner = scope
-            inner.current = item.value
-            if let last = names.last { inner.variables[last] = item.value }
-            if names.count > 1 { inner.variables[names[0]] = item.key }
-            result += try render(body, &inner)
-            for key in scope.variables.keys where !names.contains(key) { scope.variables[key] = inner.variables[key] }
+            let values = binding.names.count > 1 ? [item.key, item.value] : [item.value]
+            result += try block(body, current: item.value, binding, values, &scope)
         }
         return result
     }
@@ -134,8 +156,10 @@ struct Template: Sendable {
         case .current: return scope.current
         case .constant(let value): return value
         case .variable(let name):
-            guard let value = scope.variables[name] else { throw CommandFailure("template: there is no \(name)") }
-            return value
+            guard let variable = scope.variables.last(where: { $0.name == name }) else {
+                throw CommandFailure("template: there is no \(name)")
+            }
+            return variable.value
         case .path(let start, let path):
             var current = try evaluate(start, scope)
             for name in path {

@@ -56,14 +56,13 @@ struct TemplateParser {
 
     /// Parses a `range`, `if` or `with` up to its `end`.
     private mutating func block(_ action: [TemplateLexer.Token]) throws -> Template.Node {
-        let (names, tokens) = TemplateParser.variables(action.dropFirst())
+        let (binding, tokens) = TemplateParser.variables(action.dropFirst())
         let expression = try TemplateParser.expression(tokens)
         let (body, otherwise) = try parseBlock()
         switch action.first {
-        case .word("range"):
-            return .each(expression, names: names ?? [], body, otherwise: otherwise)
-        case .word("with"): return .with(expression, name: names?.first, body, otherwise: otherwise)
-        default: return .condition(expression, name: names?.first, body, otherwise: otherwise)
+        case .word("range"): return .each(expression, binding, body, otherwise: otherwise)
+        case .word("with"): return .with(expression, binding, body, otherwise: otherwise)
+        default: return .condition(expression, binding, body, otherwise: otherwise)
         }
     }
 
@@ -82,23 +81,23 @@ struct TemplateParser {
     }
 
     private static func statement(_ action: [TemplateLexer.Token]) throws -> Template.Node {
-        let (names, tokens) = variables(action[...])
+        let (binding, tokens) = variables(action[...])
         let expression = try expression(tokens)
-        return names?.first.map { .variable($0, expression) } ?? .value(expression)
+        return binding.names.isEmpty ? .value(expression) : .variable(binding, expression)
     }
 
-    /// Splits off `$key, $value :=`. The names are nil if there is no assignment.
+    /// Splits off `$key, $value :=` or `$name =`.
     private static func variables(
         _ tokens: ArraySlice<TemplateLexer.Token>
-    ) -> ([String]?, ArraySlice<TemplateLexer.Token>) {
+    ) -> (Template.Binding, ArraySlice<TemplateLexer.Token>) {
         guard let sign = tokens.firstIndex(where: { $0 == .word(":=") || $0 == .word("=") }) else {
-            return (nil, tokens)
+            return (Template.Binding(), tokens)
         }
         let names = tokens[..<sign].compactMap { token -> String? in
             guard case .word(let name) = token, name.hasPrefix("$") else { return nil }
             return name
         }
-        return (names, tokens[(sign + 1)...])
+        return (Template.Binding(names: names, isDeclaration: tokens[sign] == .word(":=")), tokens[(sign + 1)...])
     }
 
     /// `F A B | G C` is `G(C, F(A, B))`.
