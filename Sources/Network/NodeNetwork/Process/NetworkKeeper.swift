@@ -188,7 +188,7 @@ final class NetworkKeeper {
         // If there is no carrier, the next one receives all duties.
         guard let carrier else { return }
         do throws(Errno) { try carrier.peer.socket.send(bytes, descriptors) } catch {
-            guard error.isShortage else { return replaceCarrier(because: "does not listen: \(error)") }
+            guard error.isMessageShortage else { return replaceCarrier(because: "does not listen: \(error)") }
             // Report a lost duty change, so that swarmd resends it. Other lost requests time out there.
             if let name { try? client?.socket.send(ProcessReply.refused(name, "\(error)").bytes) }
         }

@@ -554,7 +554,7 @@ extension NetworkProcess {
         while let word = nextRequest(holding: held) {
             try hearAll(link)
             do throws(Errno) { try say(word, to: link) } catch {
-                guard error.isShortage else { throw error }
+                guard error.isMessageShortage else { throw error }
                 switch word {
                 case .take(let name, _, _), .drop(let name): refuse(name, "\(error)")
                 // The caller gets a timeout.

@@ -108,9 +108,7 @@ final class ProcessSocket: Sendable {
 
 extension Errno {
     /// Whether a message failed for lack of resources, while the connection is intact.
-    var isShortage: Bool {
-        [EMFILE, ENFILE, ENOMEM, ENOBUFS, ENOSPC, EMSGSIZE, ETOOMANYREFS].contains(rawValue)
-    }
+    var isMessageShortage: Bool { isShortage || [ENOSPC, EMSGSIZE, ETOOMANYREFS].contains(rawValue) }
 }
 
 extension DutyRecord {
