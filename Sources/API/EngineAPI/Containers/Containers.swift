@@ -45,8 +45,6 @@ enum ContainerRoute: SubjectRoute {
         case .question(.logs, let name): try await api.containerLogs(name, exchange)
         case .question(.stats, let name): try await api.containerStats(name, exchange)
         case .question(.top, let name): try await api.containerTop(name, exchange)
-        case .command(.wait, let name): try await api.containerWait(name, exchange)
-        case .command(.exec, let name): try await api.execCreate(in: name, exchange)
         case .command(let command, let name): try await api.perform(command, on: name, exchange)
         case .remove(let name): try await api.containerRemove(name, exchange)
         }
