@@ -19,7 +19,7 @@ import Testing
     private typealias Change = (inout HostReadings) -> Void
 
     /// Tests each problem alone, so that none masks another.
-    @Test func whatHurtsIsSaid() {
+    @Test func eachHostProblemProducesExactlyOneFinding() {
         let cases: [(String, Change)] = [
             ("problem kernel", { $0.kernel = KernelVersion(5, 10) }),
             ("problem modules", { $0.missingParts = [.masquerade] }),
@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test func aPortOfOurOwnIsNoTrouble() {
+    @Test func aPortHeldBySwarmdOrAnInvisibleProcessIsNoFinding() {
         #expect(
             subjects { host in
                 host.interfaces = [lan]
@@ -74,7 +74,7 @@ import Testing
     }
 
     /// The default ports do not matter if the cluster was created with other ports.
-    @Test func aMemberIsJudgedByItsClustersPorts() throws {
+    @Test func aMemberIsCheckedAgainstItsClustersPorts() throws {
         let settings =
             "listen=[::]:2400\nadvertise=192.0.2.1:2400\ndata-path=192.0.2.1\ndata-path-port=4790\nraft-id=0\n"
         let membership = try #require(HostReadings.Membership(settings: settings))
@@ -90,7 +90,7 @@ import Testing
         #expect(subjects(2377) == [] && subjects(2400) == ["problem ports"])
     }
 
-    @Test func anAddressThatTheMachineHasLostIsNamed() {
+    @Test func anAdvertisedAddressMissingFromTheHostIsReported() {
         let other = HostReadings.Interface(name: "eth1", addresses: [.v4(IPv4Address(10, 0, 0, 1))])
         func subjects(_ address: IPAddress) -> [String] {
             self.subjects { host in
@@ -104,7 +104,7 @@ import Testing
         #expect(subjects(.v4(IPv4Address(10, 0, 0, 2))) == ["problem addresses"])
     }
 
-    @Test func addressesAreCounted() {
+    @Test func noInterfaceSeveralInterfacesAndASmallMTUAreReported() {
         let other = HostReadings.Interface(name: "eth1", mtu: 1280, addresses: [.v4(IPv4Address(10, 0, 0, 1))])
         #expect(subjects { $0.interfaces = [] } == ["warning addresses"])
         #expect(subjects { $0.interfaces = [lan, other] } == ["warning width", "note addresses"])
@@ -120,7 +120,7 @@ import Testing
         }
         """
 
-    @Test func aFirewallThatDoesNotKnowThePortsIsNamed() throws {
+    @Test func aFirewallThatBlocksTheClusterPortsIsReported() throws {
         var host = HostReadings()
         host.ruleset = FindingTests.closed
         let finding = try #require(host.firewallFindings.first)
@@ -146,7 +146,7 @@ import Testing
         #expect(FirewallChain.names(2377, in: rule) == isNamed)
     }
 
-    @Test func theRemedyIsOfTheProgramThatHasTheRules() throws {
+    @Test func theRemedyUsesUfwOrFirewalldWhenTheyOwnTheRules() throws {
         var host = HostReadings()
         host.ruleset = FindingTests.closed + "\ntable ip filter {\n\tchain ufw-user-input {\n\t}\n}"
         #expect(try #require(host.firewallFindings.first).remedy.hasSuffix("ufw allow 4789/udp"))
@@ -155,7 +155,7 @@ import Testing
     }
 
     /// Docker sets the policy of FORWARD; swarmd keeps a table of its own.
-    @Test func anOpenRouterIsNamed() {
+    @Test func unfilteredIPForwardingIsReported() {
         var host = HostReadings()
         host.interfaces = [lan, HostReadings.Interface(name: "eth1", addresses: [.v4(IPv4Address(10, 0, 0, 1))])]
         host.settings["net.ipv4.ip_forward"] = 1

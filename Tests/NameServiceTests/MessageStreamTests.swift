@@ -13,7 +13,7 @@ import Testing
         [UInt8(message.count >> 8), UInt8(message.count & 0xff)] + message
     }
 
-    @Test func `Messages come out whole and in order however they come in`() {
+    @Test func `Messages are reassembled in order for any read size`() {
         let messages = (0..<40).map { [UInt8](repeating: UInt8($0), count: $0 * 7) }
         for size in [1, 2, 3, 50, 5_000] {
             var (stream, found) = (stream(), [[UInt8]]())
@@ -29,7 +29,7 @@ import Testing
         }
     }
 
-    @Test func `What is written comes out as it was put in`() {
+    @Test func `Framed output survives partial writes, and an oversized message is dropped`() {
         var (stream, written) = (stream(), [UInt8]())
         let messages = (0..<60).map { [UInt8](repeating: UInt8($0), count: 1_000) }
         for message in messages {
@@ -71,7 +71,7 @@ import Testing
         #expect(stream.nextQuery(now: start) == nil)
     }
 
-    @Test func `Neither single bytes nor queries of a client that does not read put the deadline off`() {
+    @Test func `Single bytes and queries from a client with unread answers do not extend the deadline`() {
         var stream = stream()
         #expect(stream.deadline == start + patience)
         let later = start + .seconds(5)

@@ -26,7 +26,7 @@ import Testing
         return NameResolver(tables: [NameTable(entries, networkName: "shop")], upstreams: ["192.0.2.1"])
     }
 
-    @Test func `Whatever is asked has one answer of its length and number at most`() throws {
+    @Test func `A fuzzed query gets at most one answer, with its ID and within the size limit`() throws {
         let valid = [
             Self.message("web"), Self.message("tasks.web", additional: Self.edns),
             Self.message("example.com", type: 28),
@@ -81,7 +81,7 @@ import Testing
     }
 
     /// Each record's name is a compression pointer to 120 labels.
-    @Test func `The longest message costs no more than its length`() throws {
+    @Test func `A 64 KiB query full of compression pointers gets one response`() throws {
         var message = Self.message("web")
         message[10...11] = [0xff, 0xff]
         // First the labels, then records whose names point to the first label.
@@ -98,7 +98,7 @@ import Testing
         }
     }
 
-    @Test func `A stream is cut where its lengths say, however it comes in`() throws {
+    @Test func `A fuzzed stream is split at its length prefixes for any read size`() throws {
         try Fuzzing.play(rounds: 200) { random, seed in
             let bytes = (0..<6).flatMap { _ in
                 let length = Int.random(in: 0...40, using: &random)

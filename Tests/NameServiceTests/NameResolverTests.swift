@@ -47,7 +47,7 @@ import Testing
                 + [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, 10, 0, 0, 5])
     }
 
-    @Test func `In a network with IPv6 names lead there, too, also to virtual IPs`() throws {
+    @Test func `A dual-stack network answers AAAA queries for tasks and virtual IPs, and IPv6 PTR queries`() throws {
         var random = SeededRandom(seed: 1)
         let subnet = DualSubnet(
             try #require(IPv4Network("10.0.0.0/24")), try #require(IPv6Network("fd00:1::/64")))
@@ -70,7 +70,7 @@ import Testing
         #expect(try String(decoding: records(reverse, 12), as: UTF8.self).contains("net"))
     }
 
-    @Test mutating func `r10 Answers rotate and hold only what serves`() throws {
+    @Test mutating func `r10 Answers rotate and contain only serving tasks`() throws {
         var resolver = resolver([Self.entry(5), Self.entry(6), Self.entry(7, isServing: false)])
         let message = Self.query("web")
         var seen: [[UInt8]] = []
@@ -82,7 +82,7 @@ import Testing
         #expect(seen == [[5, 6], [6, 5], [5, 6]] || seen == [[6, 5], [5, 6], [6, 5]])
     }
 
-    @Test mutating func `r10 Two tasks are always two addresses, each the first half of the time`() throws {
+    @Test mutating func `r10 Every answer lists both tasks, and each is first half of the time`() throws {
         let other = NameTable.Entry(
             address: IPv4Address(10, 0, 0, 9), service: "db", task: "db.1.x", aliases: [], isServing: true)
         var resolver = resolver([Self.entry(5), Self.entry(6), other])
@@ -97,7 +97,7 @@ import Testing
         #expect(first == [5: 1_000, 6: 1_000])
     }
 
-    @Test mutating func `r10 Who asks for IPv6 addresses, too, finds each task first in its turn`() throws {
+    @Test mutating func `r10 Interleaved AAAA queries do not disturb the rotation of A records`() throws {
         var resolver = resolver([Self.entry(5), Self.entry(6)])
         var first: [UInt8] = []
         for _ in 0..<4 {
@@ -110,7 +110,7 @@ import Testing
     }
 
     /// A container's networks are searched in the order that the user gave them.
-    @Test func `r11 Of two networks that have a name the first with a task that serves is meant`() throws {
+    @Test func `r11 A name in several networks resolves in the first one with a serving task`() throws {
         let (front, back) = (NameTable([Self.entry(5), Self.entry(6)]), NameTable([Self.entry(7)]))
         let idle = NameTable([Self.entry(8, isServing: false)])
         #expect(try found("web", in: [front, back]) == [5, 6])
@@ -120,7 +120,7 @@ import Testing
     }
 
     @Test(arguments: ["tasks.web", "tasks.www", "Tasks.WWW.shop", "www", "web.5.x", "web.shop"])
-    func `Every name leads there`(name: String) throws {
+    func `Service, alias, task and network-qualified names resolve to the task`(name: String) throws {
         var (resolver, random) = (resolver([Self.entry(5)]), random)
         let message = Self.query(name)
         #expect(
@@ -129,7 +129,7 @@ import Testing
     }
 
     @Test(arguments: [("web", UInt16(28)), ("web", UInt16(15)), ("web", UInt16(1))])
-    func `A name without data of that type is no unknown name`(name: String, type: UInt16) throws {
+    func `A known name without matching records gets NODATA, not NXDOMAIN`(name: String, type: UInt16) throws {
         var (resolver, random) = (resolver([Self.entry(5, isServing: false)]), random)
         let reply = try answer(resolver.onQuery(Self.query(name, type: type), from: client, now: now, using: &random))
         #expect(reply[3] & 15 == 0)
@@ -146,7 +146,7 @@ import Testing
     }
 
     /// Members of a clustered application must find each other before any of them is serving.
-    @Test func `A container's own names lead there while it runs, those of its service while it serves`() throws {
+    @Test func `A container's own names resolve while it runs, its service's names only while it serves`() throws {
         func entry(_ host: UInt8, isServing: Bool, _ names: [String]) -> NameTable.Entry {
             NameTable.Entry(
                 address: IPv4Address(10, 0, 0, host), service: "kafka", task: "kafka.\(host).x", aliases: [],
@@ -168,7 +168,7 @@ import Testing
     }
 
     /// A task that bootstraps from its peers' names, and is ready only after reaching them, must be able to start.
-    @Test func `r41 A task that is not ready is found among its service's tasks alone`() throws {
+    @Test func `r41 An unready task is in the tasks name of its service, but not in the service name`() throws {
         func entry(_ host: UInt8, isServing: Bool) -> NameTable.Entry {
             NameTable.Entry(
                 address: IPv4Address(10, 0, 0, host), service: "etcd", task: "etcd.\(host).x", aliases: ["store"],
@@ -185,7 +185,7 @@ import Testing
         #expect(try found("etcd", in: [later]) == [5] && found("tasks.etcd", in: [later]) == [5, 6])
     }
 
-    @Test func `r11 Of services of one name that of the asker's stack is meant, in whichever network it is`() throws {
+    @Test func `r11 An ambiguous name resolves to the service of the client's stack, in any network`() throws {
         func entry(_ host: UInt8, _ stack: String, isServing: Bool = true) -> NameTable.Entry {
             NameTable.Entry(
                 address: IPv4Address(10, 0, 0, host), service: "\(stack)_nginx", task: "t\(host)", aliases: ["nginx"],
@@ -209,7 +209,7 @@ import Testing
         #expect(try found("nginx", in: [gone], stack: "b") == [3] && found("nginx", in: [gone]) == [3])
     }
 
-    @Test func `A virtual IP stands for a service, not for its tasks`() throws {
+    @Test func `Service names resolve to the virtual IP, and task names to task addresses`() throws {
         func entry(_ host: UInt8, isServing: Bool) -> NameTable.Entry {
             NameTable.Entry(
                 address: IPv4Address(10, 0, 0, host), service: "web", task: "web.\(host)", aliases: ["www"],
@@ -225,7 +225,7 @@ import Testing
         #expect(table.name(of: IPv4Address(10, 0, 0, 99)) == "web")
     }
 
-    @Test func `Two virtual IPs take turns`() throws {
+    @Test func `Answers rotate between two virtual IPs`() throws {
         func pair(_ first: UInt8) -> [IPv4Address] { [first, first + 1].map { IPv4Address(10, 0, 0, $0) } }
         let task = NameTable.Entry(
             address: IPv4Address(10, 0, 0, 1), service: "web", task: "web.1", aliases: ["www"], isServing: true,
@@ -247,7 +247,7 @@ import Testing
     }
 
     /// A program that resolves a name once at startup must not fail because the service's tasks start later.
-    @Test func `A virtual IP is found without any task, but for a service of the same name that serves`() throws {
+    @Test func `A virtual IP resolves without tasks, unless a serving service has the same alias`() throws {
         func service(_ name: String, _ host: UInt8, stack: String = "") -> NameTable.Service {
             NameTable.Service(name: name, aliases: ["API"], stack: stack, virtualIPs: [IPv4Address(10, 0, 0, host)])
         }
@@ -268,14 +268,14 @@ import Testing
         #expect(try found("api", in: [own], stack: "a") == [99], "nobody else's instead")
     }
 
-    @Test mutating func `Reverse names`() throws {
+    @Test mutating func `A PTR query returns the task name with its network`() throws {
         var resolver = resolver([Self.entry(5)])
         let message = Self.query("5.0.0.10.in-addr.arpa", type: 12)
         let reply = try answer(resolver.onQuery(message, from: client, now: now, using: &random))
         #expect(Array(reply[(message.count + 12)...]) == DNSName.encode("web.5.x.shop"))
     }
 
-    @Test mutating func `r11 What does not fit a datagram is cut and said so, EDNS gives more room, TCP all`() throws {
+    @Test mutating func `r11 UDP answers are truncated at 512 bytes, or 1232 with EDNS, but not TCP answers`() throws {
         var resolver = resolver((1...100).map { Self.entry(UInt8($0)) })
         let plain = try answer(resolver.onQuery(Self.query("web"), from: client, now: now, using: &random))
         #expect(plain.count <= 512 && plain[2] & 2 != 0)
@@ -288,7 +288,7 @@ import Testing
         #expect(all[2] & 2 == 0 && all[7] == 100)
     }
 
-    @Test mutating func `The rest is asked elsewhere under another id, and answered under the first`() throws {
+    @Test mutating func `An unknown name is forwarded under a new ID and answered under the client's ID`() throws {
         var resolver = resolver([])
         let directives = resolver.onQuery(Self.query("example.com", id: 99), from: client, now: now, using: &random)
         guard case .ask(let sent, "192.0.2.1", let exchange, false) = try #require(directives.first) else {
@@ -307,7 +307,7 @@ import Testing
         #expect(resolver.nextDeadline == nil)
     }
 
-    @Test mutating func `Silent upstreams are given up one after the other, then the client is told`() throws {
+    @Test mutating func `Upstreams that time out are tried in turn, then the client gets SERVFAIL`() throws {
         var resolver = resolver([])
         var directives = resolver.onQuery(Self.query("example.com"), from: client, now: now, using: &random)
         var asked: [String] = []
@@ -326,7 +326,7 @@ import Testing
         #expect(Array(bytes[12...]) == Array(Self.query("example.com")[12...]), "glibc takes no answer without")
     }
 
-    @Test mutating func `An upstream that needs 7 s is waited for, and serves those that ask again`() throws {
+    @Test mutating func `An upstream's answer after 7 s is accepted and also serves the client's retries`() throws {
         var resolver = NameResolver(tables: [], upstreams: ["192.0.2.1"])
         func ask(_ id: UInt16, at seconds: Int64) -> [NameDirective] {
             resolver.onQuery(
@@ -374,7 +374,7 @@ import Testing
     }
 
     @Test(arguments: [2, 4, 5] as [UInt8])
-    func `Who cannot tell is not the last to be asked`(code: UInt8) throws {
+    func `SERVFAIL, NOTIMP and REFUSED fall through to the next upstream`(code: UInt8) throws {
         var (test, time, resolver) = (self, now, resolver([]))
         let found = try test.asked(&resolver, at: &time) { $0 == "192.0.2.1" ? code : 0 }
         #expect(found == (["192.0.2.1", "192.0.2.2"], 0))
@@ -384,7 +384,7 @@ import Testing
     }
 
     /// Servers that predate EDNS answer like this; the client then retries without EDNS.
-    @Test mutating func `A refusal without the question is no silence, and reaches the client with it`() throws {
+    @Test mutating func `A FORMERR without a question section is accepted and returned with the question`() throws {
         var resolver = resolver([])
         let query = Self.query("example.com", suffix: [0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0])
         var directives = resolver.onQuery(query, from: client, now: now, using: &random)
@@ -425,7 +425,7 @@ import Testing
         #expect(bytes[3] & 15 == 2)
     }
 
-    @Test mutating func `Before the managers have spoken no name is called unknown`() throws {
+    @Test mutating func `Queries get SERVFAIL until the name tables have arrived`() throws {
         var resolver = NameResolver(tables: nil, upstreams: ["192.0.2.1"])
         let reply = try answer(resolver.onQuery(Self.query("web"), from: client, now: now, using: &random))
         #expect(reply[3] & 15 == 2)
@@ -434,7 +434,7 @@ import Testing
     }
 
     @Test(arguments: [("example.com", UInt16(1)), ("4.3.2.1.in-addr.arpa", 12), ("nosuch", 1), ("example.com", 16)])
-    func `Nothing is asked outside for a container of internal networks alone`(name: String, type: UInt16) throws {
+    func `Queries are not forwarded for a container with only internal networks`(name: String, type: UInt16) throws {
         var random = random
         let inner = NameTable([Self.entry(5)], networkName: "inner", isInternal: true)
         let outer = NameTable([Self.entry(6)], networkName: "outer")
@@ -452,7 +452,7 @@ import Testing
     }
 
     @Test(arguments: [("192.0.2.1", false), ("10.0.0.5", true), ("10.0.0.6", false)])
-    func `An internal network's own server is asked, where the container is to ask it`(server: String, isAsked: Bool)
+    func `A configured DNS server inside an internal network is queried`(server: String, isAsked: Bool)
         throws
     {
         var random = random
@@ -469,7 +469,7 @@ import Testing
         }
     }
 
-    @Test func `Where names are hidden addresses have none either`() throws {
+    @Test func `A network with hidden names has no PTR records`() throws {
         let table = NameTable([Self.entry(5)], networkName: "ingress", isHidden: true)
         #expect(try found("5.0.0.10.in-addr.arpa", in: [table]) == nil)
     }
@@ -510,7 +510,7 @@ import Testing
         (["timeout:1"], "timeout:1 ndots:0"), (["ndots:2", "use-vc"], "ndots:2 use-vc"),
         (["use-vc ndots:1"], "use-vc ndots:1"),
     ])
-    func `Names of one word stay inside, unless ndots is asked for`(options: [String], line: String) {
+    func `The container's resolv.conf gets ndots 0 unless ndots is set`(options: [String], line: String) {
         let text = ResolverConfiguration.forContainer(search: ["."], options: options)
         #expect(text == "nameserver 127.0.0.11\noptions \(line)\n")
     }

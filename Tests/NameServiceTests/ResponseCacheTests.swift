@@ -52,7 +52,7 @@ import Testing
         (query("web"), 3), (query("WEB.shop"), 3), (query("web", type: 28), 3), (query("web", type: 15), 1),
         (query("many"), 40), (query("many", suffix: options), 40), (query("1.1.0.10.in-addr.arpa", type: 12), 1),
     ])
-    func `Who asks the same again gets what would be made anew, in turn`(message: [UInt8], turns: Int) throws {
+    func `Cached answers rotate through the same variants as uncached ones`(message: [UInt8], turns: Int) throws {
         var random = SeededRandom(seed: 1)
         let table = try Self.table(["many": 40, "web": 3])
         let fresh = NameResolver(tables: [table], upstreams: [])
@@ -77,7 +77,7 @@ import Testing
         #expect(seen == possible)
     }
 
-    @Test func `What changes is in the next answer`() throws {
+    @Test func `Changing the tables or links invalidates the cache`() throws {
         var random = SeededRandom(seed: 1)
         let message = Self.query("web")
         var resolver = NameResolver(tables: [try Self.table(["web": 1])], upstreams: [])
@@ -90,7 +90,7 @@ import Testing
     }
 
     /// A program may alternate between its database and its cache, or ask for IPv4 and IPv6 each time.
-    @Test func `r10 Names that are asked for in turns go round each by itself`() throws {
+    @Test func `r10 Interleaved queries rotate independently`() throws {
         var random = SeededRandom(seed: 1)
         var resolver = NameResolver(tables: [try Self.table(["cache": 2, "web": 2])], upstreams: [])
         let questions = [Self.query("web"), Self.query("web", type: 28), Self.query("cache")]
@@ -107,7 +107,7 @@ import Testing
     }
 
     /// Many containers start at once, and each asks once.
-    @Test func `r10 Those who ask once do not all go to the same task`() throws {
+    @Test func `r10 The first answers of new resolvers are spread over the tasks`() throws {
         var random = SeededRandom(seed: 1)
         let table = try Self.table(["web": 2])
         let message = Self.query("web")
@@ -120,7 +120,7 @@ import Testing
     }
 
     /// Queries with per-client cookies would evict answers that other clients need.
-    @Test func `Questions with something of their client's are not kept`() throws {
+    @Test func `Queries with an EDNS cookie are not cached`() throws {
         var random = SeededRandom(seed: 1)
         var resolver = NameResolver(tables: [try Self.table(["web": 1])], upstreams: [])
         let cookie: [UInt8] = [0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 12, 0, 10, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8]
@@ -129,7 +129,7 @@ import Testing
         #expect(repeated(message, &resolver) == nil)
     }
 
-    @Test func `However many names are asked for, the answers are right`() throws {
+    @Test func `Cached answers match uncached ones across hundreds of names`() throws {
         let services = Dictionary(uniqueKeysWithValues: (0..<250).map { ("s\($0)", 1) })
         let table = try Self.table(services)
         var resolver = NameResolver(tables: [table], upstreams: [])

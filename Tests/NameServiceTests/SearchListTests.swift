@@ -69,7 +69,7 @@ import Testing
         ]
         + [1, 0x68, 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 10, 1, 1, 6]
 
-    @Test(arguments: [false, true]) func `A name that nobody knows is tried with the search list`(hasOptions: Bool)
+    @Test(arguments: [false, true]) func `An unknown single-label name uses the search list`(hasOptions: Bool)
         throws
     {
         let found = try lookUp("Intranet", hasOptions: hasOptions, search: ["lan", "Corp.Example."]) {
@@ -87,7 +87,7 @@ import Testing
         #expect(cut.answer[2] & 2 != 0 && other.answer[2] & 2 == 0, "the client is to ask by TCP")
     }
 
-    @Test func `Where no domain has it the answer to the name alone counts`() throws {
+    @Test func `If no search domain matches, the client gets the bare name's result, or SERVFAIL on timeout`() throws {
         #expect(try lookUp("intranet", search: ["lan"]) { _ in Reply(code: 3) }.answer[3] & 15 == 3)
         let refused = try lookUp("intranet", search: ["lan"]) { Reply(code: $0 == "intranet" ? 5 : 3) }
         #expect(refused.asked == ["intranet", "intranet.lan"] && refused.answer[3] & 15 == 5)
@@ -96,7 +96,7 @@ import Testing
         #expect(silent.answer[3] & 15 == 2)
     }
 
-    @Test func `Only names of one word are tried, and with so many domains`() throws {
+    @Test func `The search list applies only to single-label names, up to a domain limit`() throws {
         func asked(_ name: String, type: UInt8 = 1, _ code: UInt8 = 3) throws -> Int {
             try lookUp(name, type: type, search: (1...20).map { "d\($0)" }) { _ in Reply(code: code) }.asked.count
         }
@@ -111,7 +111,7 @@ import Testing
         }
     }
 
-    @Test func `Names of containers and of internal networks are not asked for outside`() throws {
+    @Test func `Container names and queries from internal networks are not forwarded`() throws {
         let entry = NameTable.Entry(address: IPv4Address(10, 0, 0, 5), names: ["db"])
         for (name, table) in [("db", NameTable([entry])), ("intranet", NameTable([entry], isInternal: true))] {
             #expect(try lookUp(name, search: ["lan"], in: [table]) { _ in Reply(code: 3) }.asked.isEmpty)
@@ -121,7 +121,7 @@ import Testing
     @Test(
         arguments: [([], ["lan"]), (["ndots:0"], ["lan"]), (["use-vc ndots:1"], []), (["ndots:2"], [])]
             as [([String], [String])])
-    func `Whoever is told to try the list has it tried by nobody else`(options: [String], search: [String]) {
+    func `The resolver skips the search list if the client applies it`(options: [String], search: [String]) {
         #expect(ResolverConfiguration.searchedByResolver(search: ["lan"], options: options) == search)
         #expect(ResolverConfiguration.searchedByResolver(search: [".", "lan"], options: options) == search)
     }

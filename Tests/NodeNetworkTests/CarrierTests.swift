@@ -105,7 +105,7 @@ private struct Member {
 
     /// A process is replaced while another node has a session with it.
     @Test(arguments: Former.allCases, [1, 3])
-    func `Sessions go on in the next process where the former one hands them over`(
+    func `A new process keeps the sessions after a handover, and handshakes otherwise`(
         former kind: Former, threads: Int
     ) throws {
         let (here, there) = (try Member(1), try Member(2))
@@ -137,7 +137,7 @@ private struct Member {
         #expect((counters["initiations_sent"] == 0) == (kind == .handsOver), "\(counters)")
     }
 
-    @Test func `It says which nodes do not answer, and when they do`() throws {
+    @Test func `The carrier reports unreachable nodes and their recovery`() throws {
         let (here, there) = (try Member(1), try Member(2))
         let carrier = try Carrier()
         try carrier.take(here.view(of: there))
@@ -172,7 +172,7 @@ private struct Member {
     }
 
     /// Such a connection comes from an IPv6 client.
-    @Test func `A relayed connection goes on in the next process, and in the one after that`() throws {
+    @Test func `A relayed connection survives successive process handovers`() throws {
         let (client, clientSide) = try connect()
         let (container, containerSide) = try connect()
         var former = try Carrier()
@@ -197,7 +197,7 @@ private struct Member {
         }
     }
 
-    @Test func `Sessions go on where a membership is told again`() throws {
+    @Test func `Sessions survive when the same membership is sent again`() throws {
         let (here, there) = (try Member(1), try Member(2))
         let (carrier, other) = (try Carrier(), try Carrier())
         try other.take(there.view(of: here))
@@ -210,7 +210,7 @@ private struct Member {
     }
 
     /// Otherwise the port and the resolver would fail silently.
-    @Test func `It refuses sockets that it cannot watch, and serves them when it is told again`() throws {
+    @Test func `The carrier rejects descriptors that it cannot poll, and later accepts valid sockets`() throws {
         let carrier = try Carrier()
         let relay = PortRelay(.tcp, 8080, at: IPv6Address(value: 1))
         let container = ServedContainer(task: TaskID(value: 1), networks: [])
@@ -239,7 +239,7 @@ private struct Member {
     }
 
     /// More messages than the socket buffers hold, in both directions.
-    @Test func `It listens while nobody reads what it refuses`() throws {
+    @Test func `The carrier keeps reading requests while its rejections are unread`() throws {
         let carrier = try Carrier()
         let networks: Range<UInt32> = 1..<1_500
         // The TAP descriptor is missing, so each duty is rejected.

@@ -12,13 +12,13 @@ import Testing
             isRouter: isRouter, isDecidedByOthers: others, forwarding: forwarding, record: record, boot: "now")
     }
 
-    @Test func `A router stays one, and who makes the host one later is obeyed`() {
+    @Test func `A host with IP forwarding enabled keeps forwarding everything`() {
         #expect(decide(isRouter: true, nil) == .everything)
         #expect(decide(isRouter: true, Record(boot: "now", links: [])) == .everything)
         #expect(decide(isRouter: true, Record(boot: "before", links: [])) == .everything)
     }
 
-    @Test func `Without that only containers are forwarded for, and links that forwarded before`() {
+    @Test func `A non-router forwards only for containers and for links that already forwarded`() {
         #expect(decide(isRouter: false, nil) == .containers(besides: []))
         #expect(decide(isRouter: false, forwarding: ["eth1"], nil) == .containers(besides: ["eth1"]))
         let record = Record(boot: "now", links: ["eth2"])
@@ -28,13 +28,13 @@ import Testing
         #expect(Record(text: record.text) == record)
     }
 
-    @Test func `What an earlier version turned on goes off, unless others decide about it`() {
+    @Test func `Forwarding enabled by an earlier version is restricted, unless another firewall manages it`() {
         let former = Record(text: "0")
         #expect(decide(isRouter: true, former) == .containers(besides: []))
         #expect(decide(isRouter: true, others: true, former) == .everything)
     }
 
-    @Test func `The rules let containers pass and links of before`() {
+    @Test func `The forward chain accepts only containers and the listed links`() {
         #expect(
             Rulesets.forwarding(besides: ["eth1", "eth2"]) == """
                 add table ip swarm_forward

@@ -30,7 +30,7 @@ import Testing
         ]
     }
 
-    @Test func `Networks are kept apart and translated as by IPv4`() throws {
+    @Test func `IPv6 rules isolate and masquerade networks as IPv4 rules do`() throws {
         #expect(
             Rulesets.node(PortTable(), networks: try Self.networks(), .ipv6) == """
                 add table ip6 swarm
@@ -64,14 +64,14 @@ import Testing
     }
 
     /// br_netfilter passes bridged frames through the forward chain.
-    @Test func `Frames that stay within a bridge of the host are not its to drop`() {
+    @Test func `The forward chain accepts frames that stay within a host bridge`() {
         let text = Rulesets.forwarding(besides: [], bridges: ["br0"], .ipv6)
         let rules = text.split(separator: "\n").filter { $0.hasPrefix("add rule") }
         #expect(rules[2] == #"add rule ip6 swarm_forward forward iifname "br0" oifname "br0" accept"#)
         #expect(rules.last?.hasSuffix("drop") == true)
     }
 
-    @Test func `A container gets outside by one of its networks that have IPv6`() throws {
+    @Test func `A container gets its IPv6 default route from one non-internal dual-stack network`() throws {
         var view = Example.view
         view.networks.append(Self.overlay())
         var local = Example.task(21)
@@ -106,7 +106,7 @@ import Testing
         #expect(uncertain() == [])
     }
 
-    @Test func `What is missing is added, what is left over goes, and then nothing is to do`() throws {
+    @Test func `IPv6 reconciliation adds missing and removes stale routes and proxies, and is idempotent`() throws {
         let networks = try Self.networks()
         let links: [String: Int32] = ["uplink": 2, "br001002": 3, "lanac140000": 4, "lanac150000": 5]
         let wanted = IPv6NamespaceState(node: networks, links: links)

@@ -23,7 +23,7 @@ import Testing
         Dictionary(uniqueKeysWithValues: table.ports.map { ($0.port, $0.innerPort) })
     }
 
-    @Test func `A port keeps its number while others come before it and go`() {
+    @Test func `A port keeps its inner port while other ports are added and removed`() {
         var numbers = InnerPorts()
         #expect(given(numbers.assign(Self.table(Self.loopback(3001)))) == [3001: 20_000])
         numbers.hostFollowed(relaysChanged: false)
@@ -32,7 +32,7 @@ import Testing
         #expect(given(numbers.assign(Self.table(Self.loopback(3001)))) == [3001: 20_000])
     }
 
-    @Test func `A number is given away once the host's rules and the relays have followed`() {
+    @Test func `An inner port is reused only after the host rules and the relays are updated`() {
         var numbers = InnerPorts(in: 20_000...20_001)
         _ = numbers.assign(Self.table(Self.loopback(1)))
         numbers.hostFollowed(relaysChanged: false)
@@ -46,7 +46,7 @@ import Testing
         #expect(given(numbers.assign(Self.table(Self.loopback(2, 3)))) == [2: 20_001, 3: 20_000])
     }
 
-    @Test func `After a restart ports have the numbers that the host leads to`() {
+    @Test func `Inner ports are recovered from the host rules and relays after a restart`() {
         let ports =
             [BoundPort(protocol: .tcp, number: 80), BoundPort(protocol: .udp, number: 80, binding: .allIPv6)]
             + Self.loopback(3001, 3002)
@@ -91,7 +91,7 @@ import Testing
     }()
 
     @Test(arguments: 0..<60 as Range<UInt64>)
-    func `No number leads to two containers, in whatever order rules are replaced`(seed: UInt64) throws {
+    func `An inner port never reaches the wrong target, in any order of rule updates`(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         // A small range, so that each number is reused often.
         let range: ClosedRange<UInt16> = 20_000...20_015

@@ -119,7 +119,7 @@ import Testing
     }
 
     /// Sends as many queries as the socket buffer holds. A few are new, and most are repeats.
-    @Test func `Datagrams that come together are all answered, each under its own number`() throws {
+    @Test func `A burst of UDP queries is answered completely, each with its own ID`() throws {
         try withNode(patience: .seconds(60)) { node in
             let port = try node.serve(21, [Example.shop]).udp
             let clients = try (0..<2).map { _ in
@@ -142,7 +142,7 @@ import Testing
         }
     }
 
-    @Test func `A client that asks on and never reads is cut off`() throws {
+    @Test func `A client that keeps querying and never reads is disconnected`() throws {
         try withNode(patience: .seconds(1)) { node in
             let client = try Client(try node.serve(21, [Example.shop]).tcp)
             let queries = (0..<400).flatMap { Self.framed(Self.query(["web"], id: $0)) }
@@ -181,7 +181,7 @@ import Testing
         }
     }
 
-    @Test func `Names of the outside are asked for unless all networks are internal or unknown`() throws {
+    @Test func `External names are forwarded unless all networks are internal or unknown`() throws {
         try withNode(patience: .seconds(60)) { node in
             let cases: [(networks: [NetworkID], code: UInt8)] = [
                 ([Self.inner], 3), ([NetworkID(value: 99)], 3), ([Self.inner, Example.shop], 2), ([], 2),

@@ -33,7 +33,7 @@ extension NodeNetwork {
         }
     }
 
-    @Test func `A port that a program has stays its own, and one that services had first theirs`() {
+    @Test func `A host port stays with its first owner, a host process or a service`() {
         var looks = Looks()
         let left = Rulesets.host(looks.look(ports(), [all]))
         #expect(looks.claims.holders == [all: .program(.there)])
@@ -56,7 +56,7 @@ extension NodeNetwork {
         #expect(next.claims.holders == looks.claims.holders && next.look(ports(), [all]) == led)
     }
 
-    @Test func `Services keep their port from a silent program while a task is replaced, and for a while after`() {
+    @Test func `A service keeps its port against a host process during task replacement and a grace period`() {
         func table(_ change: (inout NetworkEndpoint) -> Void) -> PortTable {
             var view = Example.view
             // One replica.
@@ -83,7 +83,7 @@ extension NodeNetwork {
         #expect(looks.look(serving, [all]).ports.map(\.isForeign) == [true])
     }
 
-    @Test func `A port at one address is left to a program that has that address`() {
+    @Test func `A port on one address is left to a host process that listens on that address`() {
         var looks = Looks()
         let left = Rulesets.host(looks.look(ports(at: "127.0.0.1"), [all]))
         #expect(left.contains("output ip daddr . tcp dport { 127.0.0.1 . 8080 } accept") && !left.contains("dnat"))
@@ -94,7 +94,7 @@ extension NodeNetwork {
         #expect(led.contains("output dnat ip addr . port to ip daddr . tcp dport map { 127.0.0.1 . 8080 :"))
     }
 
-    @Test func `A port leaves IPv6 to a program, or is relayed there, by itself`() {
+    @Test func `Port ownership is decided separately for IPv4 and IPv6`() {
         var looks = Looks()
         let apart = BoundPort(protocol: .tcp, number: 8080, binding: .allIPv6)
         let led = looks.look(ports(), [apart])
@@ -109,7 +109,7 @@ extension NodeNetwork {
         #expect(relayed.relays.count == 1 && looks.claims.holders.isEmpty)
     }
 
-    @Test func `Where it is not known who listens, all stays as it was and is looked at again`() {
+    @Test func `Port claims do not change while the listeners cannot be read`() {
         var looks = Looks()
         #expect(looks.look(ports(), nil).ports.isEmpty)
         #expect(looks.look(ports(), [all]).ports.map(\.isForeign) == [true])
@@ -119,7 +119,7 @@ extension NodeNetwork {
         #expect(led.ports.map(\.isForeign) == [false] && looks.look(ports(), nil) == led)
     }
 
-    @Test func `A program that starts again keeps its port; one that was missed twice in a row does not`() {
+    @Test func `A restarting host process keeps its port unless two consecutive polls miss it`() {
         var looks = Looks()
         _ = looks.look(ports(), [all])
         for _ in 0..<3 {
@@ -138,7 +138,7 @@ extension NodeNetwork {
         #expect(looks.look(ports(), [local]).ports.map(\.foreignAddresses) == [[]])
     }
 
-    @Test func `Ports that programs have, or want too, are named`() {
+    @Test func `Port conflicts with host processes are reported`() {
         func conflicts(_ looks: Looks, _ sockets: Result<[BoundPort], Errno>) -> [String] {
             let found = sockets.map { $0.map { BoundSocket(port: $0, inode: 7) } }
             return looks.claims.conflicts(ports(), [.tcp: found]) { $0.isEmpty ? nil : "nginx (pid 7)" }
@@ -169,7 +169,7 @@ extension NodeNetwork {
         #expect(conflicts(looks, .success([])).isEmpty && conflicts(looks, .success([all])) == [vain])
     }
 
-    @Test func `A service runs where a container has its port, and its tasks on other nodes answer`() async throws {
+    @Test func `A container's host port blocks a host-mode task, but not an ingress task`() async throws {
         let network = NodeNetwork(runFolder: "/nowhere/network")
         func task(_ mode: PublishMode) -> LocalTask {
             Example.task(21, ports: [PortConfig(targetPort: 80, publishedPort: 8080, mode: mode)])
@@ -187,7 +187,7 @@ extension NodeNetwork {
         #expect(table.containerPorts == [BoundPort(protocol: .tcp, number: 8080): "container db"])
     }
 
-    @Test func `Sockets are found in the kernel's tables, and compared as it does`() {
+    @Test func `Bound sockets are parsed from procfs, and overlap as in the kernel`() {
         let first = """
               sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
                0: 00000000:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 19
@@ -219,7 +219,7 @@ extension NodeNetwork {
     }
 
     @Test(.enabled(if: File.exists("/proc/net/if_inet6"), "the kernel has no IPv6"))
-    func `A socket of all IPv6 addresses has the IPv4 port unless it was told not to`() throws {
+    func `An IPv6 wildcard socket also holds the IPv4 port unless IPV6_V6ONLY is set`() throws {
         /// Listens on a free port.
         func port(isIPv6Only: Bool) throws -> BoundPort {
             let socket = OwnedDescriptor(adopting: Glibc.socket(AF_INET6, Int32(SOCK_STREAM.rawValue), 0))

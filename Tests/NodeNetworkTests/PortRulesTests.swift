@@ -36,14 +36,14 @@ import Testing
         return table
     }
 
-    @Test func `A thousand ports are as many rules as one`() {
+    @Test func `The number of rules is the same for one port and for a thousand`() {
         func count(_ text: String) -> Int { text.split(separator: "\n").count { $0.hasPrefix("add rule") } }
         #expect(count(Rulesets.host(Self.table(1_000))) == count(Rulesets.host(Self.table(1))))
         let (many, one) = (Self.table(1_000), Self.table(1))
         #expect(count(Rulesets.node(many, networks: [])) == count(Rulesets.node(one, networks: [])))
     }
 
-    @Test func `A container's port at an address goes before a program that has it there`() {
+    @Test func `A port published on one address takes precedence over a host process on that address`() {
         var table = PortTable()
         var wide = Self.port(.tcp, 80, to: 80)
         wide.foreignAddresses = [IPv4Address(127, 0, 0, 1), IPv4Address(127, 0, 0, 2)]
@@ -53,7 +53,7 @@ import Testing
         #expect(rules.left == [Self.hostPort(.tcp, 80, "127.0.0.2")])
     }
 
-    @Test func `What an earlier version wrote is read, too`() {
+    @Test func `Port rules written by an earlier version are parsed`() {
         let listing = """
             table ip swarm {
             \tchain prerouting {
@@ -71,7 +71,7 @@ import Testing
     }
 
     @Test(.enabled(if: getuid() == 0, "nftables needs root"), arguments: [1, 1_000] as [UInt16])
-    func `The kernel takes the rules and lists them as they are read back`(count: UInt16) async throws {
+    func `Port rules round-trip through the kernel`(count: UInt16) async throws {
         let table = Self.table(count)
         let thread = try NamespaceThread()
         try thread.start(name: "rules")

@@ -13,7 +13,7 @@ import Testing
         return (try? rewritten(once)) == once
     }
 
-    @Test func `A duty is refused or means one thing`() throws {
+    @Test func `A fuzzed duty is rejected or re-encodes stably`() throws {
         let duties = try ProcessTests.duties().map { (name: $0.name, bytes: $0.bytes) }
         try Fuzzing.play(rounds: 1_500) { random, seed in
             let duty = duties[Int.random(in: duties.indices, using: &random)]
@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test func `A message is refused or means one thing`() throws {
+    @Test func `A fuzzed message is rejected or re-encodes stably`() throws {
         var counters = NetworkCounters()
         counters.values = ["frames_sealed": 3, "dropped_replayed": 1]
         let record = DutyRecord(name: "tap 4097", content: .inline([1, 2]))

@@ -39,7 +39,7 @@ import Testing
         ]
     }
 
-    @Test func `Every duty comes back as it was told, and none that is cut off`() throws {
+    @Test func `Every duty round-trips, and truncated or unknown ones are rejected`() throws {
         for duty in try Self.duties() {
             let bytes = duty.bytes
             let read = try NetworkDuty(name: duty.name, bytes: bytes)
@@ -53,12 +53,12 @@ import Testing
         #expect(throws: DecodeError.self) { try NetworkDuty(name: "weather", bytes: []) }
     }
 
-    @Test func `Lookups are answered once names are known`() throws {
+    @Test func `Container duties are ordered after the name tables and the membership`() throws {
         let names = try Self.duties().map(\.name).sorted(by: DutyName.precedes)
         #expect(names.suffix(3).prefix(2) == [DutyName.membership, DutyName.container(TaskID(value: 9))])
     }
 
-    @Test func `Messages come back as they were sent, and those of another version are refused`() throws {
+    @Test func `Messages round-trip, and another version is rejected`() throws {
         var counters = NetworkCounters()
         counters.values = ["frames_sealed": 3, "dropped_replayed": 1]
         let record = DutyRecord(name: "tap 4097", content: .inline([1, 2]))
@@ -77,7 +77,7 @@ import Testing
         #expect(throws: DecodeError.self) { try ProcessRequest(bytes: newer) }
     }
 
-    @Test func `A process that does not last is started later each time, one that lasted at once`() {
+    @Test func `Restarts back off exponentially, and a long run resets the backoff`() {
         var pace = RestartBackoff()
         var now = Instant(nanoseconds: 0)
         var pauses: [Duration] = []
@@ -98,7 +98,7 @@ import Testing
         _ report: @escaping @Sendable (String) -> Void = { _ in }
     ) throws -> NetworkProcess { try NetworkProcess(folder: "/nowhere", cgroup: nil, report: report) }
 
-    @Test func `A question is asked after all that was told before it`() async throws {
+    @Test func `A counters request is sent after all earlier duty changes`() async throws {
         let process = try Self.process()
         process.take(.upstreams(["192.0.2.53"]))
         process.take(.tap(vni: 4097, mtu: 1398))
@@ -117,7 +117,7 @@ import Testing
     }
 
     /// The socket stays open while any reference to it exists, and would be reported as ready forever.
-    @Test func `The socket of a process that has ended is watched no more`() async throws {
+    @Test func `The socket of an exited process is no longer polled`() async throws {
         let reports = AsyncStream.makeStream(of: String.self)
         let process = try Self.process { reports.continuation.yield($0) }
         let pair = try MessageSocket.makePair()
@@ -130,7 +130,7 @@ import Testing
         withExtendedLifetime(link) {}
     }
 
-    @Test func `What there is no room for is refused, and all else is told`() throws {
+    @Test func `A duty too large for the socket is rejected, and the others are sent`() throws {
         let reports = Mutex<[String]>([])
         let process = try Self.process { text in reports.withLock { $0.append(text) } }
         let pair = try MessageSocket.makePair()
@@ -159,7 +159,7 @@ import Testing
         #expect(process.refusals.isEmpty)
     }
 
-    @Test func `People are told once what the process says that it cannot do`() throws {
+    @Test func `Rejections and failures of the network process are reported once`() throws {
         let reports = Mutex<[String]>([])
         let process = try Self.process { text in reports.withLock { $0.append(text) } }
         process.take(.tap(vni: 4097, mtu: 1398))
@@ -184,7 +184,7 @@ import Testing
     }
 
     /// Until then, the relay's target port must not be reassigned.
-    @Test func `A relay that was not given up is one until the process is told again`() throws {
+    @Test func `A rejected relay stays flagged until rejected duties are resent`() throws {
         let process = try Self.process()
         process.refuse(DutyName.tap(4097), "no memory")
         #expect(!process.refusesRelays)
@@ -196,7 +196,7 @@ import Testing
     }
 
     /// All containers' packets depend on this process, even while containers saturate the CPUs.
-    @Test func `The process has a group of its own, which comes before containers`() throws {
+    @Test func `The network process gets its own cgroup with a high CPU weight`() throws {
         var template = Array("/tmp/swarm-groups-XXXXXX".utf8CString)
         let root = String(cString: try #require(mkdtemp(&template)))
         defer { try? File.removeTree(root) }
@@ -211,7 +211,7 @@ import Testing
         #expect(Int(try File.readText(root + "/network/cpu.weight")) ?? 0 > 500)
     }
 
-    @Test func `A former process hears what another was told that has failed`() throws {
+    @Test func `The previous process receives the duty changes sent to a failed successor`() throws {
         let process = try Self.process()
         for vni: UInt32 in 1...4 { process.take(.tap(vni: vni, mtu: 1398)) }
         while process.nextRequest() != nil {}

@@ -68,7 +68,7 @@ import Testing
         }
     }
 
-    @Test func `From nothing to all within the rounds that are allowed`() {
+    @Test func `An empty namespace converges within the round limit`() {
         var kernel = FakeKernel()
         #expect(kernel.settle(desired) <= NetworkLimits.reconcileRounds)
         let names = kernel.observed.links.map(\.name).sorted()
@@ -79,7 +79,7 @@ import Testing
     }
 
     /// An internal network provides no default route; Docker's `bridge` does.
-    @Test func `A task in the bridge has it beside its other networks, and goes outside by it`() {
+    @Test func `A task in the bridge network gets an extra interface with the default route`() {
         var task = Example.task(21)
         let others = DesiredState(view: Example.view, node: Example.node, tasks: [task.task.id: task]).endpoints
         #expect(others.map(\.name) == ["eth0", "eth1"] && others.compactMap(\.gateway).count == 1)
@@ -107,7 +107,7 @@ import Testing
         #expect(!ports.ports.contains { $0.port == 81 }, "the node does not reach it there")
     }
 
-    @Test func `A local network has routes in place of an address, and they go with it`() throws {
+    @Test func `A local network has routes instead of an address, and they are removed with it`() throws {
         let subnet = try #require(IPv4Network("172.18.0.0/16"))
         let network = LocalNetwork(
             id: NetworkID(value: 5), name: "back", subnet: subnet, gateway: IPv4Address(172, 18, 0, 1))
@@ -137,7 +137,7 @@ import Testing
         #expect(kernel.observed.routes.isEmpty)
     }
 
-    @Test func `A restarted daemon only takes the TAPs up again`() {
+    @Test func `A restarted daemon only reopens the TAPs`() {
         var kernel = FakeKernel()
         _ = kernel.settle(desired)
         kernel.observed.openTAPs = []
@@ -148,7 +148,7 @@ import Testing
             ])
     }
 
-    @Test func `Whatever is changed by hand is put back`() {
+    @Test func `Manual changes to links and addresses are reverted`() {
         var settled = FakeKernel()
         _ = settled.settle(desired)
         for index in settled.observed.links.indices where settled.observed.links[index].index > 2 {
@@ -168,7 +168,7 @@ import Testing
         #expect(Set(kernel.observed.addresses) == Set(settled.observed.addresses))
     }
 
-    @Test func `r7 A link that was another task's, or not finished, is made anew`() {
+    @Test func `r7 A link of another task or without an alias is recreated`() {
         var kernel = FakeKernel()
         _ = kernel.settle(desired)
         for alias in [nil, TaskID(value: 99).description] {
@@ -179,7 +179,7 @@ import Testing
         }
     }
 
-    @Test func `What is left over goes, but only once the managers have spoken`() {
+    @Test func `Stale links are removed only once the desired state is complete`() {
         var kernel = FakeKernel()
         _ = kernel.settle(desired)
         kernel.observed.links.append(NetworkLink(index: 90, name: "sit0", kind: "sit"))
@@ -191,7 +191,7 @@ import Testing
         #expect(kernel.observed.openTAPs.isEmpty)
     }
 
-    @Test func `The default route is the first network's that leads outside, not the ingress network's`() {
+    @Test func `The default route uses the first non-internal network, and ingress only as a fallback`() {
         let gateways = desired.endpoints.map { [$0.name: $0.gateway?.description ?? "-"] }
         #expect(gateways == [["eth0": "-"], ["eth1": "10.0.1.1"]])
         let ingressOnly = NetworkView(
@@ -203,7 +203,7 @@ import Testing
     }
 
     /// Otherwise programs would wait for replies that cannot arrive, instead of failing at once for lack of a route.
-    @Test func `Only who has clients outside has a default route in an internal network`() {
+    @Test func `Only a task with a host-mode port gets a default route in an internal network`() {
         let inner = NetworkView(
             networks: [Example.network(Example.shop, "shop", vni: 4097, third: 1, isInternal: true)], endpoints: [],
             peers: [])

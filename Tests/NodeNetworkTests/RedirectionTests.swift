@@ -20,7 +20,7 @@ import Testing
             isRedirected: destination != receiver)
     }
 
-    @Test func `Only flows to a target that has gone are stale, and of TCP only what was never answered`() {
+    @Test func `Only flows to a removed target are stale, and TCP flows only if unanswered`() {
         var view = Example.view
         view.endpoints[3].isServing = false
         let now = Redirections.node(PortTable(view: view, node: Example.node, tasks: Example.tasks))
@@ -36,7 +36,7 @@ import Testing
     }
 
     /// A node that loses power does not close its connections.
-    @Test func `Connections with a node's tasks go on until nobody hears it any more`() {
+    @Test func `Connections to a lost node's tasks last until the node is also silent on the overlay`() {
         var view = Example.view
         let gone = IPv4Address(10, 0, 9, 22)
         let inner = NetworkLimits.nodeAddress
@@ -83,7 +83,7 @@ import Testing
         #expect(!now.isStale(flow(to: inner, at: IPv4Address(10, 0, 1, 21), isAnswered: true), local: [inner]))
     }
 
-    @Test func `UDP is moved although it was answered`() throws {
+    @Test func `A UDP flow to a removed target is stale even if it was answered`() throws {
         let port = PortConfig(protocol: .udp, targetPort: 514, publishedPort: 514, mode: .host)
         let tasks = [TaskID(value: 1): Example.task(1, ports: [port])]
         let table = PortTable(view: nil, node: Example.node, tasks: tasks)
@@ -97,7 +97,7 @@ import Testing
         #expect(isStale(PortTable(), task))
     }
 
-    @Test func `On the host other programs' redirections are left alone, and what began without ours is not`() {
+    @Test func `On the host, foreign DNAT flows are kept, and flows that missed our DNAT are stale`() {
         let now = Redirections.host(table)
         let (host, inner) = (Self.host, NetworkLimits.nodeAddress)
         #expect(!now.isStale(flow(to: host, at: inner, 8080), local: [host]))
@@ -111,7 +111,7 @@ import Testing
         #expect(!now.isStale(flow(to: host, port: 9, at: host, 9), local: [host]))
     }
 
-    @Test func `The kernel's flows are looked at when a target goes or a port gets its first one`() {
+    @Test func `Conntrack is scanned when a target is removed or a port gets its first target`() {
         var view = Example.view
         view.endpoints[3].isServing = false
         let fewer = PortTable(view: view, node: Example.node, tasks: Example.tasks)
@@ -122,7 +122,7 @@ import Testing
         #expect(!Redirections.host(fewer).strand(flowsOf: .host(table)))
     }
 
-    @Test func `Clients of a program that has ended follow its port to the service`() {
+    @Test func `Flows to an exited host process become stale when the service takes over its port`() {
         let loopback = IPv4Address(127, 0, 0, 1)
         let flow = flow(to: loopback, at: loopback, 8080, transport: 6)
         let service = Redirections.host(table)

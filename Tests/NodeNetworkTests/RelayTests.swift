@@ -7,7 +7,7 @@ import Testing
 @testable import NodeNetwork
 
 @Suite struct RelayedBytesTests {
-    @Test func `What a side has sent is passed on as far as the other takes it, and its end last`() {
+    @Test func `Relayed bytes survive partial writes, and EOF is forwarded last`() {
         var sent = RelayedBytes()
         #expect(sent.next == .read)
         sent.received([1, 2, 3])
@@ -21,7 +21,7 @@ import Testing
         #expect(sent.next == nil && sent.isOver)
     }
 
-    @Test func `Another process goes on where this one was`() throws {
+    @Test func `The relay buffer round-trips through serialization in every state`() throws {
         var sent = RelayedBytes()
         func expectSame() throws {
             var writer = ByteWriter()
@@ -106,7 +106,7 @@ import Testing
         }
     }
 
-    @Test func `A connection carries both ways, and each end by itself`() throws {
+    @Test func `A connection relays both directions, and each closes independently`() throws {
         try withNode { node in
             let container = try listen()
             let client = try call(try node.publish(.tcp, to: container.port).port)
@@ -116,7 +116,7 @@ import Testing
         }
     }
 
-    @Test func `A connection that the container breaks off, or does not take, is broken off`() throws {
+    @Test func `The client is reset when the container resets or refuses the connection`() throws {
         try withNode { node in
             let container = try listen()
             let client = try call(try node.publish(.tcp, to: container.port).port)
@@ -169,7 +169,7 @@ import Testing
         return SessionTransfer.receive(over: next).relays
     }
 
-    @Test func `A connection goes on in another loop, with what has not arrived yet`() throws {
+    @Test func `A connection survives a handover to another loop, with its buffered data`() throws {
         let container = try listen()
         var (ends, sent): ([SharedDescriptor], Int) = ([], 0)
         var handover = RelayHandover()
@@ -197,7 +197,7 @@ import Testing
         }
     }
 
-    @Test func `A connection that does not get to another loop is broken off`() throws {
+    @Test func `A connection is reset if its handover is not resumed`() throws {
         try withNode { node in
             let container = try listen()
             let client = try call(try node.publish(.tcp, to: container.port).port)
@@ -209,7 +209,7 @@ import Testing
         }
     }
 
-    @Test func `A container knows a sender of datagrams by the same port in another loop`() throws {
+    @Test func `A UDP client keeps its relayed source port across a handover`() throws {
         let container = SharedDescriptor(try InternetSocket.bindUDP("127.0.0.1", port: 0))
         let target = try InternetSocket.port(of: container.descriptor)
         let relay = PortRelay(.udp, 0, at: Self.loopback)
@@ -244,7 +244,7 @@ import Testing
         #expect(Set(ports).count == 1, "\(ports)")
     }
 
-    @Test func `A process that knows sessions alone stops at a connection`() throws {
+    @Test func `A connection handover message is not decoded as a session, and needs both descriptors`() throws {
         let null = SharedDescriptor(try File.open("/dev/null", O_RDWR))
         let message = HandedConnection(client: null, container: null).message
         var bytes = message.bytes
@@ -257,7 +257,7 @@ import Testing
         #expect(handover.connections.count == 1)
     }
 
-    @Test func `A port is free once it was let go, and its connections go on`() throws {
+    @Test func `Removing a relay frees its port and keeps its connections`() throws {
         try withNode { node in
             let container = try listen()
             let (relay, port) = try node.publish(.tcp, to: container.port)

@@ -7,7 +7,7 @@ import Testing
 @Suite struct RepairTests {
     private func time(_ seconds: Int64) -> Timestamp { Timestamp(nanoseconds: seconds * 1_000_000_000) }
 
-    @Test func `The same difference is told once, with its last time`() {
+    @Test func `A repeated repair is logged once, with its count and latest time`() {
         var log = RepairLog()
         log.note(["a", "b"], at: time(1))
         log.note(["a"], at: time(2))
@@ -21,7 +21,7 @@ import Testing
         #expect(log.repairs.count == NetworkLimits.repairs && log.repairs.first?.difference == "5")
     }
 
-    @Test func `Drops are told apart from the other counters`() {
+    @Test func `Drop counters are separated from the other counters`() {
         var counters = NetworkCounters()
         counters.values = ["dropped_no_session": 3, "sessions": 1, "send_failures": 2]
         #expect(counters.dropped == ["no_session": 3] && counters.failedSends == 2)

@@ -20,7 +20,7 @@ extension NodeNetwork {
 }
 
 @Suite struct RestoreTests {
-    @Test func `What nobody claims is forgotten also where the first takeover fails`() async throws {
+    @Test func `Unclaimed containers are dropped on retry after the first takeover fails`() async throws {
         // The namespace cannot be created, because the directory does not exist.
         let network = NodeNetwork(runFolder: "/nowhere/network")
         let process = try NetworkProcess(folder: "/nowhere/network", cgroup: nil) { _ in }

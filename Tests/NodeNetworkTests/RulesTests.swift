@@ -9,7 +9,7 @@ import Testing
         PortTable(view: view, node: Example.node, tasks: tasks)
     }
 
-    @Test func `The node's rules spread connections and translate those that go elsewhere`() {
+    @Test func `The node's rules balance connections and masquerade those to other nodes`() {
         let state = DesiredState(view: Example.view, node: Example.node, tasks: Example.tasks)
         let text = Rulesets.node(ports(), networks: state.networks)
         #expect(
@@ -35,7 +35,7 @@ import Testing
                 """)
     }
 
-    @Test func `The host's rules lead to the node's namespace`() {
+    @Test func `The host's rules DNAT published ports to the node's namespace`() {
         let text = Rulesets.host(ports())
         #expect(
             text == """
@@ -78,7 +78,7 @@ import Testing
         #expect(ports(view: view).ports.map(\.targets.count) == [1])
     }
 
-    @Test func `A service that keeps clients' addresses is led to by its tasks' nodes alone`() {
+    @Test func `A service that preserves client addresses is routed only to local tasks`() {
         var view = Example.view
         for index in view.endpoints.indices { view.endpoints[index].keepsClientAddress = true }
         let own = ports(view: view)
@@ -89,7 +89,7 @@ import Testing
     }
 
     /// Otherwise the LAN's router would deliver replies from an address that the client never contacted.
-    @Test func `A task whose default route leads by a LAN sees the node in place of the client`() {
+    @Test func `Connections to a task whose default route is on a LAN are masqueraded`() {
         let lan = NetworkID(value: 12)
         var view = Example.view
         view.networks.append(Example.network(lan, "lan", vni: 4098, third: 7))
@@ -145,7 +145,7 @@ import Testing
         #expect(!rules("::1").contains("8080"))
     }
 
-    @Test func `A published port is taken in by IPv6 unless it was asked for at an address of IPv4`() {
+    @Test func `A published port is relayed from IPv6 unless it is bound to an IPv4 address`() {
         func port(_ address: String?, _ kind: PortProtocol = .tcp) -> PortConfig {
             PortConfig(protocol: kind, targetPort: 80, publishedPort: 9000, mode: .host, hostAddress: address)
         }
@@ -170,7 +170,7 @@ import Testing
         (nil, "::1", true), (nil, "0.0.0.0", true), ("0.0.0.0", "::", false), ("0.0.0.0", "10.0.0.1", true),
         ("10.0.0.1", "10.0.0.2", false), ("::", "::1", true), ("::1", "0:0::1", true), ("::1", "::2", false),
     ])
-    func `Ports are in each other's way where they share an address`(one: String?, other: String, isSo: Bool) throws {
+    func `Host bindings overlap when they share an address`(one: String?, other: String, isSo: Bool) throws {
         let (one, other) = (try #require(HostBinding(one)), try #require(HostBinding(other)))
         #expect(one.overlaps(other) == isSo && other.overlaps(one) == isSo)
     }
@@ -203,7 +203,7 @@ import Testing
         }
         """
 
-    @Test func `Only foreign chains that drop all are opened, Docker's at the place for it`() {
+    @Test func `Accept rules go only into foreign chains that drop everything, for Docker into DOCKER-USER`() {
         #expect(
             ForeignForwarding.additions(docker) == [
                 #"insert rule ip filter DOCKER-USER iifname "swarm0" accept comment "swarm""#,
@@ -229,7 +229,7 @@ import Testing
         """
     }
 
-    @Test func `A table that only its program can change keeps no other closed, and is named until it knows the link`()
+    @Test func `A table owned by another process is skipped, and reported until it has a rule for swarm0`()
     {
         let ruleset = firewalld("ct state { established, related } accept") + docker
         #expect(ForeignForwarding.additions(ruleset) == ForeignForwarding.additions(docker))
@@ -243,7 +243,7 @@ import Testing
         #expect(ForeignForwarding.closedTables(told).isEmpty && ForeignForwarding.closedTables(docker).isEmpty)
     }
 
-    @Test func `Others decide about what is forwarded where a chain of theirs drops or has rules`() {
+    @Test func `Forwarding counts as managed by another firewall if a foreign chain drops or has rules`() {
         #expect(ForeignForwarding.isDecided(docker))
         let own = docker.split(separator: "\n").drop { !$0.hasPrefix("table ip swarm") }.joined(separator: "\n")
         #expect(!ForeignForwarding.isDecided(own))
@@ -258,7 +258,7 @@ import Testing
         #expect(ForeignForwarding.isDecided(empty.replacing("policy accept", with: "policy drop")))
     }
 
-    @Test func `What was opened is not opened twice, and can be closed`() {
+    @Test func `Accept rules are not inserted twice, and can be removed`() {
         let ours = """
             \t\tiifname "swarm0" accept comment "swarm" # handle 31
             \t\toifname "swarm0" accept comment "swarm" # handle 30
@@ -272,7 +272,7 @@ import Testing
             ])
     }
 
-    @Test func `One of ours behind a rule that ends the chain is put in front again`() {
+    @Test func `An accept rule after a terminating rule is moved to the front`() {
         let late = """
             \t\tcounter return # handle 40
             \t\tiifname "swarm0" accept comment "swarm" # handle 31

@@ -65,7 +65,7 @@ extension NodeNetwork {
         #expect(told.map(\.overlay) == [Example.shop] && told.map(\.local) == [back.id])
     }
 
-    @Test func `A network without containers gives way to one that has some`() throws {
+    @Test func `An unused local network yields to an overlapping network that is in use`() throws {
         let (back, bridge) = (try Self.network(5, "back", 20), try Self.network(6, "bridge", 1, isDefault: true))
         let locals = [back.id: back, bridge.id: bridge]
         func segments(_ running: LocalTask...) -> Set<LinkSegment> {
@@ -82,7 +82,7 @@ extension NodeNetwork {
     }
 
     /// Managers reject overlays in these subnets.
-    @Test func `The node's own subnets are those that no overlay gets`() {
+    @Test func `The reserved node subnets are the uplink and local gateway subnets`() {
         let lone = IPv4Network(address: NetworkLimits.localGateway, prefixLength: NetworkLimits.localPrefix)
         #expect(NetworkSpec.nodeSubnets.map(\.description) == [NetworkLimits.uplinkNetwork, lone?.description])
     }

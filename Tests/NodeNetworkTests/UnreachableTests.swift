@@ -23,7 +23,7 @@ import Testing
         PortTable(view: view, node: Example.node, tasks: Example.tasks).ports.flatMap { $0.targets.map(\.address) }
     }
 
-    @Test func `Names, virtual IPs and ports lead past a node that does not answer`() throws {
+    @Test func `Names, virtual IPs and ports skip the tasks of an unreachable node`() throws {
         var view = Example.view
         let known = view.leading(past: [Example.other])
         let names = try #require(known.nameTables()[Example.shop])
@@ -41,7 +41,7 @@ import Testing
         #expect(VirtualIPs(now.view, after: now).tables[Example.shop]?.tasks == before.tasks, "it is back")
     }
 
-    @Test func `People are told which node does not answer as long as the managers hear it`() throws {
+    @Test func `An unreachable node is reported while it has serving tasks`() throws {
         var view = Example.view
         let told = try #require(view.differences(from: [Example.other]).first)
         #expect(told.contains("node \(Example.other) ") && told.contains("192.0.2.2:4789/udp"))
@@ -50,7 +50,7 @@ import Testing
         #expect(view.differences(from: [Example.other]).isEmpty)
     }
 
-    @Test func `Where no other task serves, nothing changes`() {
+    @Test func `Tasks of an unreachable node are kept if no other task of the service serves`() {
         #expect(view.leading(past: []) == view)
         #expect(view.leading(past: [Example.node, Example.other]) == view, "this node may be the one that is cut off")
         var starting = view

@@ -21,7 +21,7 @@ extension NodeNetwork {
 }
 
 @Suite struct VLANTests {
-    @Test func `An interface's name says its parent and its tag`() {
+    @Test func `A VLAN interface name is parsed into parent and tag`() {
         #expect(VLANInterface("eth0.50")?.parent == "eth0" && VLANInterface("eth0.50")?.id == 50)
         // A nested VLAN.
         #expect(VLANInterface("eth0.50.7")?.parent == "eth0.50")
@@ -30,7 +30,7 @@ extension NodeNetwork {
         }
     }
 
-    @Test func `Only those that were made here are removed, and only when no network names them`() {
+    @Test func `Only VLAN interfaces created by swarmd are removed, and only when unused`() {
         func link(_ name: String, kind: String? = "vlan", alias: String? = "swarm") -> NetworkLink {
             NetworkLink(index: 7, name: name, kind: kind, alias: alias)
         }

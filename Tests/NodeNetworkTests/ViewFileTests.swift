@@ -6,7 +6,7 @@ import Testing
 @testable import NodeNetwork
 
 @Suite struct ViewFileTests {
-    @Test func `A view that cannot be written leaves none that is older, and is written later`() throws {
+    @Test func `A failed write removes the outdated view file and is retried`() throws {
         var template = Array("/tmp/swarm-view-XXXXXX".utf8CString)
         let folder = String(cString: try #require(mkdtemp(&template)))
         defer { try? File.removeTree(folder) }

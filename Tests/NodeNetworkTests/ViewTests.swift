@@ -6,7 +6,7 @@ import Testing
 @testable import NodeNetwork
 
 @Suite struct ViewTests {
-    @Test func `A stored view comes back as it was`() throws {
+    @Test func `A stored view round-trips`() throws {
         #expect(try StoredView.decode(StoredView.encode(Example.view)) == Example.view)
         var view = Example.view
         view.services = [
@@ -52,7 +52,7 @@ import Testing
         #expect(try StoredView.decode(StoredView.encode(view)) == view)
     }
 
-    @Test func `A view that is cut off is refused, not half taken`() {
+    @Test func `A truncated view is rejected`() {
         let bytes = StoredView.encode(Example.view)
         for length in 0..<bytes.count {
             #expect(throws: DecodeError.self) { try StoredView.decode(Array(bytes.prefix(length))) }
@@ -68,7 +68,7 @@ import Testing
         #expect(own.map(\.mac) == [MACAddress(container: IPv4Address(10, 0, 9, 2))])
     }
 
-    @Test func `A node whose underlay is too narrow for a network names it`() {
+    @Test func `A network whose MTU exceeds what the underlay carries is reported`() {
         #expect(Example.view.fragmentedNetworks(underlay: 1_480).isEmpty)
         #expect(Example.view.fragmentedNetworks(underlay: 1_480, isIPv6: true).count == 2)
         let texts = Example.view.fragmentedNetworks(underlay: 1_479)
@@ -76,7 +76,7 @@ import Testing
             texts.count == 2 && texts[0].hasPrefix("network shop has an MTU of 1398, but packets of more than 1479 "))
     }
 
-    @Test func `r16 A network that hides what a node has a route to is named`() throws {
+    @Test func `r16 A network whose subnet overlaps a host route is reported`() throws {
         let routes = try ["10.0.0.0/23", "10.0.2.0/24", "192.168.0.0/16"].map { try #require(IPv4Network($0)) }
         let texts = Example.view.hidden(routes)
         #expect(texts.count == 1)
@@ -89,12 +89,12 @@ import Testing
         ("192.0.2.1:4789", "192.0.2.1:4789"), ("[2001:db8:0::1]:5", "[2001:db8::1]:5"),
         ("[::]:1", "[::]:1"), ("[1:2:3:4:5:6:7:8]:1", "[1:2:3:4:5:6:7:8]:1"),
     ])
-    func `Endpoints are read`(text: String, meaning: String) {
+    func `Underlay endpoints are parsed`(text: String, meaning: String) {
         #expect(UnderlayEndpoint(text: text)?.description == meaning)
     }
 
     @Test(arguments: ["", "192.0.2.1", "192.0.2.1:x", "[::1:5", "[1:2]:5", "[1::2::3]:5", "[::12345]:5", "::1:5"])
-    func `What is none is refused`(text: String) {
+    func `Malformed underlay endpoints are rejected`(text: String) {
         #expect(UnderlayEndpoint(text: text) == nil)
     }
 }

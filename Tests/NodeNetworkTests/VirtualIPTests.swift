@@ -117,7 +117,7 @@ import Testing
         }
         """
 
-    @Test func `Whoever empties a chain or a map takes rules away`() {
+    @Test func `A missing rule or map element is detected in the table listing`() {
         let (_, commands) = VirtualIPRules.written(for: table(web: [(21, true), (22, true)]))
         let written = TableContents(commands: commands, table: NetworkLimits.servicesTable)
         #expect(!TableContents(listing: Self.listing).lacks(written))
@@ -131,7 +131,7 @@ import Testing
         }
     }
 
-    @Test func `A change costs what differs`() {
+    @Test func `A table change emits only the commands for the difference`() {
         var rules = VirtualIPRules.written(for: table(web: [(21, true), (22, true), (23, true)])).rules
         #expect(rules.follow(table(web: [(21, true), (22, true), (23, true), (24, false)])) == "")
         // The last task moves into the removed task's slot.
@@ -153,7 +153,7 @@ import Testing
         #expect(rules.follow(VirtualIPTable()) == Rulesets.removal(of: NetworkLimits.servicesTable))
     }
 
-    @Test func `A network with IPv6 has the same by both`() throws {
+    @Test func `A dual-stack network gets the same rules for IPv6`() throws {
         let dual = try #require(Self.dualSubnet)
         let (written, commands) = VirtualIPRules.written(
             for: table(web: [(21, true), (22, true)], services: [service(log)], dualSubnet: dual))
@@ -204,7 +204,7 @@ import Testing
     }
 
     @Test(arguments: 1...50 as ClosedRange<UInt64>)
-    func `Change after change the kernel has what the whole table says`(seed: UInt64) throws {
+    func `Incremental updates keep the kernel's rules equal to the full table`(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let dual = try #require(Self.dualSubnet)
         var kernels: [AddressFamily: FirewallModel] = [.ipv4: FirewallModel(), .ipv6: FirewallModel()]
@@ -253,7 +253,7 @@ import Testing
         }
     }
 
-    @Test func `Both of a stable name lead to all tasks that serve`() {
+    @Test func `Both virtual IPs of a stable name map to all serving tasks`() {
         var endpoints = [21, 22, 23].map { number in
             Example.endpoint(Example.shop, task: number, node: Example.node, third: 1, isServing: number < 23)
         }
@@ -265,14 +265,14 @@ import Testing
         #expect(VirtualIPTable([], services: [idle]).tasks == [web: [], log: []])
     }
 
-    @Test func `A service without one has a name, and no rules`() {
+    @Test func `A service without a virtual IP gets no rules`() {
         var idle = service(log)
         idle.virtualIPs = []
         #expect(table(web: [], services: [idle]).isEmpty)
         #expect(table(web: [], services: [idle, service(web)]).tasks == [web: []])
     }
 
-    @Test func `A service that loses its virtual IP is reached there for a while`() {
+    @Test func `A removed virtual IP keeps working until a task takes its address`() {
         let former = table(web: [(21, true), (22, true)])
         var now = [(21, true), (22, false)].map {
             Example.endpoint(Example.shop, task: $0, node: Example.node, third: 1, isServing: $1)
@@ -283,7 +283,7 @@ import Testing
         #expect(VirtualIPTable(now, after: former).isEmpty)
     }
 
-    @Test func `Flows without an end leave a task that has gone`() {
+    @Test func `UDP flows to a task that no longer serves are stale`() {
         func flow(to receiver: IPv4Address, asked: IPv4Address, isRedirected: Bool = true) -> TrackedFlow {
             TrackedFlow(
                 transport: TrackedFlow.udp, source: .init(address: IPv4Address(10, 0, 1, 9), port: 4000),
@@ -307,7 +307,7 @@ import Testing
     }
 
     /// A node that loses power does not close its connections.
-    @Test func `Connections last as long as their task, and no longer`() {
+    @Test func `Established connections become stale only when their task ends or its node is lost and silent`() {
         func connection(to host: UInt8, isAnswered: Bool = true) -> TrackedFlow {
             TrackedFlow(
                 transport: TrackedFlow.tcp, source: .init(address: IPv4Address(10, 0, 1, 9), port: 4000),

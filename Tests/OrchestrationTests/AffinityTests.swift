@@ -9,7 +9,7 @@ import Testing
 @Suite struct AffinityTests {
     private static func labels(_ affinity: Affinity, _ names: String) -> [String: String] { [affinity.label: names] }
 
-    @Test func aTaskGoesWhereTheOtherServiceIs() throws {
+    @Test func aTaskWithAffinityIsPlacedOnTheOtherServicesNode() throws {
         var world = try World(nodes: 3)
         let web = try world.service("web") { $0.labels = Self.labels(.with, "db") }
         let task = try world.task(of: web, .pending)
@@ -26,7 +26,7 @@ import Testing
         #expect(try [task, second].map { try world.stored($0).nodeID } == [node, node])
     }
 
-    @Test func servicesOfOneStackNameEachOtherShortly() throws {
+    @Test func affinityResolvesShortNamesWithinTheStack() throws {
         var world = try World(nodes: 2)
         let stack = [ClusterTask.stackLabel: "shop"]
         let foreign = try world.service("db")
@@ -42,7 +42,7 @@ import Testing
         #expect(try world.stored(task).nodeID == world.nodeIDs[1])
     }
 
-    @Test func servicesThatAreApartStayApartWhoeverSaysIt() throws {
+    @Test func antiAffinityAppliesToBothServices() throws {
         var world = try World(nodes: 2)
         let web = try world.service("web") { $0.labels = Self.labels(.without, "batch") }
         let batch = try world.service("batch")
@@ -91,7 +91,7 @@ import Testing
         #expect(nodes == [world.nodeIDs[2], world.nodeIDs[1], world.nodeIDs[0], world.nodeIDs[2]])
     }
 
-    @Test func whatCannotBeMeantIsRefused() throws {
+    @Test func invalidAffinityLabelsAndCyclesAreRejected() throws {
         var world = try World(nodes: 1)
         func fault(_ change: (inout ServiceSpec) -> Void) -> String {
             var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "a")))
@@ -116,7 +116,7 @@ import Testing
     }
 
     /// For any affinities, no task is placed in violation of them, and no task stays pending if a node fits.
-    @Test(arguments: 0..<60 as Range<UInt64>) func noTaskIsWhereItMustNotBe(seed: UInt64) throws {
+    @Test(arguments: 0..<60 as Range<UInt64>) func randomAffinitiesAreNeverViolated(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var world = try World(nodes: Int.random(in: 1...6, using: &random))
         let count = Int.random(in: 2...5, using: &random)

@@ -37,7 +37,7 @@ import Testing
     }
 
     /// Containers would look for such addresses in their own network, and not reach the machines.
-    @Test func noNetworkHasTheAddressOfANode() throws {
+    @Test func noSubnetContainsANodesAddress() throws {
         var world = try World(pools: [try #require(IPv4Network("10.0.0.0/16"))])
         var node = Node(id: NodeID(value: 77), spec: NodeSpec(role: .worker))
         node.description = NodeDescription(
@@ -106,7 +106,7 @@ import Testing
         #expect(world.tables.networks[ingress]?.allocation?.subnet.description == subnet)
     }
 
-    @Test func anImpossibleSubnetIsSaidInTheTaskAndOthersGoOn() throws {
+    @Test func anOverlappingSubnetIsReportedInTheTaskAndBlocksNoOtherNetwork() throws {
         var world = try World()
         let good = try network(&world, "good") { $0.subnet = IPv4Network("10.1.0.0/24") }
         let bad = try network(&world, "bad") { $0.subnet = IPv4Network("10.1.0.128/25") }
@@ -120,7 +120,7 @@ import Testing
         #expect(world.active(second).first?.networks.first?.address.description == "10.1.0.2")
     }
 
-    @Test func r13ExhaustionIsSaidAndEndsWhenAnAddressIsFreed() throws {
+    @Test func r13AddressExhaustionIsReportedAndEndsWhenAnAddressIsFreed() throws {
         var world = try World(nodes: 1)
         let small = try network(&world, "small") { $0.subnet = IPv4Network("10.1.0.0/29") }
         let web = try world.service(mode: .replicated(6)) {
@@ -157,7 +157,7 @@ import Testing
     }
 
     /// The network's tasks use it until they exit.
-    @Test func aRemovedNetworkGoesWithItsLastTask() throws {
+    @Test func aRemovedNetworkIsDeletedAfterItsLastTaskEnds() throws {
         var world = try World(nodes: 1)
         let old = try network(&world, "net") { $0.subnet = IPv4Network("10.1.0.0/24") }
         let web = try world.service(mode: .replicated(2)) { $0.task.networks = [NetworkAttachmentSpec(network: old)] }
@@ -192,7 +192,7 @@ import Testing
         #expect(world.active(again).first?.networks.first?.network == new)
     }
 
-    @Test func freedAddressesRest() throws {
+    @Test func freedAddressesAreNotReusedImmediately() throws {
         var world = try World(nodes: 1)
         let net = try network(&world, "net")
         let web = try world.service { $0.task.networks = [NetworkAttachmentSpec(network: net)] }
@@ -300,7 +300,7 @@ import Testing
         #expect(try world.stored(other).ports.map(\.publishedPort) == [8080])
     }
 
-    @Test(arguments: [false, true]) func aPortOfATaskThatStopsIsFreeWithItsEnd(isRemoved: Bool) throws {
+    @Test(arguments: [false, true]) func aStoppingTaskHoldsItsPortUntilItEnds(isRemoved: Bool) throws {
         var world = try World(nodes: 1)
         _ = try network(&world, "ingress") { $0.isIngress = true }
         let web = try world.service("web") { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080)] }
@@ -320,14 +320,14 @@ import Testing
         #expect(try world.stored(other).ports.map(\.publishedPort) == [8080])
     }
 
-    @Test func publishingWithoutAnIngressNetworkIsSaid() throws {
+    @Test func publishingWithoutAnIngressNetworkIsReported() throws {
         var world = try World()
         let web = try world.service { $0.ports = [PortConfig(targetPort: 80)] }
         try world.settle(.replicas, .allocation)
         #expect(world.active(web).first?.status.error.contains("there is no ingress network") == true)
     }
 
-    @Test func poolsRunOut() throws {
+    @Test func allocationFailsWhenThePoolIsExhausted() throws {
         let pool = try #require(IPv4Network("10.0.0.0/23"))
         var world = try World(pools: [pool])
         for number in 0..<3 { _ = try network(&world, "n\(number)") }
@@ -359,7 +359,7 @@ import Testing
         }
     }
 
-    @Test func aSpecThatFitsNoTransactionIsRefused() throws {
+    @Test func anOversizedSpecIsRejected() throws {
         let text = String(repeating: "x", count: 1 << 17)
         #expect(try message { $0.task.container.environment = ["A=\(text)"] } == "")
         #expect(
@@ -374,14 +374,14 @@ import Testing
     }
 
     @Test(arguments: ["net.//.kernel.core_pattern", "net..x", "net./.x", ""])
-    func aParameterThatLeadsOutOfItsFolderIsRefused(name: String) throws {
+    func aSysctlNameWithPathTraversalOrEmptyPartsIsRejected(name: String) throws {
         #expect(
             try message { $0.task.container.sysctls = [name: "1"] }
                 == "ContainerSpec: \"\(name)\" is not the name of a kernel parameter")
         #expect(try message { $0.task.container.sysctls = ["net.ipv4.conf.eth0/1.forwarding": "1"] } == "")
     }
 
-    @Test func textsAreDockers() throws {
+    @Test func validationMessagesMatchDockers() throws {
         #expect(try message { $0.name = "" } == "meta: name must be provided")
         #expect(try message { $0.name = "-web" } == "name must be valid as a DNS name component")
         #expect(try message { $0.name = "we b" } == "name must be valid as a DNS name component")
@@ -420,7 +420,7 @@ import Testing
     }
 
     @Test(arguments: [PublishMode.ingress, .host])
-    func aPortOnWhatIsNoAddressOfANodeIsRefusedUnlessItIsStored(mode: PublishMode) throws {
+    func anInvalidHostAddressIsRejectedUnlessAlreadyStored(mode: PublishMode) throws {
         func port(_ address: String) -> PortConfig {
             PortConfig(targetPort: 1, publishedPort: 81, mode: mode, hostAddress: address)
         }
@@ -436,7 +436,7 @@ import Testing
         #expect(try message(old) { $0.ports = [port("otherhost")] } != "")
     }
 
-    @Test func theChoiceOfTheClientsAddressIsReadWhereItIsMade() throws {
+    @Test func theClientAddressLabelIsValidatedUnlessAlreadyStored() throws {
         let label = "swarm.ports.client-address"
         #expect(try message { $0.labels = [label: "keep"] } == "")
         #expect(
@@ -465,7 +465,7 @@ import Testing
     }
 
     /// The value would inject a line into the containers' resolv.conf.
-    @Test func aNameServerThatIsNoneIsRefusedUnlessItIsStored() throws {
+    @Test func anInvalidNameServerIsRejectedUnlessAlreadyStored() throws {
         let dns = DNSConfig(nameservers: ["9.9.9.9\nnameserver 10.0.0.9"])
         let text = #"ContainerSpec: DNS server "9.9.9.9\nnameserver 10.0.0.9" is not an IP address"#
         #expect(try message { $0.task.container.dns = dns } == text)
@@ -478,7 +478,7 @@ import Testing
     }
 
     /// Older versions accepted any driver. Their services keep working, and only new values are rejected.
-    @Test func aLogDriverThatIsNotThereIsRefusedUnlessItIsStored() throws {
+    @Test func anUnsupportedLogDriverIsRejectedUnlessAlreadyStored() throws {
         let splunk = LogDriver(name: "splunk", options: ["splunk-url": "https://10.0.0.9"])
         let text =
             "TaskTemplate.LogDriver: the log driver \"splunk\" is not supported: json-file, local, journald, syslog, "
@@ -510,7 +510,7 @@ import Testing
         #expect(text == (fault.isEmpty ? "" : "TaskTemplate.LogDriver: \(fault)"))
     }
 
-    @Test func nameAndModeAreForEver() throws {
+    @Test func nameAndModeAreImmutable() throws {
         let old = Service(
             id: ServiceID(value: 3),
             spec: ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "busybox"))))

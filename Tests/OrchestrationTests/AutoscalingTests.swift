@@ -64,7 +64,7 @@ import Testing
         return seen
     }
 
-    @Test mutating func replicasComeAtOnceAndGoOnceTheyWereTooManyForAWhile() throws {
+    @Test mutating func scalingUpIsImmediateAndScalingDownWaitsForTheWindow() throws {
         let web = try web(2)
         // Usage during a program's startup is ignored.
         #expect(try pass(web, using: 2 * Self.half, times: 2) == [2])
@@ -82,7 +82,7 @@ import Testing
     }
 
     /// A new leader has no usage history.
-    @Test mutating func aNewLeaderTakesNothingAwayAtOnce() throws {
+    @Test mutating func aNewLeaderWaitsAFullWindowBeforeScalingDown() throws {
         let web = try web(8)
         #expect(try pass(web, using: 0, times: 19) == [8])
         loop = AutoscalingLoop()
@@ -90,7 +90,7 @@ import Testing
         #expect(try pass(web, using: 0, times: 3) == [8, 4, 2])
     }
 
-    @Test mutating func whereNothingIsKnownNothingChanges() throws {
+    @Test mutating func replicasDoNotChangeWithoutUsageReports() throws {
         let web = try web(3)
         #expect(try pass(web, using: nil, times: 40) == [3])
         #expect(try pass(web, using: 0, times: 4) == [3])
@@ -98,7 +98,7 @@ import Testing
         #expect(try pass(web, using: nil, times: 40) == [3])
     }
 
-    @Test mutating func theBoundsCountAtOnceAndAStoppedServiceRests() throws {
+    @Test mutating func boundsApplyImmediatelyAndZeroReplicasStayZero() throws {
         let web = try web(1) { $0.labels[AutoscaleRule.Label.minimum.name] = "3" }
         #expect(try pass(web, using: nil, times: 1) == [3])
         #expect(try world.stored(web).autoscale?.message == "from 1 to 3 replicas: the service must have at least 3")
@@ -110,14 +110,14 @@ import Testing
         #expect(try pass(web, using: nil, times: 3) == [0])
     }
 
-    @Test mutating func aLeaderWithOlderNodesLeavesItToPeople() throws {
+    @Test mutating func autoscalingIsOffWhileOlderNodesExist() throws {
         try world.node("old")
         let web = try web(1) { $0.labels[AutoscaleRule.Label.minimum.name] = "3" }
         #expect(try pass(web, using: nil, times: 2) == [1])
     }
 
     /// Rolling back the image does not roll back the load.
-    @Test mutating func aRollbackKeepsTheNumber() throws {
+    @Test mutating func aRollbackKeepsTheAutoscaledReplicaCount() throws {
         let web = try web(2)
         try world.update(web) { $0.task.container.image = "v2" }
         var scaled = try world.stored(web)
@@ -136,7 +136,7 @@ import Testing
         #expect(ServiceUpdates.returned(returned, to: plain, now: world.now).autoscale == nil)
     }
 
-    @Test mutating func whatTheLabelsCannotMeanIsRefused() throws {
+    @Test mutating func invalidAutoscaleLabelsAreRejected() throws {
         let web = try web(2)
         func refusal(_ change: (inout ServiceSpec) -> Void, existing: Service? = nil) -> String {
             var spec = web.spec
@@ -179,7 +179,7 @@ import Testing
         return try #require(try AutoscaleRule(labels: labels, task: TaskSpec(container: ContainerSpec(image: "a"))))
     }
 
-    @Test(arguments: 0..<200 as Range<UInt64>) func aWishIsEnoughAndNoMore(seed: UInt64) throws {
+    @Test(arguments: 0..<200 as Range<UInt64>) func theRecommendationIsSufficientAndMinimal(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let rule = try Self.rule()
         let target = Double(try #require(rule.nanoCPUs))
@@ -211,7 +211,7 @@ import Testing
         #expect(partly.replicas >= min(current, UInt64(used.count - some.count)))
     }
 
-    @Test func ofTwoTargetsTheOneThatAsksForMoreCounts() throws {
+    @Test func theLargerOfTheCPUAndMemoryRecommendationsWins() throws {
         let rule = try Self.rule(memory: "100M")
         let used = [AutoscaleRecommendation.Use(nanoCPUs: 100_000_000, memoryBytes: 300 << 20)]
         let wish = try #require(AutoscaleRecommendation(rule, current: 1, used: used))
@@ -219,7 +219,7 @@ import Testing
         #expect(AutoscaleRecommendation(rule, current: 1, used: []) == nil)
     }
 
-    @Test(arguments: 0..<100 as Range<UInt64>) func stepsEndWhereTheyLead(seed: UInt64) {
+    @Test(arguments: 0..<100 as Range<UInt64>) func scalingStepsAreBoundedAndConverge(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let wanted = UInt64.random(in: 0...20_000, using: &random)
         var count = UInt64.random(in: 1...20_000, using: &random)
@@ -236,7 +236,7 @@ import Testing
     }
 
     /// Compares the window with a list of all recommendations.
-    @Test(arguments: 0..<100 as Range<UInt64>) func theWindowKnowsTheHighestWish(seed: UInt64) {
+    @Test(arguments: 0..<100 as Range<UInt64>) func theWindowReturnsTheHighestRecommendation(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var window = AutoscaleWindow()
         var all: [(at: Timestamp, replicas: UInt64)] = []

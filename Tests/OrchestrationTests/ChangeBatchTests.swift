@@ -12,7 +12,7 @@ import Testing
             serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "v1")))
     }
 
-    @Test func whatIsAddedTogetherStaysTogether() {
+    @Test func changesAddedTogetherStayInOneTransaction() {
         var batch = ChangeBatch()
         for number in 0..<100 {
             batch.add((0..<3).map { .create(.task(task(number * 3 + $0))) })

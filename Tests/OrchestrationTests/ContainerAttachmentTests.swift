@@ -36,7 +36,7 @@ import Testing
         return Dictionary(given.map { (Int($0.container.value), $0.outcome) }) { first, _ in first }
     }
 
-    @Test mutating func r44ThousandsOfContainersThatCameAndWentLeaveNoAddressBehind() throws {
+    @Test mutating func r44ThousandsOfShortLivedContainersLeakNoAddress() throws {
         let open = try network("open", "10.1.0.0/24")
         func given(_ outcomes: [Int: ContainerAttachment.Outcome]) -> Int {
             outcomes.values.count { if case .given = $0 { true } else { false } }
@@ -49,7 +49,7 @@ import Testing
         #expect(given(try want((0..<253).map { (100_000 + $0, open, nil) })) == 253)
     }
 
-    @Test mutating func whatCannotBeHadIsSaidAndTheRestIsGiven() throws {
+    @Test mutating func invalidAttachmentsAreRejectedAndValidOnesGetAddresses() throws {
         let open = try network("open", "10.1.0.0/29")
         let closed = try network("closed", "10.2.0.0/24", isAttachable: false)
         let fifth = try #require(IPv4Address("10.1.0.5"))
@@ -71,7 +71,7 @@ import Testing
         #expect(try want([(3, open, fifth)], on: 1) == [3: .given(fifth)])
     }
 
-    @Test mutating func aRemovedNetworkGoesWithItsLastContainerOrThatOnesNode() throws {
+    @Test mutating func aRemovedNetworkIsDeletedWithItsLastContainerOrThatContainersNode() throws {
         let open = try network("open", "10.1.0.0/24")
         try want([(1, open, nil)])
         try want([(2, open, nil)], on: 1)

@@ -47,7 +47,7 @@ import Testing
         #expect(world.active(web).map(\.id) == [new.id])
     }
 
-    @Test func whereTheOldTaskStopsFirstItServesUntilTheNewOneCouldStart() throws {
+    @Test func withStopFirstTheOldTaskServesUntilTheNewOneIsReady() throws {
         var (world, web, old) = try draining(World(nodes: 2)) { $0.update.order = .stopFirst }
         try settle(&world)
         let new = try #require(world.active(web).first { $0.id != old.id })
@@ -67,7 +67,7 @@ import Testing
     }
 
     /// Uses one long-lived loop, as a leader does. The loop rechecks the task when its successor serves.
-    @Test func itIsLookedAtWhenItsSuccessorServes() throws {
+    @Test func theNodesLoopStopsTheOldTaskWhenItsSuccessorServes() throws {
         var (world, web, old) = try draining(World(nodes: 2)) { $0.update.monitor = .zero }
         var loop = NodesLoop()
         func look(_ changes: [StateChange]?) throws -> Timestamp? {
@@ -83,7 +83,7 @@ import Testing
         #expect(try world.stored(old).desiredState == .shutdown)
     }
 
-    @Test func withoutRoomElsewhereTheNodeIsEmptyAfterAWhile() throws {
+    @Test func withoutCapacityElsewhereTheOldTaskStopsAtTheHandoverTimeout() throws {
         var world = try World(nodes: 1)
         try world.node("small", memoryMiB: 1024)
         var (drained, web, old) = try draining(world) { $0.task.reservations.memoryBytes = 2 << 30 }
@@ -101,7 +101,7 @@ import Testing
     }
 
     /// Failing successors do not extend the handover timeout.
-    @Test func failingSuccessorsHaveTheSameTimeAltogether() throws {
+    @Test func failingSuccessorsShareOneHandoverTimeout() throws {
         var (world, web, old) = try draining(World(nodes: 2))
         var loop = NodesLoop()
         var seconds = 0
@@ -120,7 +120,7 @@ import Testing
         #expect(seconds == 121)
     }
 
-    @Test func whatNoOtherNodeTakesLeavesAtOnce() throws {
+    @Test func aTaskThatNoOtherNodeCanRunStopsImmediately() throws {
         let constraint = try Constraint(parsing: "node.hostname==n1")
         let port = PortConfig(targetPort: 80, publishedPort: 80, mode: .host)
         var taken = try World(nodes: 2)
@@ -145,7 +145,7 @@ import Testing
         #expect(world.active(web).map(\.id) == [old.id])
     }
 
-    @Test func aNodeThatTakesTasksAgainKeepsTheOneThatServes() throws {
+    @Test func aReactivatedNodeKeepsItsServingTask() throws {
         var (world, web, old) = try draining(World(nodes: 2))
         try settle(&world)
         #expect(world.active(web).count == 2)
@@ -154,7 +154,7 @@ import Testing
         #expect(world.active(web).map(\.id) == [old.id])
     }
 
-    @Test func ofTwoDrainedNodesOneServesUntilAThirdDoes() throws {
+    @Test func aSuccessorOnADrainedNodeServesWhileAThirdTaskIsCreated() throws {
         var (world, web, old) = try draining(World(nodes: 3)) { $0.update.monitor = .zero }
         try settle(&world)
         let second = try #require(world.active(web).first { $0.id != old.id })
@@ -167,7 +167,7 @@ import Testing
         #expect(world.active(web).count == 2 && ![old.nodeID, second.nodeID].contains(third.nodeID))
     }
 
-    @Test func anOldTaskThatEndsBesideItsSuccessorIsNotReplacedOnceMore() throws {
+    @Test func anOldTaskThatFailsDuringTheHandoverGetsNoSecondSuccessor() throws {
         var (world, web, old) = try draining(World(nodes: 2))
         try settle(&world)
         let new = try #require(world.active(web).first { $0.id != old.id })
@@ -179,7 +179,7 @@ import Testing
     }
 
     /// The spec that paused the update would fail on the new node as well.
-    @Test func duringAPausedUpdateTheSuccessorIsAsTheOldOneWas() throws {
+    @Test func duringAPausedUpdateTheSuccessorUsesTheOldSpec() throws {
         var (world, web, old) = try draining(World(nodes: 2))
         try world.update(web) { $0.task.container.image = "v2" }
         var paused = try world.stored(web)

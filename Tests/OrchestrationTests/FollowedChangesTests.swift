@@ -141,7 +141,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 0..<12 as Range<UInt64>) func nothingIsOverlooked(seed: UInt64) throws {
+    @Test(arguments: 0..<12 as Range<UInt64>) func incrementalLoopsLeaveNoWorkForAFullScan(seed: UInt64) throws {
         var leader = try Leader(seed: seed)
         var tasks = 0
         for step in 0..<100 {

@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test mutating func whatWasPushedIsWithManagersAndWhoRunsIt() throws {
+    @Test mutating func aPushedImageIsFoundOnManagersAndOnNodesThatRunIt() throws {
         try push("web", "1", new)
         let search = try #require(ImageSearch("web:1", for: nodes[1].id, in: world.tables))
         #expect(search.digest == new && search.isOfCluster && search.users.isEmpty)
@@ -51,7 +51,7 @@ import Testing
     }
 
     /// The image's registry may require credentials.
-    @Test mutating func anotherRegistrysImageIsToldOfToThoseThatRunIt() throws {
+    @Test mutating func anExternalImageIsOfferedOnlyToNodesWithATaskThatUsesIt() throws {
         let image = "registry:5000/db:1@\(new)"
         try run(image, on: nodes[1])
         #expect(ImageSearch(image, for: nodes[2].id, in: world.tables) == nil)
@@ -60,7 +60,7 @@ import Testing
         #expect(search.users == [nodes[1].id] && search.keepers.isEmpty && !search.isOfCluster)
     }
 
-    @Test mutating func managersKeepTheLastPushAndWhatServicesNeed() throws {
+    @Test mutating func managersKeepTheLastPushAndImagesThatServicesUse() throws {
         #expect(world.tables.imagesToKeep.isEmpty)
         try push("web", "1", old)
         try push("web", "2", new)
@@ -73,7 +73,7 @@ import Testing
         #expect(world.tables.imagesToKeep == ["web@\(old)", "web@\(new)"])
     }
 
-    @Test mutating func signaturesArePushedAfterTheirImage() throws {
+    @Test mutating func signaturesAreKeptWithTheirImage() throws {
         let signature = "sha256:" + String(repeating: "3", count: 64)
         try push("web", "1", new)
         try push("web", "sha256-" + String(repeating: "2", count: 64) + ".sig", signature)
@@ -86,12 +86,12 @@ import Testing
         ("web:1@sha256:1", "web:1 sha256:1"), ("localhost/web", nil), ("docker.io/web", nil), ("one:5000/web", nil),
         ("one.example/team/web:1", nil),
     ])
-    func namesWithoutARegistryAreTheClusters(_ text: String, _ parts: String?) {
+    func namesWithoutARegistryReferToTheClusterRegistry(_ text: String, _ parts: String?) {
         let name = HostlessImageName(text)
         #expect(name.map { "\($0.repository):\($0.tag)" + ($0.digest.map { " " + $0 } ?? "") } == parts)
     }
 
-    @Test func theOldestNamesGoThatNobodyNeeds() {
+    @Test func theOldestUnneededImageNamesAreEvicted() {
         var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
         func keep(_ name: String, _ tag: String, isUsed: Bool = true) -> Bool {
             cluster.keep(

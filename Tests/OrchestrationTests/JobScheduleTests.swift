@@ -32,7 +32,7 @@ import Testing
 
     private var live: [ClusterTask] { world.active(job).filter { !$0.status.state.isTerminal } }
 
-    @Test mutating func itRunsOnceWhenItIsDue() throws {
+    @Test mutating func aScheduledJobRunsOnceWhenDue() throws {
         let output = try world.run(.jobs)
         let due = try #require(Timestamp(rfc3339: "2026-01-01T03:00:00Z"))
         #expect(output == LoopOutput(wakeAt: due))
@@ -50,7 +50,7 @@ import Testing
         #expect(live.count == 1)
     }
 
-    @Test mutating func whatWasMissedIsRunOnce() throws {
+    @Test mutating func missedRunsAreCoalescedIntoOne() throws {
         try wait(until: "2026-01-05T12:00:00Z")
         try world.observe(try #require(live.first), .complete)
         try settle()
@@ -59,7 +59,7 @@ import Testing
         #expect(next == Timestamp(rfc3339: "2026-01-06T03:00:00Z"))
     }
 
-    @Test mutating func aRunThatIsNotOverKeepsTheNextOneOut() throws {
+    @Test mutating func aRunIsSkippedWhileThePreviousOneIsActive() throws {
         try wait(until: "2026-01-01T03:00:00Z")
         let first = try #require(live.first)
         try world.observe(first, .running)
@@ -73,7 +73,7 @@ import Testing
         #expect(live.count == 1)
     }
 
-    @Test mutating func aRunThatIsNotOverIsReplaced() throws {
+    @Test mutating func concurrencyReplaceStopsTheActiveRun() throws {
         try set(.replace)
         try wait(until: "2026-01-01T03:00:00Z")
         let first = try #require(live.first)
@@ -86,7 +86,7 @@ import Testing
         #expect(live.map(\.desiredState) == [.running])
     }
 
-    @Test mutating func runsGoOnBesideEachOtherUpToALimit() throws {
+    @Test mutating func concurrencyAllowOverlapsRunsUpToALimit() throws {
         try set(.allow)
         for day in 10...25 {
             try wait(until: "2026-01-\(day)T03:00:00Z")
@@ -102,7 +102,7 @@ import Testing
     }
 
     /// The stored state does not distinguish such a run from one that was stopped.
-    @Test mutating func anEarlierRunGoesOnElsewhereWhenItsNodeIsDrained() throws {
+    @Test mutating func overlappingRunsGetNewTasksWhenTheirNodeIsDrained() throws {
         try set(.allow)
         var loop = JobsLoop { _ in .utc }
         func play() throws {
@@ -127,7 +127,7 @@ import Testing
         #expect(Set(live.map(\.id)).isDisjoint(with: former.map(\.id)))
     }
 
-    @Test mutating func whatIsOverStaysSoWhateverIsChanged() throws {
+    @Test mutating func aFinishedRunIsNotReopenedByASpecChange() throws {
         try wait(until: "2026-01-01T03:00:00Z")
         try world.observe(try #require(live.first), .complete)
         try settle()
@@ -161,7 +161,7 @@ import Testing
     }
 
     /// Otherwise the next leader would start nothing until its own clock had caught up.
-    @Test mutating func aLeaderWhoseClockWasAheadHoldsNothingUp() throws {
+    @Test mutating func aPreviousLeadersFastClockDoesNotDelayRuns() throws {
         try wait(until: "2027-01-01T03:00:00Z")
         try world.observe(try #require(live.first), .complete)
         try wait(until: "2026-01-01T02:40:00Z")
@@ -170,7 +170,7 @@ import Testing
         #expect(live.count == 1)
     }
 
-    @Test mutating func aTimeZoneThatTheLeaderDoesNotKnowIsTold() throws {
+    @Test mutating func anUnknownTimeZoneIsReported() throws {
         try world.update(job) { $0.labels["swarm.job.timezone"] = "Europe/Berlin" }
         func run(_ zones: @escaping TimeZones) throws {
             var loop = JobsLoop(zones: zones)

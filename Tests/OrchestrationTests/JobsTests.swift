@@ -29,7 +29,7 @@ import Testing
         try settle()
     }
 
-    @Test mutating func soManyAtATimeAreStartedUntilAllAreComplete() throws {
+    @Test mutating func tasksRunWithinTheConcurrencyLimitUntilAllComplete() throws {
         let job = try world.service("job", mode: .replicatedJob(completions: 5, concurrent: 2))
         try settle()
         var started: [[String]] = []
@@ -77,7 +77,7 @@ import Testing
         #expect(try self.progress(job).failure == nil)
     }
 
-    @Test(arguments: [false, true]) mutating func whatChangesRunsAgainAndTheOldTasksGoFirst(isForced: Bool) throws {
+    @Test(arguments: [false, true]) mutating func aChangedJobRerunsEachSlotAfterItsOldTask(isForced: Bool) throws {
         let job = try world.service("job", mode: .replicatedJob(completions: 3, concurrent: 2))
         try settle()
         let old = live(job)
@@ -95,7 +95,7 @@ import Testing
         #expect(try progress(job).complete == 0)
     }
 
-    @Test mutating func theSameAgainRunsNothing() throws {
+    @Test mutating func changingOnlyRegistryCredentialsDoesNotRerunAJob() throws {
         let job = try world.service("job", mode: .replicatedJob(completions: 1, concurrent: 1))
         try settle()
         try end(job, as: .complete)
@@ -145,7 +145,7 @@ import Testing
     }
 
     /// The manager that admitted the node had a clock ahead of the manager that creates the job.
-    @Test mutating func aNodeThatCameByAnotherClockIsNotLeftOut() throws {
+    @Test mutating func aGlobalJobIncludesANodeWhoseJoinTimeIsInTheFuture() throws {
         world.wait(.seconds(300))
         try world.node("n3")
         world.wait(.seconds(-300))
@@ -154,7 +154,7 @@ import Testing
         #expect(live(job).count == 3)
     }
 
-    @Test mutating func whatIsKeptOfEarlierRunsIsLimited() throws {
+    @Test mutating func theHistoryOfEarlierRunsIsLimited() throws {
         let job = try world.service("job", mode: .replicatedJob(completions: 2, concurrent: 2))
         for run in 1...8 {
             try settle()
@@ -164,7 +164,7 @@ import Testing
         }
     }
 
-    @Test func jobsWaitUntilAllNodesReadThem() throws {
+    @Test func jobsAreRejectedUntilAllNodesSupportThem() throws {
         var world = try World()
         let node = try world.node("n1")
         let description = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.1.0")
@@ -178,7 +178,7 @@ import Testing
                 "a job needs version 0.2.0 on every node: node n1 runs 0.1.0") == true)
     }
 
-    @Test func whatAJobCannotBeIsRefused() throws {
+    @Test func invalidJobSpecsAreRejected() throws {
         var world = try World(nodes: 1)
         func refusal(_ mode: ServiceMode, _ labels: [String: String] = [:], existing: Service? = nil) -> String {
             var spec = ServiceSpec(name: "job", task: TaskSpec(container: ContainerSpec(image: "a")), mode: mode)

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct KernelNameTests {
     /// Older versions left this check to the nodes, which rejected the tasks.
-    @Test func `Unknown capabilities and limits are refused where they are new`() throws {
+    @Test func `Unknown capabilities and ulimits are rejected unless already stored`() throws {
         var world = try World(nodes: 1)
         let stored = try world.service("old") {
             $0.task.container.capabilitiesAdded = ["CAP_NET_ADMINN"]

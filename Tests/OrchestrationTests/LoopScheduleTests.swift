@@ -31,7 +31,7 @@ import Testing
     }
 
     /// Otherwise a loop would see the state without those transactions, and create the tasks again.
-    @Test mutating func nothingIsRunWhileTransactionsHaveNoOutcome() throws {
+    @Test mutating func noLoopRunsWhileTransactionsAreInFlight() throws {
         schedule.beginPass()
         let tasks = try #require(work())
         #expect(tasks.kind == .replicas && schedule.isUnderWay)
@@ -68,7 +68,7 @@ import Testing
     }
 
     /// Otherwise a loop's wake-up would come a day late.
-    @Test mutating func r27AClockThatIsPutBackMakesAllLoopsLookAgain() throws {
+    @Test mutating func r27ABackwardClockJumpTriggersAFullScan() throws {
         for _ in 0..<5 {
             schedule.beginPass()
             while let work = work() { try make(work) }
@@ -81,7 +81,7 @@ import Testing
         #expect(try #require(work()).kind == .replicas)
     }
 
-    @Test mutating func allIsDoneInTheEndAndThenNothingIsDue() throws {
+    @Test mutating func loopsConvergeAndThenRunOnlyAfterAChange() throws {
         var kinds: [ControlLoopKind] = []
         for _ in 0..<5 {
             schedule.beginPass()
@@ -102,7 +102,7 @@ import Testing
     }
 
     /// Another loop's change may have caused the rejection, so the first retries are immediate.
-    @Test mutating func aLoopWhoseWorkIsRefusedAgainAndAgainRests() throws {
+    @Test mutating func aLoopBacksOffAfterRepeatedRejections() throws {
         let (gaps, refusals) = try attempts(12) { $0.transactions.count }
         #expect(gaps == [0, 0, 100, 200, 400, 800, 1600, 3200, 6400, 6400, 6400].map(Duration.milliseconds))
         #expect(refusals == Array(1...12))
@@ -114,7 +114,7 @@ import Testing
     }
 
     /// If part of the work was applied, the next run has less to do.
-    @Test mutating func aLoopThatGetsOnDoesNotRest() throws {
+    @Test mutating func aLoopThatMakesProgressDoesNotBackOff() throws {
         // Too much for a single transaction.
         try world.service("large", mode: .replicated(400)) {
             $0.task.container.labels = ["text": String(repeating: "x", count: 10_000)]

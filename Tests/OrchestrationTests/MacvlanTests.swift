@@ -26,7 +26,7 @@ import Testing
     }
 
     /// An overlay with that subnet would hide hosts that the nodes can reach.
-    @Test mutating func itsSubnetIsThatOfTheNodes() throws {
+    @Test mutating func aMacvlanSubnetMayOverlapAHostRoute() throws {
         var loop = AllocationLoop(hostRoutes: [subnet], mtu: 1398)
         for transaction in loop.run(world.tables, changes: nil, now: world.now, random: &world.random).transactions {
             try world.apply(transaction.changes)
@@ -34,7 +34,7 @@ import Testing
         #expect(world.tables.networks[lan]?.allocation?.subnet == subnet)
     }
 
-    @Test mutating func itsServicesHaveTasksAddressesAndNoVirtualIP() throws {
+    @Test mutating func aMacvlanNetworkAllocatesTaskAddressesButNoVirtualIP() throws {
         let networks = [lan, back].map { NetworkAttachmentSpec(network: $0) }
         let web = try world.service("web") { spec in
             spec.endpointMode = .vip
@@ -57,7 +57,7 @@ import Testing
         } catch { return error.message }
     }
 
-    @Test func whatTheNodeCannotDoOnItsLANIsRefused() {
+    @Test func hostPortsOnMacvlanAloneAndClientAddressPreservationAreRejected() {
         func publish(_ spec: inout ServiceSpec) {
             spec.ports = [PortConfig(targetPort: 80, publishedPort: 81, mode: .host)]
         }
@@ -67,7 +67,7 @@ import Testing
         #expect(fault([back, lan], keep).contains("cannot be used in the macvlan network lan"))
     }
 
-    @Test func itWaitsForTheLastNodeThatDoesNotReadIt() throws {
+    @Test func macvlanIsRejectedUntilAllNodesSupportIt() throws {
         let network = try #require(world.tables.networks[lan])
         #expect(Transaction([.create(.network(network))], time: world.now).features.contains(.macvlan))
         var former = try World()

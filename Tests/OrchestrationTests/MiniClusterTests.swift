@@ -148,21 +148,21 @@ import Testing
     private static let seeds = ProcessInfo.processInfo.environment["SEEDS"].flatMap { UInt64($0) } ?? 200
     private static let parts: UInt64 = 8
 
-    @Test(arguments: 0..<parts) func servicesConvergeAfterWhateverDisturbedThem(part: UInt64) throws {
+    @Test(arguments: 0..<parts) func servicesConvergeAfterRandomFaults(part: UInt64) throws {
         for seed in stride(from: part, to: Self.seeds, by: Int(Self.parts)) {
             let problems = try MiniClusterTests.play(seed: seed)
             #expect(problems.isEmpty, "seed \(seed): \(problems.joined(separator: "\n"))")
         }
     }
 
-    @Test(arguments: 0..<parts) func rebalancesEndWhateverDisturbsThem(part: UInt64) throws {
+    @Test(arguments: 0..<parts) func rebalancesFinishDespiteRandomFaults(part: UInt64) throws {
         for seed in stride(from: part, to: Self.seeds / 2, by: Int(Self.parts)) {
             let problems = try MiniClusterTests.play(seed: seed, rebalancing: true)
             #expect(problems.isEmpty, "seed \(seed): \(problems.joined(separator: "\n"))")
         }
     }
 
-    @Test func jobsComeToTheirEndAfterWhateverDisturbedThem() throws {
+    @Test func jobsCompleteAfterRandomFaults() throws {
         for seed in 0..<Self.seeds / 4 {
             let problems = try MiniClusterTests.play(seed: seed, MiniClusterTests.job)
             #expect(problems.isEmpty, "seed \(seed): \(problems.joined(separator: "\n"))")
@@ -181,7 +181,7 @@ import Testing
         #expect(try objects() == objects())
     }
 
-    @Test func r13AThousandTasksLeaveNoAddressBehind() throws {
+    @Test func r13AThousandTasksLeakNoAddress() throws {
         var world = try World(nodes: 3)
         try world.create(.network(Network(id: NetworkID(value: 3), spec: NetworkSpec(name: "net"))))
         try world.settle(.allocation)

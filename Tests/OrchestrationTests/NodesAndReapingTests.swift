@@ -25,7 +25,7 @@ import Testing
     }
 
     /// A node that returns in time keeps its tasks.
-    @Test func r30AServiceMayWaitForItsNode() throws {
+    @Test func r30ReplaceAfterDelaysReplacingTheTasksOfADownNode() throws {
         var world = try World(nodes: 2)
         let web = try world.service { $0.labels = [Disconnect.replaceAfter.label: "5m"] }
         let lost = try #require(world.tables.nodes.sorted.first)
@@ -48,7 +48,7 @@ import Testing
     }
 
     /// The old task keeps running on the lost node until that node stops it.
-    @Test func anUpdateStartsNothingBesideATaskThatIsWaitedFor() throws {
+    @Test func anUpdateAlsoWaitsForReplaceAfterWhenTheOldTasksNodeIsDown() throws {
         var world = try World(nodes: 2)
         let web = try world.service {
             $0.labels = [Disconnect.replaceAfter.label: "5m", Disconnect.stopAfter.label: "2m"]
@@ -76,7 +76,7 @@ import Testing
         #expect(try world.stored(next).desiredState == .running)
     }
 
-    @Test func whatIsNoTimeToWaitIsRefused() throws {
+    @Test func invalidDisconnectLabelsAreRejected() throws {
         let world = try World(nodes: 1)
         for (label, value, fault) in [
             (Disconnect.stopAfter.label, "5s", "would stop whenever another manager leads"),
@@ -90,7 +90,7 @@ import Testing
         }
     }
 
-    @Test func afterADayTheyAreOrphaned() throws {
+    @Test func tasksOfADownNodeAreOrphanedAfterADay() throws {
         var world = try World(nodes: 1)
         let web = try world.service()
         let lost = try #require(world.tables.nodes.sorted.first)
@@ -164,7 +164,7 @@ import Testing
 }
 
 @Suite struct ReapingTests {
-    @Test func tasksOfARemovedServiceGoOnceTheirAgentIsDone() throws {
+    @Test func tasksOfARemovedServiceAreDeletedOnceTheyHaveStopped() throws {
         var world = try World(nodes: 1)
         let web = try world.service()
         let running = try world.task(of: web, slot: 1, on: world.nodeIDs[0], .running)
@@ -258,7 +258,7 @@ import Testing
     }
 
     /// `service scale web=1` does not remove the logs of the stopped tasks.
-    @Test func ofSlotsThatAreGoneTheLastTasksAreKept() throws {
+    @Test func theLastTasksOfScaledDownSlotsAreKept() throws {
         var world = try World(nodes: 1)
         let web = try world.service(mode: .replicated(1))
         let node = world.nodeIDs[0]

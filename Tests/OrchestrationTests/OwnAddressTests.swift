@@ -45,7 +45,7 @@ import Testing
         } catch { return error.message }
     }
 
-    @Test mutating func itIsKeptForTheServiceWhileItsTaskIsReplaced() throws {
+    @Test mutating func aStaticAddressStaysReservedWhileTheTaskIsReplaced() throws {
         let database = try service("db", at: address)
         let others = try service("web", replicas: 5, at: nil)
         try settle()
@@ -66,7 +66,7 @@ import Testing
     }
 
     /// Otherwise the address would be unavailable for 24 hours.
-    @Test mutating func itGoesOverFromATaskThatIsLostWithItsNode() throws {
+    @Test mutating func aStaticAddressMovesFromALostTaskToItsSuccessor() throws {
         let database = try service("db", at: address)
         try settle()
         try world.playAgents()
@@ -80,7 +80,7 @@ import Testing
         #expect(try world.stored(first).networks == [])
     }
 
-    @Test mutating func anOwnAddressThatOthersMayGetIsAContradiction() throws {
+    @Test mutating func aStaticAddressMarkedFreeIsReportedAsInconsistent() throws {
         _ = try service("web", at: address)
         var book = AddressBook(world.tables, cursors: [:])
         #expect(book.contradiction == nil)
@@ -89,7 +89,7 @@ import Testing
     }
 
     /// Docker's `--ip-range` and `--aux-address`.
-    @Test mutating func addressesComeFromTheRangeAndReservedOnesAreNobodys() throws {
+    @Test mutating func addressesComeFromTheRangeAndSkipReservedOnes() throws {
         let ranged = NetworkID(value: 501)
         let spec = NetworkSpec(
             name: "ranged", subnet: IPv4Network("10.2.0.0/24"), range: IPv4Network("10.2.0.64/30"),
@@ -111,7 +111,7 @@ import Testing
     }
 
     /// Otherwise the address would be accepted but never allocated.
-    @Test mutating func itIsCheckedBeforeTheNetworkHasItsSubnet() throws {
+    @Test mutating func aStaticAddressIsValidatedBeforeTheNetworkIsAllocated() throws {
         let network = NetworkID(value: 501)
         let spec = NetworkSpec(
             name: "new", subnet: IPv4Network("10.3.0.0/24"), reserved: ["router": IPv4Address(10, 3, 0, 1)])
@@ -132,7 +132,7 @@ import Testing
         #expect(world.tables.networks[network]?.allocation?.gateway == IPv4Address(10, 3, 0, 2))
     }
 
-    @Test mutating func whatCannotHaveItIsRefused() throws {
+    @Test mutating func aStaticAddressIsRejectedIfTakenOutsideTheSubnetOrForSeveralTasks() throws {
         _ = try service("web", replicas: 1, at: nil)
         try settle()
         let free = IPv4Address(10, 1, 0, 5)

@@ -60,7 +60,7 @@ import Testing
     }
 
     /// The previous version's tasks are gone, and their spec with them.
-    @Test(arguments: [8080, 8081] as [UInt16]) func withoutHistoryThePreviousSpecIsEnough(port: UInt16) throws {
+    @Test(arguments: [8080, 8081] as [UInt16]) func aFailedSlotRevertsEvenWithoutTaskHistory(port: UInt16) throws {
         var (world, web) = try running(replicas: 1, history: 0) {
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080, mode: .host)]
         }
@@ -74,7 +74,7 @@ import Testing
         #expect(world.active(web)[0].ports.map(\.publishedPort) == [8080])
     }
 
-    @Test func newTasksThatRunStay() throws {
+    @Test func aPausedUpdateKeepsItsRunningNewTasks() throws {
         var (world, web) = try updating { $0.update.delay = .seconds(6) }
         while serving(world, web).count(where: { $0 == "v2" }) < 2 { try step(&world) }
         let new = world.active(web).filter { $0.spec.container.image == "v2" }
@@ -86,7 +86,7 @@ import Testing
 
     /// Once a leader has seen the new task run for the monitoring period, later failures do not count against the
     /// update.
-    @Test func aProvenTaskIsStartedAgainAsItWas() throws {
+    @Test func aTaskThatPassedMonitoringRestartsWithTheNewSpec() throws {
         var (world, web) = try updating { $0.update.maxFailureRatio = 0.5 }
         var loop = UpdatesLoop()
         func step(_ world: inout World) throws {
@@ -118,7 +118,7 @@ import Testing
     }
 
     /// A user rolls back to a version that no longer works.
-    @Test func aManualRollbackThatFailsLeavesWhatRan() throws {
+    @Test func aFailedManualRollbackKeepsTheRunningVersion() throws {
         var (world, web) = try updating()
         for _ in 0..<40 { try step(&world) }
         #expect(serving(world, web) == ["v2", "v2", "v2"])
@@ -131,7 +131,7 @@ import Testing
     }
 
     /// The version that an automatic rollback left has failed too.
-    @Test func anAutomaticRollbackThatFailsTriesOn() throws {
+    @Test func aFailedAutomaticRollbackKeepsRetryingTheOldSpec() throws {
         var (world, web) = try updating(replicas: 1) { $0.update.failureAction = .rollback }
         for _ in 0..<30 where try world.stored(web).update?.state != .rollbackStarted {
             try step(&world, failing: "v2")

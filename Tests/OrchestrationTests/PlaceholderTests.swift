@@ -32,7 +32,7 @@ import Testing
         (#"{{index .Service.Label "zone"}}"#, #"{{index .Service.Label "zone"}} is no placeholder"#),
         ("{{.Node.ID}}{{ .Task.Slot", "{{.Task.Slot has no }}"), ("{{.Task.Slot}", "{{.Task.Slot has no }}"),
     ])
-    func aMistakenOneIsRefused(text: String, part: String) throws {
+    func aMalformedPlaceholderIsRejected(text: String, part: String) throws {
         let refusal = try fault { $0.environment = ["A=\(text)"] }
         #expect(refusal.hasPrefix("ContainerSpec: ") && refusal.contains(part), "\(refusal)")
         #expect(try fault { $0.hostname = text } == refusal)
@@ -47,9 +47,9 @@ import Testing
         "{{.Service.Labels}}", #"{{"{{"}}.Node.Hostnam}}"#, #"{{.Node.Hostname | printf "%q"}}"#, "{{ .Name }}",
         "{{ node.name }}", "{{", "}}", "{{/* .Node.Hostnam */}}", "{{range nodes}}{{.Node.Address}}{{end}}",
     ])
-    func othersAreTaken(text: String) throws { #expect(try fault { $0.environment = ["A=\(text)"] } == "") }
+    func otherTemplatesAreAccepted(text: String) throws { #expect(try fault { $0.environment = ["A=\(text)"] } == "") }
 
-    @Test func whatIsStoredGoesOn() throws {
+    @Test func anAlreadyStoredInvalidPlaceholderIsAccepted() throws {
         var world = try World()
         let stored = try world.service("old") { $0.task.container.environment = ["A={{.Node.Hostnam}}"] }
         #expect(try fault(stored) { $0.environment.append("B={{.Node.ID}}") } == "")
@@ -99,7 +99,7 @@ import Testing
         #expect(changed.isOutdated(earlier, on: node))
     }
 
-    @Test func aLabelCountsWhereverItIsAskedFor() throws {
+    @Test func theSpecSizeLimitCountsEveryLabelExpansion() throws {
         let labels = ["long": String(repeating: "x", count: 1 << 10)]
         func refusal(asking count: Int) throws -> String {
             let text = String(repeating: #"{{index .Service.Labels "long"}}"#, count: count)

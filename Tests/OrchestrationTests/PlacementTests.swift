@@ -19,7 +19,7 @@ import Testing
         [GenericResource(kind: kind, amount: .count(count))]
     }
 
-    @Test func eachTaskHasResourcesOfItsOwn() throws {
+    @Test func genericResourcesAreAssignedExclusively() throws {
         var world = try World(nodes: 2)
         let node = try #require(world.tables.nodes[world.nodeIDs[1]])
         try describe(node, in: &world) { description in
@@ -51,7 +51,7 @@ import Testing
             try world.stored(second).genericResources == [GenericResource(kind: "gpu", amount: .named(["a", "b"]))])
     }
 
-    @Test func aTaskGoesWhereItsImageRuns() throws {
+    @Test func aTaskIsPlacedOnANodeWithAMatchingPlatform() throws {
         var world = try World(nodes: 3)
         let nodes = world.tables.nodes.sorted
         try describe(nodes[0], in: &world) { $0.architecture = "aarch64" }
@@ -77,7 +77,7 @@ import Testing
         #expect(world.active(agent).map(\.nodeID) == [nodes[0].id])
     }
 
-    @Test func aTaskWaitsForANodeThatCanStartIt() throws {
+    @Test func aTaskWaitsForANodeWhoseVersionSupportsItsSpec() throws {
         var world = try World(nodes: 2)
         let nodes = world.tables.nodes.sorted
         for node in nodes { try describe(node, in: &world) { $0.engineVersion = "0.2.0" } }
@@ -99,7 +99,7 @@ import Testing
     }
 
     /// An outdated reason would mislead the user.
-    @Test func thePendingTaskSaysWhatIsInItsWayNow() throws {
+    @Test func aPendingTaskReportsItsCurrentObstacle() throws {
         var world = try World()
         let node = try world.node("n1", memoryMiB: 1024)
         let constraint = try Constraint(parsing: "node.labels.ssd exists")
@@ -135,7 +135,7 @@ import Testing
         #expect(try reason() == "placed")
     }
 
-    @Test func eachNodesObstacleCanBeAskedFor() throws {
+    @Test func theExplanationListsEachNodesObstacle() throws {
         var world = try World()
         try world.node("small", cpus: 1)
         let drained = try world.node("drained")
@@ -161,7 +161,7 @@ import Testing
     }
 
     /// Among nodes with equally many of the service's tasks, the one with more free resources wins.
-    @Test func roomDecidesBetweenNodesWithoutTheService() throws {
+    @Test func freeResourcesBreakTiesBetweenNodes() throws {
         var world = try World(nodes: 2)
         let (first, second) = (world.nodeIDs[0], world.nodeIDs[1])
         let heavy = try world.service("heavy") { $0.task.reservations.memoryBytes = 4096 << 20 }

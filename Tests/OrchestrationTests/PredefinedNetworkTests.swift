@@ -32,7 +32,7 @@ import Testing
         } catch { return error.message }
     }
 
-    @Test func theyAreToldFromTheClustersNetworks() {
+    @Test func predefinedNetworksAreDistinguishedFromClusterNetworks() {
         #expect(Set(PredefinedNetwork.allCases.map(\.id)).count == 3)
         for network in PredefinedNetwork.allCases { #expect(PredefinedNetwork(network.id) == network) }
         #expect(PredefinedNetwork(back) == nil)
@@ -41,14 +41,14 @@ import Testing
     }
 
     @Test(arguments: PredefinedNetwork.allCases)
-    func aServiceCanBeInOne(network: PredefinedNetwork) {
+    func aServiceCanJoinAPredefinedNetworkOnceAndWithoutAliases(network: PredefinedNetwork) {
         #expect(fault([network.id]) == "")
         #expect(fault([network.id, network.id]) != "")
         #expect(fault([network.id]) { $0.task.networks[0].aliases = ["w"] }.contains("user-defined networks only"))
     }
 
     @Test(arguments: [PredefinedNetwork.host, .loopback])
-    func whatTheNodesOwnOrNoInterfacesCannotHaveIsRefused(network: PredefinedNetwork) {
+    func settingsIncompatibleWithHostOrNoneNetworkingAreRejected(network: PredefinedNetwork) {
         let name = network.rawValue
         #expect(
             fault([back, network.id]).hasPrefix("service \"web\" cannot be in the network \(name) and in others: "))
@@ -63,7 +63,7 @@ import Testing
     }
 
     /// Docker also accepts such ports without publishing them.
-    @Test mutating func portsBesideTheNetworkHostAreNotPublished() throws {
+    @Test mutating func portsAreNotPublishedInTheHostNetwork() throws {
         let task = spec([PredefinedNetwork.host.id]).task
         let web = try world.service(mode: .replicated(2)) {
             $0.task = task
@@ -79,7 +79,7 @@ import Testing
         #expect(world.active(web).allSatisfy { !service.isOutdated($0, on: nil) })
     }
 
-    @Test func theBridgeStandsBesideOthers() {
+    @Test func theBridgeNetworkAllowsOtherNetworksAndHostPorts() {
         #expect(fault([back, PredefinedNetwork.bridge.id]) == "")
         #expect(
             fault([PredefinedNetwork.bridge.id]) {
@@ -100,7 +100,7 @@ import Testing
     }
 
     /// An older node would put the service into a separate network.
-    @Test mutating func aServiceInOneWaitsForTheLastNodeThatDoesNotKnowIt() throws {
+    @Test mutating func predefinedNetworksAreRejectedUntilAllNodesSupportThem() throws {
         let service = Service(id: ServiceID(value: 9), spec: spec([PredefinedNetwork.host.id]))
         let features = Transaction([.create(.service(service))], time: world.now).features
         #expect(features == [.predefinedNetwork])

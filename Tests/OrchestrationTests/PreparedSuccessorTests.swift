@@ -47,7 +47,7 @@ import Testing
         world.active(service).filter(\.status.isServing).map(\.spec.container.image).sorted()
     }
 
-    @Test func theRoomOfTheOldTaskIsFreeForTheNewOneAlone() throws {
+    @Test func onlyTheSuccessorCanReuseTheOldTasksReservation() throws {
         var (world, web) = try running()
         let old = try #require(world.active(web).first)
         let other = try world.service("other") { $0.task.reservations.memoryBytes = 500 << 20 }
@@ -70,7 +70,7 @@ import Testing
         #expect(serving(world, web) == ["v1"] && world.active(web).map(\.id) == [new.id])
     }
 
-    @Test func whatNoNodeCanPullStopsNothing() throws {
+    @Test func anImageThatCannotBePulledStopsNoOldTask() throws {
         var (world, web) = try running(replicas: 2, nodes: 3)
         let before = world.active(web).map(\.id)
         try world.update(web) { $0.task.container.image = "v2" }
@@ -96,7 +96,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    @Test func aRollbackOfWhatNeverStartedReplacesNothing() throws {
+    @Test func rollingBackAnUpdateThatNeverStartedReplacesNoTask() throws {
         var (world, web) = try running { $0.update.failureAction = .rollback }
         let before = world.active(web).map(\.id)
         try world.update(web) { $0.task.container.image = "v2" }
@@ -152,7 +152,7 @@ import Testing
         #expect(try !world.stored(serving).isActive)
     }
 
-    @Test func aNewerSpecTakesThePlaceOfOneThatWaits() throws {
+    @Test func aNewerSpecReplacesAWaitingSuccessor() throws {
         var (world, web) = try running()
         let old = try #require(world.active(web).first)
         try world.update(web) { $0.task.reservations.memoryBytes = 64 << 30 }
@@ -168,7 +168,7 @@ import Testing
     }
 
     /// Exclusive resources pass from the old task to the new one.
-    @Test(arguments: [false, true]) func portsLimitsAndDevicesAreHandedOn(isGlobal: Bool) throws {
+    @Test(arguments: [false, true]) func hostPortsReplicaLimitsAndDevicesPassToTheSuccessor(isGlobal: Bool) throws {
         var world = try World(nodes: 1)
         let node = try #require(world.tables.nodes.sorted.first)
         var description = try #require(node.description)
@@ -196,7 +196,7 @@ import Testing
     }
 
     /// The old task has to release the address first, and does so only if the new task can be placed.
-    @Test func anAddressOfTheServiceIsHandedOn() throws {
+    @Test func aStaticAddressPassesToTheSuccessor() throws {
         let address = try #require(IPv4Address("10.9.0.7"))
         let subnet = try #require(IPv4Network("10.9.0.0/24"))
         let network = Network(id: NetworkID(value: 3), spec: NetworkSpec(name: "net", subnet: subnet))
@@ -220,7 +220,7 @@ import Testing
     }
 
     /// An older leader would never start a task that waits for the old one.
-    @Test func besideEarlierManagersTheOldTaskStopsAtOnce() throws {
+    @Test func withAnOlderManagerTheOldTaskStopsImmediately() throws {
         var (world, web) = try running()
         try world.earlierManager()
         try world.update(web) { $0.task.container.image = "v2" }

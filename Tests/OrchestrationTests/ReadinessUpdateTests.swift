@@ -53,7 +53,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    @Test func oneThatDoesNotGetReadyFailsTheUpdate() throws {
+    @Test func aTaskThatNeverBecomesReadyFailsTheUpdate() throws {
         var (world, web) = try updating { $0.update.failureAction = .pause }
         for _ in 0..<55 { try step(&world, readyImages: ["v1"]) }
         #expect(try world.stored(web).update?.state == .updating)
@@ -80,7 +80,7 @@ import Testing
         #expect(try other.stored(web).update?.state == .paused)
     }
 
-    @Test func itIsRolledBackWhereTheServiceSaysSo() throws {
+    @Test func aReadinessFailureTriggersTheConfiguredRollback() throws {
         var (world, web) = try updating { $0.update.failureAction = .rollback }
         for _ in 0..<100 { try step(&world, readyImages: ["v1"]) }
         #expect(images(world, web) == ["v1", "v1"])

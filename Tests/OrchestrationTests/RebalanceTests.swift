@@ -79,7 +79,7 @@ import Testing
         #expect(hindered.moves.map(\.to) == [world.nodeIDs[2]])
     }
 
-    @Test func aTaskThatFailsElsewhereEndsIt() throws {
+    @Test func aMovedTaskThatFailsStopsTheRebalance() throws {
         let (begun, web) = try crowded(.startFirst)
         var world = begun
         try ask(for: web, in: &world)
@@ -146,7 +146,7 @@ import Testing
     }
 
     /// Otherwise a running task would be moved to the same bad node again and again.
-    @Test func whatWasStoppedBeginsAgainOnceSomethingHasChanged() throws {
+    @Test func aStoppedRebalanceIsRetriedAfterANodeChangeOrABackoff() throws {
         let (begun, web) = try crowded(.stopFirst) { $0.labels = [Rebalance.label: "10m"] }
         var world = begun
         var stopped = try world.stored(web)
@@ -167,7 +167,7 @@ import Testing
     }
 
     /// Tasks that satisfy a newer placement are not replaced, so their specs still have the old one.
-    @Test func tasksGoByTheServicesPlacementOfToday() throws {
+    @Test func rebalancingUsesTheServicesCurrentPlacement() throws {
         var world = try World()
         for (name, zone) in [("n1", "a"), ("n2", "a"), ("n3", "b")] { try world.node(name, labels: ["zone": zone]) }
         let web = try world.service("web", mode: .replicated(5))
@@ -180,7 +180,7 @@ import Testing
         #expect(moves.map(\.to) == [world.nodeIDs[2]])
     }
 
-    @Test func whatTheLabelCannotMeanIsRefused() throws {
+    @Test func anInvalidRebalanceLabelIsRejected() throws {
         let world = try World(nodes: 1)
         for value in ["often", "10", "59s", ""] {
             let spec = ServiceSpec(
@@ -190,7 +190,7 @@ import Testing
         }
     }
 
-    @Test func tasksLeaveCompanyThatTheyAreNotToHave() throws {
+    @Test func rebalancingMovesTasksThatViolateAntiAffinity() throws {
         var world = try World(nodes: 3)
         let batch = try world.service("batch")
         try world.task(of: batch, on: world.nodeIDs[0], .running)
@@ -205,7 +205,7 @@ import Testing
 
     /// From any initial placement, rebalancing spreads tasks as evenly as a new deployment, and each move fits on its
     /// target node.
-    @Test(arguments: 0..<60 as Range<UInt64>) func itEndsAsANewDeploymentWouldBegin(seed: UInt64) throws {
+    @Test(arguments: 0..<60 as Range<UInt64>) func rebalancingSpreadsTasksLikeANewDeployment(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var world = try World()
         let zones = Int.random(in: 0...3, using: &random)

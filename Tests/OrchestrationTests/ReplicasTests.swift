@@ -31,7 +31,7 @@ import Testing
         #expect(try world.run(.replicas).transactions.allSatisfy { $0.changes.count <= 7 })
     }
 
-    @Test func surplusSlotsAreIdleOnesThenThoseOfCrowdedNodes() throws {
+    @Test func scalingDownRemovesNonRunningTasksFirstThenThoseOnTheFullestNodes() throws {
         var world = try World(nodes: 2)
         let web = try world.service(mode: .replicated(2))
         let nodes = world.nodeIDs
@@ -69,7 +69,7 @@ import Testing
         #expect(world.active(database).map(\.desiredState) == [.running])
     }
 
-    @Test func anEndedTaskStillStandsForItsSlot() throws {
+    @Test func anEndedTaskStillOccupiesItsSlot() throws {
         var world = try World()
         let web = try world.service()
         try world.task(of: web, .failed)
@@ -119,7 +119,7 @@ import Testing
         #expect(world.tables.tasks(of: agent.id).map(\.nodeID) == [world.tables.nodes.sorted.first?.id])
     }
 
-    @Test func ofTwinsTheServingOneStays() throws {
+    @Test func theServingTaskIsKeptWhenASlotHasTwo() throws {
         var world = try World(nodes: 1)
         let web = try world.service()
         try world.task(of: web, .failed)
@@ -128,7 +128,7 @@ import Testing
         #expect(world.active(web).map(\.id) == [good.id])
     }
 
-    @Test func anAbsurdServiceDoesNotStopTheOthers() throws {
+    @Test func aHugeReplicaCountDoesNotBlockOtherServices() throws {
         var world = try World()
         try world.service("absurd", mode: .replicated(.max))
         let web = try world.service("web", mode: .replicated(2))

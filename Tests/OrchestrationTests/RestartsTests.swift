@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct RestartsTests {
     /// The task could not be prepared, and its predecessor is still stopping.
-    @Test func theSuccessorOfATaskThatNeverRanWaitsLikeIt() throws {
+    @Test func theSuccessorOfARejectedTaskAlsoWaitsForTheStoppingPredecessor() throws {
         var world = try World(nodes: 2)
         let web = try world.service { $0.task.restart.delay = .zero }
         let nodes = world.nodeIDs
@@ -39,7 +39,7 @@ import Testing
     }
 
     /// The previous leader's clock was an hour ahead. Nothing waits for the new leader's clock to catch up.
-    @Test func r27NothingWaitsForALeadersClockThatWasAhead() throws {
+    @Test func r27APreviousLeadersFastClockDoesNotDelayRestarts() throws {
         var world = try World()
         let web = try world.service(mode: .replicated(2)) { $0.task.restart.delay = .seconds(5) }
         world.wait(.seconds(3600))
@@ -56,7 +56,7 @@ import Testing
     }
 
     /// A service may have thousands of slots.
-    @Test func taskThatEndedConcernsItsSlotAlone() throws {
+    @Test func anEndedTaskTriggersACheckOfItsSlotOnly() throws {
         var world = try World()
         let web = try world.service(mode: .replicated(2)) { $0.task.restart.delay = .zero }
         let first = try world.task(of: web, slot: 1, .running)
@@ -82,7 +82,7 @@ import Testing
         (RestartCondition.none, TaskState.failed, false), (.none, .complete, false), (.onFailure, .complete, false),
         (.onFailure, .failed, true), (.onFailure, .rejected, true), (.any, .complete, true), (.any, .failed, true),
     ])
-    func conditionDecides(_ condition: RestartCondition, _ state: TaskState, _ isRestarted: Bool) throws {
+    func restartsFollowTheCondition(_ condition: RestartCondition, _ state: TaskState, _ isRestarted: Bool) throws {
         var world = try World()
         let web = try world.service { $0.task.restart.condition = condition }
         let old = try world.task(of: web, state)
@@ -202,7 +202,7 @@ import Testing
     /// The node rejects each task before it runs, for example because the image is missing. The history keeps five
     /// tasks.
     @Test(arguments: [ServiceMode.replicated(1), .global])
-    func r46WhatANodeRefusesIsTriedEverMoreRarely(_ mode: ServiceMode) throws {
+    func r46RejectedTasksAreRetriedWithBackoff(_ mode: ServiceMode) throws {
         var world = try World(nodes: 1)
         let web = try world.service(mode: mode)
         let start = world.now
@@ -253,7 +253,7 @@ import Testing
         #expect(try world.stored(new).desiredState == .running)
     }
 
-    @Test func anOutdatedTaskIsRestartedAsItWas() throws {
+    @Test func anOutdatedTaskRestartsWithItsOwnSpec() throws {
         var world = try World()
         let web = try world.service { $0.task.restart.delay = .zero }
         try world.task(of: web, .failed)

@@ -47,7 +47,7 @@ import Testing
         entry.services.map { "\($0.name) \($0.task.container.image)" }
     }
 
-    @Test mutating func onlyWhatDiffersFromTheNextRevisionIsStored() throws {
+    @Test mutating func aRevisionStoresOnlyItsDifferenceFromTheNext() throws {
         try deploy(["a": "v1", "b": "v1"])
         try deploy(["a": "v1", "b": "v2"])
         try deploy(["a": "v1", "b": "v2", "c": "v1"])
@@ -67,7 +67,7 @@ import Testing
         #expect(world.tables.revisions(of: .stack("shop")).last?.meta.version == index)
     }
 
-    @Test mutating func whatTwoRememberAtOnceIsOneRevision() throws {
+    @Test mutating func duplicateRevisionsAreMergedIntoOne() throws {
         try deploy(["a": "v1"])
         var double = try #require(world.tables.revisions(of: .stack("shop")).first)
         double.id = RevisionID(value: 1)
@@ -85,7 +85,7 @@ import Testing
         #expect(world.tables.revisions.count == 10)
     }
 
-    @Test mutating func whatIsForgottenIsNoRevisionAnyMore() throws {
+    @Test mutating func forgettingLaterRevisionsLeavesTheLastOneComplete() throws {
         for number in 1...3 { try deploy(["a": "v\(number)", "b": "v1"]) }
         var history = RevisionHistory(of: .stack("shop"), in: world.tables)
         history.forget(after: 1)
@@ -95,7 +95,7 @@ import Testing
         #expect(stored.map(\.number) == [1] && stored.first?.services.count == 2)
     }
 
-    @Test mutating func aServicesChangeIsRememberedOnceAllNodesReadIt() throws {
+    @Test mutating func serviceRevisionsAreRecordedOnceAllNodesSupportThem() throws {
         var random = SeededRandom(seed: 1)
         func changes(_ world: World, _ change: (inout ServiceSpec) -> Void) throws -> [Change] {
             let service = try #require(world.tables.service(named: "web"))
@@ -124,7 +124,7 @@ import Testing
     }
 
     /// The rollback's revision is stored only with the next change.
-    @Test mutating func anAutomaticRollbackIsAsOldAsItsBeginning() throws {
+    @Test mutating func anAutomaticRollbacksRevisionIsDatedAtItsStart() throws {
         let web = try world.service("web")
         try upgrade()
         world.wait(.seconds(10))
@@ -177,7 +177,7 @@ import Testing
         try world.apply(changes)
     }
 
-    @Test mutating func aStackGoesBackAsAWhole() throws {
+    @Test mutating func aStackRollbackRestoresAllItsServices() throws {
         try deploy(["a": "v1", "b": "v1", "same": "v1"])
         try deploy(["a": "v2", "c": "v1", "same": "v1"])
         let same = try #require(world.tables.service(named: "same"))
@@ -193,7 +193,7 @@ import Testing
     }
 
     /// Nodes keep a removed service's anonymous volumes for a while.
-    @Test mutating func aServiceThatComesBackGetsItsVolumesAgain() throws {
+    @Test mutating func aServiceRestoredByARollbackKeepsTheIDThatOwnsItsVolumes() throws {
         try deploy(["db": "v1", "web": "v1"])
         let db = try #require(world.tables.service(named: "db"))
         try deploy(["web": "v2"])
@@ -210,7 +210,7 @@ import Testing
 
     /// The job may be a migration.
     @Test(arguments: [TaskState.complete, .failed, .running, nil])
-    mutating func aJobDoesNotRunAgainBecauseItsStackGoesBack(end: TaskState?) throws {
+    mutating func aStackRollbackDoesNotRerunAJob(end: TaskState?) throws {
         let job = try world.service("migrate", mode: .replicatedJob(completions: 1, concurrent: 1)) {
             $0.labels = [ClusterTask.stackLabel: "shop"]
             $0.task.restart.condition = .none
@@ -239,7 +239,7 @@ import Testing
     }
 
     /// A migration that other services wait for, as is common in compose files.
-    @Test mutating func `Work that is done once is not done again because its stack goes back`() throws {
+    @Test mutating func `A stack rollback does not rerun a completed one-shot service`() throws {
         let migration = try world.service("migrate") {
             $0.labels = [ClusterTask.stackLabel: "shop"]
             $0.task.restart.condition = .none
@@ -271,7 +271,7 @@ import Testing
 
     /// The order also holds if the dependency goes through a migration that does not change.
     @Test(arguments: ["db", "migrate"])
-    mutating func `Services go back once those that they depend on are back`(dependency: String) throws {
+    mutating func `Services roll back after their dependencies`(dependency: String) throws {
         let names = ["app", "db"]
         _ = try world.service("migrate") {
             $0.labels = [ClusterTask.stackLabel: "shop", ServiceSpec.dependenciesLabel: "db"]
@@ -301,7 +301,7 @@ import Testing
         #expect(try services.allSatisfy { try world.stored($0).update?.state == .rollbackCompleted })
     }
 
-    @Test mutating func aJobThatIsMadeAgainWaitsUntilSomebodyAsksForIt() throws {
+    @Test mutating func aJobRecreatedByARollbackDoesNotStart() throws {
         let tidy = try world.service("tidy", mode: .globalJob) { $0.labels = [ClusterTask.stackLabel: "shop"] }
         #expect(tidy.job?.startedAt == world.now)
         try remember()
@@ -312,7 +312,7 @@ import Testing
         #expect(again.job != nil && again.job?.startedAt == nil)
     }
 
-    @Test mutating func whatIsGoneStopsTheWayBackBeforeItBegins() throws {
+    @Test mutating func aRemovedSecretRejectsTheRollbackUntilItIsRecreated() throws {
         let secret = Secret(id: SecretID(value: 7), name: "key", data: [1])
         try world.create(.secret(secret))
         try deploy(["a": "v1"])
@@ -332,7 +332,7 @@ import Testing
         #expect(world.tables.service(named: "a")?.spec.task.container.secrets.map(\.id) == [SecretID(value: 8)])
     }
 
-    @Test mutating func aNameThatAnotherOneHasNowStaysWithIt() throws {
+    @Test mutating func aRollbackIsRejectedIfAnotherServiceHasTakenTheName() throws {
         try deploy(["a": "v1", "b": "v1"])
         try deploy(["b": "v1"])
         let spec = ServiceSpec(name: "a", task: TaskSpec(container: ContainerSpec(image: "v1")))

@@ -59,7 +59,7 @@ import Testing
         #expect(plan(voters: [1, 3], active: [1, 3]).next() == nil)
     }
 
-    @Test mutating func theLeaderHandsOverToOneThatStaysAndHasCaughtUp() throws {
+    @Test mutating func aDemotedLeaderTransfersLeadershipToACaughtUpVoter() throws {
         let nodes = try managers([1, 2, 3, 4])
         try apply(try demotion(of: nodes[0]).changes)
         #expect(plan(voters: [1, 2, 3, 4], active: [1, 2, 3, 4], ready: [3, 4]).next() == .handOver(to: 3))
@@ -97,7 +97,7 @@ import Testing
         #expect(both.refusal(of: try demotion(of: nodes[0]))?.message.contains("last manager") == true)
     }
 
-    @Test mutating func managersThatGoTogetherLeaveInOneChange() throws {
+    @Test mutating func managersDemotedTogetherLeaveInOneMembershipChange() throws {
         let nodes = try managers([1, 2, 3, 4, 5])
         try demote(nodes[4], nodes[2])
         let all: Set<RaftID> = [1, 2, 3, 4, 5]
@@ -110,7 +110,7 @@ import Testing
         #expect(left == .retire(nodes[2]) || left == .retire(nodes[4]))
     }
 
-    @Test mutating func theLeaderGoesAfterTheOthers() throws {
+    @Test mutating func aDemotedLeaderLeavesAfterTheOtherDemotedManagers() throws {
         let nodes = try managers([1, 2, 3, 4])
         try demote(nodes[0], nodes[1])
         #expect(plan(voters: [1, 2, 3, 4], active: [1, 2, 3, 4]).next() == .change([.remove(2)]))
@@ -121,7 +121,7 @@ import Testing
         #expect(plan(voters: [1, 3, 4], active: [1, 3, 4], ready: [3, 4]).next() == .handOver(to: 3))
     }
 
-    @Test mutating func learnersThatCaughtUpVoteTogether() throws {
+    @Test mutating func caughtUpLearnersArePromotedInOneChange() throws {
         let nodes = try managers([1, 2, 3, 4])
         let all: Set<RaftID> = [1, 2, 3, 4]
         #expect(
@@ -135,7 +135,7 @@ import Testing
                 == .change([.addVoter(2), .remove(4)]))
     }
 
-    @Test mutating func oneComesAndOneGoesInOneChange() throws {
+    @Test mutating func aPromotionAndARemovalShareOneMembershipChange() throws {
         let nodes = try managers([1, 2, 3, 4])
         try demote(nodes[1])
         let swap = plan(voters: [1, 2, 3], learners: [4], active: [1, 2, 3, 4], ready: [4])
@@ -148,7 +148,7 @@ import Testing
         #expect(refusal?.message.contains("1 of the remaining 2 managers are reachable") == true)
     }
 
-    @Test mutating func aDemotionThatIsTakenBackAfterTheRemovalBringsTheManagerBack() throws {
+    @Test mutating func aManagerPromotedAgainAfterItsRemovalRejoinsAsALearner() throws {
         let nodes = try managers([1, 2, 3])
         try demote(nodes[1])
         #expect(plan(voters: [1, 3], active: [1, 3]).next() == .retire(nodes[1]))
@@ -159,7 +159,7 @@ import Testing
         #expect(plan(voters: [1, 3], learners: [2], active: [1, 2, 3]).next() == nil)
     }
 
-    @Test mutating func severalThatCannotGoTogetherStayTogether() throws {
+    @Test mutating func demotedVotersStayIfRemovingThemAllWouldLoseQuorum() throws {
         let nodes = try managers([1, 2, 3, 4, 5])
         try demote(nodes[1], nodes[2])
         // Only one of [1, 4, 5] is reachable. Removing a learner does not affect the quorum.
@@ -167,7 +167,7 @@ import Testing
         #expect(plan(voters: [1, 2, 4, 5], learners: [3], active: [1, 2, 3]).next() == .change([.remove(3)]))
     }
 
-    @Test mutating func aTransactionIsJudgedByAllThatItTakesOut() throws {
+    @Test mutating func allDemotionsInATransactionAreCheckedTogether() throws {
         let nodes = try managers([1, 2, 3])
         let both = Transaction(
             try demotion(of: nodes[1]).changes + demotion(of: nodes[2]).changes, time: .zero)
@@ -177,7 +177,7 @@ import Testing
         #expect(refusal?.message.contains("last manager") == true)
     }
 
-    @Test mutating func aMemberOfRaftIsNotRemovedAsANode() throws {
+    @Test mutating func removingANodeThatIsARaftMemberIsRejected() throws {
         let nodes = try managers([1, 2, 3])
         let worker = Node(id: NodeID(using: &random), spec: NodeSpec(role: .worker))
         try apply([.create(.node(worker))])
@@ -188,7 +188,7 @@ import Testing
         #expect(!RolePlan.concerns(Transaction([.delete(.node(worker.id), version: nil)], time: .zero), tables.roster))
     }
 
-    @Test mutating func otherChangesOfAManagerAreNobodysBusiness() throws {
+    @Test mutating func drainingAManagerDoesNotConcernTheRolePlan() throws {
         let nodes = try managers([1, 2, 3])
         var drained = try #require(tables.nodes[nodes[0]])
         drained.spec.availability = .drain
@@ -196,7 +196,7 @@ import Testing
     }
 
     /// A command that demotes two managers updates them one after the other.
-    @Test mutating func aChangeWaitsForOneLookMoreAndARetirementDoesNot() throws {
+    @Test mutating func aMembershipChangeWaitsOneMorePollAndARetirementDoesNot() throws {
         let ids = try managers([1, 2, 3, 4, 5])
         try demote(ids[3])
         var pace = RolePace()

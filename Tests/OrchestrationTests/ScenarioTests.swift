@@ -27,7 +27,7 @@ import Testing
 
     // MARK: Lost nodes
 
-    @Test func r29WhatARemovedNodeHadIsFreeAtOnce() throws {
+    @Test func r29ARemovedNodesAddressesAreFreedImmediately() throws {
         var world = try World(nodes: 2)
         let net = NetworkID(value: 500)
         try world.create(
@@ -53,7 +53,7 @@ import Testing
 
     /// By default, a lost node's tasks keep running alongside their replacements. Once it returns, only the desired
     /// number remains.
-    @Test func r30ANodeThatComesBackLosesWhatWasReplaced() throws {
+    @Test func r30AReturningNodeStopsItsReplacedTasks() throws {
         var world = try World(nodes: 3)
         let web = try world.service(mode: .replicated(3))
         for _ in 0..<3 { try step(&world) }
@@ -102,7 +102,7 @@ import Testing
     // MARK: Updates (more in `UpdatesTests`)
 
     @Test(arguments: UpdateFailureAction.allCases, UpdateOrder.allCases)
-    func r32aAnImageThatThereIsNotEndsTheUpdateWithTheReason(action: UpdateFailureAction, order: UpdateOrder) throws {
+    func r32aAMissingImageEndsTheUpdateWithTheReason(action: UpdateFailureAction, order: UpdateOrder) throws {
         var world = try World(nodes: 2)
         let web = try world.service {
             $0.update.failureAction = action
@@ -127,7 +127,7 @@ import Testing
     // MARK: Concurrent writers
 
     /// A client that has read a service can update it, whatever the cluster writes to it meanwhile.
-    @Test func r36TheClustersOwnWritesLeaveTheSpecsVersion() throws {
+    @Test func r36OrchestratorWritesDoNotChangeTheSpecVersion() throws {
         var world = try World(nodes: 2)
         let web = try world.service(mode: .replicated(2)) { $0.ports = [PortConfig(targetPort: 80, mode: .host)] }
         for _ in 0..<3 { try step(&world) }
@@ -143,7 +143,7 @@ import Testing
     }
 
     /// `stack deploy` right after `stack rm`: the stack being removed still holds the names, the port and the subnet.
-    @Test func r37AStackThatIsMadeAnewAtOnceAlwaysComesUp() throws {
+    @Test func r37AStackRedeployedRightAfterRemovalAlwaysStarts() throws {
         var world = try World(nodes: 2)
         try world.create(
             .network(Network(id: NetworkID(value: 1), spec: NetworkSpec(name: "ingress", isIngress: true))))
@@ -181,7 +181,7 @@ import Testing
 
     // MARK: Accounts
 
-    @Test func r39ATaskThatMayNotPullSaysSoAndRunsOnceItMay() throws {
+    @Test func r39AnUnauthorizedPullIsReportedAndRetriedUntilItSucceeds() throws {
         var world = try World(nodes: 2)
         let web = try world.service()
         for _ in 0..<3 { try step(&world) }
@@ -209,7 +209,7 @@ import Testing
     // MARK: Growth
 
     /// Otherwise the loops' state for removed services would grow for as long as the leader leads.
-    @Test func r42NothingIsKeptOfStacksThatAreGone() throws {
+    @Test func r42LoopsRetainNoStateForRemovedStacks() throws {
         var world = try World(nodes: 2)
         var schedule = LoopSchedule(hostRoutes: [], mtu: 1398)
         let instant = Instant(nanoseconds: 1)

@@ -24,7 +24,7 @@ import Testing
         #expect(try world.run(.scheduling).transactions.isEmpty)
     }
 
-    @Test func fewestOfTheServiceComesBeforeFewestOfAll() throws {
+    @Test func theServicesTaskCountOutranksTheNodesTotalTaskCount() throws {
         var world = try World(nodes: 2)
         let web = try world.service("web")
         let other = try world.service("other")
@@ -62,7 +62,7 @@ import Testing
 
     /// The previous task was rejected. Its successor stays pending, visible to users, and shows the time of the next
     /// attempt.
-    @Test func whatFollowsARefusedTaskWaitsForItsTime() throws {
+    @Test func theSuccessorOfARejectedTaskStaysPendingUntilItsRetryTime() throws {
         var world = try World(nodes: 1)
         let web = try world.service()
         let old = try world.task(of: web, on: world.nodeIDs[0], .rejected) {
@@ -96,7 +96,7 @@ import Testing
     }
 
     /// The task is prepared while it waits, so that it starts on time.
-    @Test func whatFollowsAFailedTaskGoesToItsNodeAtOnce() throws {
+    @Test func theSuccessorOfAFailedTaskIsAssignedImmediately() throws {
         var world = try World(nodes: 1)
         let web = try world.service()
         try world.task(of: web, on: world.nodeIDs[0], .failed) { $0.desiredState = .shutdown }
@@ -128,7 +128,7 @@ import Testing
     }
 
     /// An overflow would crash each leader in turn.
-    @Test func aReservationOfAllThatANumberCanSayWaits() throws {
+    @Test func aMaximalReservationStaysPendingWithoutOverflow() throws {
         var world = try World(nodes: 1)
         let web = try world.service { $0.task.reservations.memoryBytes = 4 << 20 }
         try pending(&world, web, 1)
@@ -209,7 +209,7 @@ import Testing
     }
 
     /// Public stack files use these keys too.
-    @Test func nodesAreSpreadOverByWhatTheyAre() throws {
+    @Test func nodeIDHostnameAndRoleAreSpreadKeys() throws {
         var node = Node(id: NodeID(value: 7), spec: NodeSpec(role: .manager))
         node.description = NodeDescription(hostname: "n7", resources: Resources())
         let values = ["node.id", "node.hostname", "node.role"].map { node.value(of: $0) }
@@ -269,7 +269,7 @@ import Testing
     }
 
     /// Scanning all tasks for each placement would take minutes.
-    @Test func aThousandTasksOnAHundredNodesTakeNoLongTime() throws {
+    @Test func aThousandTasksOnAHundredNodesAreScheduledWithinTenSeconds() throws {
         var world = try World(nodes: 100)
         let web = try world.service {
             $0.task.reservations.nanoCPUs = 100_000_000

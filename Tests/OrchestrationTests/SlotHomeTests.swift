@@ -50,7 +50,7 @@ import Testing
     }
 
     /// Both tasks use the same volumes, and the old one may keep running while its node is cut off.
-    @Test func aTaskNeverRunsBesideTheOneThatItFollows() throws {
+    @Test func aStickyTaskNeverRunsConcurrentlyWithItsPredecessor() throws {
         var world = try world(nodes: 2)
         let db = try sticky(&world, replicas: 1)
         let node = world.nodeIDs[0]
@@ -68,7 +68,7 @@ import Testing
         #expect(try world.stored(next).desiredState == .running)
     }
 
-    @Test func aSlotThatWasGivenUpComesBackToItsVolumes() throws {
+    @Test func aSlotScaledDownAndUpReturnsToItsVolumes() throws {
         var world = try world(nodes: 3)
         let db = try sticky(&world, replicas: 2)
         _ = try run(&world, db, slot: 1, node: 0)
@@ -90,7 +90,7 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[0], world.nodeIDs[1]])
     }
 
-    @Test func theyGoWhereTheyLikeOnceTheLabelIsGone() throws {
+    @Test func removingTheStickyLabelLetsTasksMove() throws {
         var world = try world(nodes: 2)
         let db = try sticky(&world, replicas: 1)
         let old = try run(&world, db, slot: 1, node: 0)
@@ -106,7 +106,7 @@ import Testing
         #expect(try world.stored(db).homes.isEmpty)
     }
 
-    @Test func whatContradictsItselfIsRefused() throws {
+    @Test func invalidOrConflictingStickyLabelsAreRejected() throws {
         let world = try world(nodes: 1)
         func fault(_ labels: [String: String], _ mode: ServiceMode = .replicated(1)) -> String {
             let spec = ServiceSpec(

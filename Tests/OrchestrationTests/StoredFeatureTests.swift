@@ -22,7 +22,7 @@ import Testing
 
     private func refusal() -> String? { StoredFeature.refusal(of: [.swapLimit], in: world.tables)?.message }
 
-    @Test mutating func aFeatureWaitsForTheLastNodeThatDoesNotReadIt() throws {
+    @Test mutating func aFeatureIsRejectedUntilAllNodesSupportIt() throws {
         _ = try node("n1", version: "0.2.0")
         let second = try node("n2", version: "0.1.0")
         let third = try node("n3", version: "0.1.0")
@@ -48,7 +48,7 @@ import Testing
         #expect(refusal()?.contains("node n3 runs an unknown version") == true)
     }
 
-    @Test mutating func onceItIsStoredOlderNodesStayOutside() throws {
+    @Test mutating func olderNodesAreRejectedOnceAFeatureIsStored() throws {
         let old = NodeDescription(hostname: "old", resources: Resources(), engineVersion: "0.1.0")
         let new = NodeDescription(hostname: "new", resources: Resources(), engineVersion: "0.2.0")
         _ = try node("n1", version: "0.2.0")

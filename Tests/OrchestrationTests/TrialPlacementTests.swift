@@ -13,7 +13,7 @@ import Testing
     }
 
     /// The explanation matches the scheduler's for a real task, and nothing is written.
-    @Test func whatFindsNoNodeIsExplainedByFilter() throws {
+    @Test func anUnplaceableTaskIsExplainedPerFilter() throws {
         var world = try World()
         for name in ["n1", "n2"] { try world.node(name, labels: ["disk": "ssd"], memoryMiB: 1024) }
         try world.node("n3")
@@ -39,7 +39,7 @@ import Testing
         #expect(waiting.status.error.contains(found.obstacles.map(\.explanation).joined(separator: "; ")))
     }
 
-    @Test func tasksOfTodayStayUnlessTheirSpecChanges() throws {
+    @Test func existingTasksAreKeptUnlessTheirSpecChanges() throws {
         var world = try World(nodes: 2)
         let web = try world.service(mode: .replicated(2))
         for slot in 1...2 { try world.task(of: web, slot: UInt64(slot), on: world.nodeIDs[slot - 1], .running) }
@@ -54,7 +54,7 @@ import Testing
         #expect(found.wanted == 1 && found.replaced == 1)
     }
 
-    @Test func aJobsNextRunDoesAllAnew() throws {
+    @Test func aChangedJobReplacesAllItsTasks() throws {
         var world = try World(nodes: 1)
         let job = try world.service("job", mode: .replicatedJob(completions: 4, concurrent: 2))
         for slot in 1...2 { try world.task(of: job, slot: UInt64(slot), on: world.nodeIDs[0], .running) }
@@ -65,7 +65,7 @@ import Testing
     }
 
     /// Stop-first frees the old task's resources for the new one; start-first needs room for both.
-    @Test func tasksThatStartFirstNeedRoomBesideTheOldOnes() throws {
+    @Test func startFirstNeedsCapacityForOldAndNewTasks() throws {
         var world = try World()
         try world.node("n1", memoryMiB: 1024)
         let web = try world.service { $0.task.reservations.memoryBytes = 800 << 20 }
@@ -111,7 +111,7 @@ import Testing
     }
 
     /// A removed service's tasks are about to stop.
-    @Test func whatIsRemovedMakesRoom() throws {
+    @Test func aRemovedServiceFreesItsResources() throws {
         var world = try World()
         try world.node("n1", memoryMiB: 1024)
         let old = try world.service("old") { $0.task.reservations.memoryBytes = 800 << 20 }
@@ -123,7 +123,7 @@ import Testing
     }
 
     /// Services are deployed in name order, so `api` comes before the `cache` that it must be placed with.
-    @Test func aTaskIsPlacedBesideAServiceThatComesBehindIts() throws {
+    @Test func affinityToAServiceLaterInTheTrialIsSatisfied() throws {
         var world = try World(nodes: 3)
         let api = try world.service("api", mode: .replicated(2)) { $0.labels = [Affinity.with.label: "cache"] }
         let cache = try world.service("cache")
@@ -134,7 +134,7 @@ import Testing
     }
 
     /// No other node may take the task, however much room it has.
-    @Test func aTaskThatStaysWithItsVolumesIsJudgedByItsNode() throws {
+    @Test func aStickyTaskIsCheckedOnlyAgainstItsHomeNode() throws {
         var world = try World(nodes: 2)
         var db = try world.service("db") { $0.labels = [SlotHomes.label: "true"] }
         db.homes = [1: world.nodeIDs[0]]
@@ -144,7 +144,7 @@ import Testing
         #expect(found.placed.isEmpty && found.obstacles.map(\.filter) == ["ready"])
     }
 
-    @Test func aTrialHasALimit() throws {
+    @Test func aTrialWithTooManyTasksIsRejected() throws {
         var world = try World(nodes: 1)
         let first = try world.service("a", mode: .replicated(OrchestrationLimits.replicasPerService))
         let second = try world.service("b")

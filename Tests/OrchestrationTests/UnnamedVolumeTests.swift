@@ -96,7 +96,7 @@ import Testing
     }
 
     /// As in Compose, where `down` and `up` start with new anonymous volumes.
-    @Test func aServiceOfTheSameNameDoesNotGetIt() throws {
+    @Test func aNewServiceWithTheSameNameIsNotTiedToTheOldVolume() throws {
         var world = try World(nodes: 2)
         try tell(&world, 0, ServiceID(value: 99), by: "db.1")
         try drain(&world, 0, .pause)
@@ -105,7 +105,7 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[1]])
     }
 
-    @Test func replicasReturnToTheirs() throws {
+    @Test func replicasReturnToTheNodesWithTheirVolumes() throws {
         var world = try World(nodes: 3)
         let members = try world.service("m", mode: .replicated(2))
         try tell(&world, 2, members.id, by: "m.1")

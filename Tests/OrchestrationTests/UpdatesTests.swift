@@ -59,7 +59,7 @@ import Testing
     }
 
     /// The leader that started the update had a clock that was an hour ahead.
-    @Test func r27AnUpdateThatBeganByAnotherClockNoticesItsFailures() throws {
+    @Test func r27AnUpdateStartedUnderAFastClockStillDetectsFailures() throws {
         var (world, web) = try updating { $0.update.failureAction = .pause }
         world.wait(.seconds(3600))
         try world.run(.updates)
@@ -80,7 +80,7 @@ import Testing
     }
 
     /// As in Docker, a new task is still monitored while the next ones are replaced.
-    @Test func theNextTaskWaitsForTheDelayAndTheEndForTheMonitoring() throws {
+    @Test func theNextTaskWaitsForTheDelayAndCompletionForTheMonitorPeriod() throws {
         var (world, web) = try updating(replicas: 2) {
             $0.update.monitor = .seconds(30)
             $0.update.delay = .seconds(20)
@@ -104,7 +104,7 @@ import Testing
     }
 
     @Test(arguments: [UpdateOrder.stopFirst, .startFirst])
-    func manyTasksTakeOneMonitoringTime(order: UpdateOrder) throws {
+    func monitorPeriodsOfSuccessiveTasksOverlap(order: UpdateOrder) throws {
         var (world, web) = try updating(replicas: 10) {
             $0.update.order = order
             $0.update.monitor = .seconds(60)
@@ -188,7 +188,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .completed)
     }
 
-    @Test func r32bALateFailureIsNotTheUpdates() throws {
+    @Test func r32bAFailureAfterTheMonitorPeriodDoesNotFailTheUpdate() throws {
         var (world, web) = try updating { $0.update.delay = .seconds(100) }
         var loop = UpdatesLoop()
         func run(_ world: inout World) throws {
@@ -223,7 +223,7 @@ import Testing
         try world.settle(.allocation, .scheduling)
     }
 
-    @Test func aTaskThatEndsForGoodAfterItsMonitoringDoesNotHoldTheUpdateUp() throws {
+    @Test func aPermanentFailureAfterTheMonitorPeriodDoesNotBlockTheUpdate() throws {
         var (world, web) = try updating(replicas: 2) {
             $0.update.delay = .seconds(10)
             $0.task.restart.condition = .none
@@ -259,7 +259,7 @@ import Testing
     }
 
     /// The rolled-back tasks could never start.
-    @Test func noServiceGoesBackByItselfToASecretThatIsGone() throws {
+    @Test func anAutomaticRollbackToARemovedSecretPausesInstead() throws {
         var world = try World(nodes: 2)
         let secret = Secret(id: SecretID(value: 7), name: "key", data: [1])
         try world.create(.secret(secret))
@@ -280,7 +280,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3])
-    func aResumedUpdateReplacesWhatHadFailedForGood(replicas: UInt64) throws {
+    func aResumedUpdateReplacesPermanentlyFailedTasks(replicas: UInt64) throws {
         var (world, web) = try updating(replicas: replicas) { $0.task.restart.condition = .none }
         for _ in 0..<10 { try step(&world, failing: "v2") }
         #expect(try world.stored(web).update?.state == .paused)
@@ -293,7 +293,7 @@ import Testing
     }
 
     /// With the restart condition `any`, a successful exit also counts as a failure.
-    @Test func aResumedUpdateReplacesWhatHadEndedForGood() throws {
+    @Test func aResumedUpdateReplacesTasksThatExhaustedTheirRestarts() throws {
         var (world, web) = try updating(replicas: 1) { $0.task.restart.maxAttempts = 1 }
         for _ in 0..<60 {
             try step(&world)
@@ -380,7 +380,7 @@ import Testing
     }
 
     /// The placement timeout starts after the stop grace period, even if the old task never stops.
-    @Test func aStopThatTakesLongerThanItMayFailsTheUpdate() throws {
+    @Test func aStopThatExceedsItsGracePeriodFailsTheUpdate() throws {
         var (world, web) = try updating(replicas: 1, nodes: 1) {
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]
             $0.task.container.stopGracePeriod = .seconds(300)
@@ -417,7 +417,7 @@ import Testing
         #expect(try world.stored(web).update?.state == .paused)
     }
 
-    @Test func r32dAnotherLeaderGoesOn() throws {
+    @Test func r32dAnUpdateSurvivesLeaderChanges() throws {
         var (world, web) = try updating(replicas: 5)
         // Every run uses a fresh loop, which simulates a leader change at each step.
         for _ in 0..<60 { try step(&world) }
@@ -506,7 +506,7 @@ import Testing
     }
 
     /// The other service's failed tasks had the port that the update waits for.
-    @Test func aServiceThatFailsAgainAndAgainDoesNotHoldAnothersUpdateUp() throws {
+    @Test func aCrashLoopingServiceDoesNotStallAnotherServicesUpdate() throws {
         var world = try World(nodes: 1)
         let web = try world.service("web")
         try world.settle(.replicas, .allocation, .scheduling)
@@ -613,7 +613,7 @@ import Testing
     }
 
     /// Every slot keeps a serving task, whatever the update and the drain do to it.
-    @Test(arguments: [0, 3, 8, 14]) func aNodeThatIsDrainedDuringAnUpdateTakesNothingAway(at drained: Int) throws {
+    @Test(arguments: [0, 3, 8, 14]) func drainingANodeDuringAnUpdateKeepsEverySlotServing(at drained: Int) throws {
         var (world, web) = try updating { $0.update.order = .startFirst }
         let node = try #require(world.tables.nodes.sorted.first)
         for number in 0..<80 {
@@ -640,7 +640,7 @@ import Testing
 }
 
 @Suite struct ServiceUpdatesTests {
-    @Test func onlyWhatTasksAreMadeFromReplacesThem() {
+    @Test func onlyTaskRelevantSpecChangesBumpTheTaskVersion() {
         let spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "v1")))
         func changes(_ change: (inout ServiceSpec) -> Void) -> Bool {
             var new = spec
@@ -656,7 +656,7 @@ import Testing
     }
 
     /// As in Docker: a manual rollback can be rolled back again, but an automatic one never returns to the failed spec.
-    @Test func aSecondRollbackLeadsForwardAgainUnlessTheFirstCameByItself() throws {
+    @Test func aManualRollbackCanBeUndoneButAnAutomaticOneCannot() throws {
         let now = Timestamp(nanoseconds: 5)
         let spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "v1")))
         var new = spec

@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test mutating func aServiceHasOneInEachNetworkAsLongAsItIsThere() throws {
+    @Test mutating func aVIPServiceHasOneVirtualIPPerAttachedNetwork() throws {
         _ = try node("n1", version: "0.2.0")
         let web = try service("web", in: [front, back])
         let plain = try service("plain", in: [front]) { $0.endpointMode = .dnsrr }
@@ -63,7 +63,7 @@ import Testing
         #expect(addresses(web) == [] && addresses(plain).count == 1)
     }
 
-    @Test mutating func aPublishedServiceHasOneInTheIngressNetworkToo() throws {
+    @Test mutating func aPublishedServiceAlsoHasAVirtualIPInTheIngressNetwork() throws {
         let ingress = NetworkID(value: 502)
         let subnet = IPv4Network("10.3.0.0/24")
         try world.create(
@@ -81,7 +81,7 @@ import Testing
     }
 
     /// Until then, the service's name resolves to its tasks.
-    @Test mutating func noneIsGivenBeforeTheLastNodeKnowsThem() throws {
+    @Test mutating func noVirtualIPIsAllocatedUntilAllNodesSupportThem() throws {
         _ = try node("n1", version: "0.2.0")
         let old = try node("n2", version: "0.1.0")
         let web = try service("web", in: [front])
@@ -101,7 +101,7 @@ import Testing
     }
 
     /// Without a virtual IP, a name resolves to the tasks; without an address, a task never starts.
-    @Test mutating func tasksComeFirstWhereAddressesAreFew() throws {
+    @Test mutating func tasksTakePriorityOverVirtualIPsWhenAddressesAreScarce() throws {
         let services = try (0..<3).map { try service("s\($0)", in: [back]) }
         try world.settle(.allocation)
         try world.settle(.replicas, .allocation)
@@ -124,7 +124,7 @@ import Testing
     }
 
     /// A scheduled job runs again, and its tasks then need the addresses again.
-    @Test(arguments: [false, true]) mutating func aJobThatIsDoneKeepsNoAddresses(hasSchedule: Bool) throws {
+    @Test(arguments: [false, true]) mutating func onlyScheduledJobsReserveAddressesWhenIdle(hasSchedule: Bool) throws {
         _ = try node("n1", version: "0.2.0")
         let job = try world.service("job", mode: .replicatedJob(completions: 4, concurrent: 4)) { [back] in
             $0.task.networks = [NetworkAttachmentSpec(network: back)]
@@ -140,7 +140,7 @@ import Testing
         #expect(addresses(web).count == (hasSchedule ? 0 : 1))
     }
 
-    @Test mutating func aStableNameHasTwoWhereThereIsRoom() throws {
+    @Test mutating func aStableNameGetsTwoVirtualIPsIfTheSubnetHasRoom() throws {
         let old = try node("n1", version: "0.2.0")
         let web = try service("web", in: [front, back]) { $0.hasStableNames = true }
         try world.settle(.allocation)

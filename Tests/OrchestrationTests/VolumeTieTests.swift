@@ -68,7 +68,7 @@ import Testing
 
     private static let wayOut = "; with the label swarm.sticky=false it starts elsewhere, on empty ones"
 
-    @Test(arguments: [true, false]) func aDrainedNodesDatabaseWaitsForIt(isTold: Bool) throws {
+    @Test(arguments: [true, false]) func aTaskWaitsForTheDrainedNodeThatHasItsVolume(isTold: Bool) throws {
         var world = try World(nodes: 3)
         let db = try database(&world) { $0.update.order = .startFirst }
         let old = try run(&world, db, node: 1)
@@ -86,7 +86,7 @@ import Testing
     }
 
     /// `stack deploy` right after `stack rm`, or a renamed service.
-    @Test func aNewServiceWaitsForARemovedOnesDatabase() throws {
+    @Test func aNewServiceWaitsForARemovedServicesTaskOnTheSameVolume() throws {
         var world = try World(nodes: 2)
         let db = try database(&world)
         let old = try run(&world, db, node: 1)
@@ -104,7 +104,7 @@ import Testing
         #expect(world.active(next).map(\.desiredState) == [.running])
     }
 
-    @Test func aChangedVariableOnABusyNodeIsNoMove() throws {
+    @Test func anUpdateOnAFullNodeKeepsTheTaskWithItsVolume() throws {
         var world = try World()
         for name in ["n1", "n2"] { try world.node(name, memoryMiB: 1024) }
         let db = try database(&world) { $0.task.reservations.memoryBytes = 600 << 20 }
@@ -142,7 +142,7 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[0]])
     }
 
-    @Test func theyGoWhereTheyLike() throws {
+    @Test func aVolumePinsNoTaskIfOptedOutSharedNewOrAboveTheReplicaLimit() throws {
         var world = try World(nodes: 2)
         try drain(&world, 0)
         try tell(&world, 0, volume(), volume("nas", isMounted: true))
@@ -239,7 +239,7 @@ import Testing
     }
 
     /// As in Compose, two services that name the same volume share it.
-    @Test func servicesWithOneVolumeAreTogether() throws {
+    @Test func servicesThatShareALocalVolumeArePlacedOnOneNode() throws {
         var world = try World(nodes: 4)
         let services = try ["web", "worker"].map { try database(&world, $0) }
         try settle(&world)

@@ -26,7 +26,7 @@ import Testing
     }
 
     /// Dropped despite a valid network and addresses, even if the node has no peers yet.
-    @Test func r18AClearFrame() throws {
+    @Test func r18AnUnencryptedFrameIsDropped() throws {
         var pair = try connected()
         let clear = try #require(VXLANHeader(vni: vni)).encoded + frame([1])
         expectDrop(clear, as: .clearVXLAN, &pair)
@@ -37,7 +37,7 @@ import Testing
         expectDrop(clear, as: .clearVXLAN, &pair)
     }
 
-    @Test func r20cAReplayedFrame() throws {
+    @Test func r20cAReplayedFrameIsDropped() throws {
         var pair = try connected()
         let sent = try pair.sealed([1])
         #expect(frames(pair.deliverToB(sent)) == [frame([1])])
@@ -45,7 +45,7 @@ import Testing
     }
 
     /// A truncated datagram with room for header and tag looks like any other tampered one.
-    @Test func aCutFrame() throws {
+    @Test func aTruncatedFrameIsDropped() throws {
         var pair = try connected()
         let sent = try pair.sealed([1, 2, 3])
         for length in 0..<sent.count {
@@ -55,7 +55,7 @@ import Testing
     }
 
     /// Frames from a node that never negotiated keys with this one, and from a removed node.
-    @Test func r20cAForeignFrame() throws {
+    @Test func r20cAFrameWithAnUnknownKeyIsDropped() throws {
         var (pair, others) = (try connected(), try Pair())
         others.random = SeededRandom(seed: 8)
         try others.connect()
@@ -66,7 +66,7 @@ import Testing
     }
 
     /// A member sends frames for a container that is not its own.
-    @Test func aSpoofedFrame() throws {
+    @Test func aSpoofedFrameIsDropped() throws {
         var pair = try connected()
         var lies = pair.tables(for: nodeA)
         let (stolenMAC, stolen) = (MACAddress(value: 0x02aa), IPv4Address(10, 77, 0, 4))

@@ -14,7 +14,7 @@ import Testing
         #expect(try decide(frame([1])) == .forward(peer: 0))
     }
 
-    @Test func whatTheTableDoesNotKnowIsDropped() throws {
+    @Test func framesWithoutAValidSourceDestinationOrNetworkAreDropped() throws {
         #expect(try decide(frame(to: MACAddress(value: 5), [1])) == .drop(.unknownDestination))
         #expect(try decide(frame(from: macB, [1])) == .drop(.foreignSource))
         #expect(try decide(frame(to: macA, [1])) == .drop(.localDestination))
@@ -22,7 +22,7 @@ import Testing
         #expect(try decide([1, 2, 3]) == .drop(.malformed))
     }
 
-    @Test func anAddressThatIsNotTheSendersOwnIsNotSentFor() throws {
+    @Test func aFrameWithASpoofedSourceAddressIsDropped() throws {
         for stolen in [hostB, gateway, IPv4Address(10, 77, 0, 200), IPv4Address(8, 8, 8, 8)] {
             #expect(try decide(frame(address: stolen, [1])) == .drop(.foreignSource))
         }

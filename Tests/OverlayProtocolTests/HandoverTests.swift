@@ -14,7 +14,7 @@ import Testing
         try datagram(pair.b.onFrame(frame(from: macB, to: macA, payload), vni: vni, now: pair.now))
     }
 
-    @Test(arguments: [true, false]) func sealingGoesOnAtTheNextCounterWithoutAHandshake(aes: Bool) throws {
+    @Test(arguments: [true, false]) func encryptionContinuesAtTheNextCounterWithoutAHandshake(aes: Bool) throws {
         var pair = try Pair(aesOnA: aes, aesOnB: aes)
         try pair.connect()
         let last = try (0..<5).map { try pair.sealed([$0]) }[4]
@@ -29,7 +29,7 @@ import Testing
         #expect(pair.a.counters.initiationsSent == 0)
     }
 
-    @Test func whatCameBeforeIsAReplayAfterwardsAndWhatWasLateIsNot() throws {
+    @Test func theReplayWindowSurvivesAHandover() throws {
         var pair = try Pair()
         try pair.connect()
         let seen = try answer(&pair, [1])
@@ -42,7 +42,7 @@ import Testing
         #expect(frames(pair.deliverToA(late)) == [frame(from: macB, to: macA, [2])])
     }
 
-    @Test func whoHasHandedOverSealsNothingAnyMore() throws {
+    @Test func theOldInstanceSendsNothingAfterAHandover() throws {
         var pair = try Pair()
         try pair.connect()
         var former = try pair.replaceA()
@@ -62,7 +62,7 @@ import Testing
     }
 
     /// The initiator may start using these keys at any moment.
-    @Test func keysThatWereOnlyAnsweredGoAlong() throws {
+    @Test func unconfirmedResponderKeysAreHandedOver() throws {
         var pair = try Pair()
         pair.advance(.milliseconds(250))
         let initiation = try datagram(pair.b.onTick(now: pair.now, wall: pair.wall, using: &pair.random))
@@ -73,7 +73,7 @@ import Testing
         #expect(frames(pair.deliverToB(try pair.sealed([1]))) == [frame([1])])
     }
 
-    @Test func whatIsOldOrOfAnotherKeyIsLeftBehind() throws {
+    @Test func expiredSessionsAndThoseOfAChangedPeerKeyAreNotInherited() throws {
         var pair = try Pair()
         try pair.connect()
         let sessions = try pass(pair.a.handOver())
@@ -91,7 +91,7 @@ import Testing
         #expect(sessionsAfter(.zero, changed) == [nil])
     }
 
-    @Test func aRecordIsWipedOnceItIsReadAndNoneOfAnotherVersionOrCutOffIs() throws {
+    @Test func aRecordIsWipedAfterReadingAndTruncatedOrNewerOnesAreRejected() throws {
         var pair = try Pair()
         try pair.connect()
         let sessions = pair.a.handOver()

@@ -22,7 +22,7 @@ import Testing
         try datagram(pair.a.onTick(now: pair.now, wall: pair.wall, using: &pair.random))
     }
 
-    @Test func whoDoesNotKnowTheNodesKeyCannotSpendItsHandshakes() throws {
+    @Test func initiationsWithAnInvalidCodeDoNotConsumeTheRateLimit() throws {
         var (pair, random) = (try Pair(), SeededRandom(seed: 11))
         pair.advance(.milliseconds(250))
         for _ in 0..<1_000 { #expect(pair.deliverToB(forged(nodeA, &random)).isEmpty) }
@@ -30,7 +30,7 @@ import Testing
         #expect(datagrams(pair.deliverToB(try initiation(&pair))).count == 1)
     }
 
-    @Test func aMemberThatForgesAPeerCannotSpendAnothersHandshakes() throws {
+    @Test func forgedInitiationsConsumeOnlyTheImpersonatedPeersRateLimit() throws {
         var (pair, random) = (try Pair(), SeededRandom(seed: 12))
         let (keysC, nodeC) = (try #require(KeyPair(using: &random)), NodeID(value: 3))
         var tables = pair.tables(for: nodeB)
@@ -56,7 +56,7 @@ import Testing
         #expect(datagrams(pair.deliverToB(try initiation(&pair))).count == 1, "it ends with the forgeries")
     }
 
-    @Test func whoRepeatsWhatItHasSeenCannotSpendHandshakes() throws {
+    @Test func replayedInitiationsDoNotConsumeTheRateLimit() throws {
         var pair = try Pair()
         var seen: [[UInt8]] = []
         for _ in 0..<3 {

@@ -47,7 +47,7 @@ import Testing
         frame.withUnsafeBytes { pair.b.plan.admit($0, vni: vni, from: 0) }
     }
 
-    @Test func `A container is heard by its own address alone, on both sides`() {
+    @Test func `Sender and receiver both drop packets with a spoofed IPv6 source`() {
         #expect(decide(packet(from: a)) == .forward(peer: 0) && admit(packet(from: a)) == nil)
         let strangers = [b, IPv6Address(high: 0xfd << 56, low: 9), IPv6Address(high: 0xfe80 << 48, low: 2)]
         for stranger in strangers {
@@ -58,7 +58,7 @@ import Testing
         #expect(decide(Array(packet(from: a)[..<53])) == .drop(.malformed))
     }
 
-    @Test func `A question for a remote host's MAC is answered here`() throws {
+    @Test func `A neighbour solicitation for a remote host is answered locally`() throws {
         guard case .reply(let reply) = decide(solicitation(of: b, from: a)) else {
             Issue.record("no reply")
             return
@@ -79,7 +79,7 @@ import Testing
         }
     }
 
-    @Test func `Other discovery stays silent, and none crosses`() {
+    @Test func `Other neighbour discovery is neither answered nor forwarded`() {
         let nobody = IPv6Address(high: 0, low: 0)
         for (target, source) in [(a, a), (IPv6Address(high: 0xfd << 56, low: 9), a), (b, nobody)] {
             #expect(decide(solicitation(of: target, from: source)) == .drop(.unansweredARP))

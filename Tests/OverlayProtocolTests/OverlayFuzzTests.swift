@@ -26,7 +26,7 @@ import Testing
 
     private func drops(_ instance: OverlayInstance) -> UInt64 { instance.counters.dropped.map(\.count).reduce(0, +) }
 
-    @Test func whatNoMemberMadeIsDroppedAndCountedOnce() throws {
+    @Test func forgedAndCorruptDatagramsAreDroppedAndCountedOnce() throws {
         let talk = try Talk()
         try Fuzzing.play(rounds: 150) { random, seed in
             var pair = talk.pair
@@ -61,7 +61,7 @@ import Testing
     }
 
     /// A member can seal any content, so VXLAN, Ethernet, ARP and IPv4 headers are untrusted even after authentication.
-    @Test func whatAMemberSealsIsAFrameBetweenGivenAddressesOrDropped() throws {
+    @Test func aMembersFuzzedPayloadIsDeliveredWithValidAddressesOrDropped() throws {
         let talk = try Talk()
         let vxlan = try #require(VXLANHeader(vni: vni)).encoded
         let answer = arp(operation: 2, destination: macB, target: hostB)
@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test func whatAContainerSendsGoesFromItsAddressToAnothersOrNowhere() throws {
+    @Test func aContainersFuzzedFrameIsForwardedOnlyWithValidAddresses() throws {
         let pair = try Pair()
         let valid = [frame([1, 2, 3]), arp(target: hostB), arp(target: gateway)]
         try Fuzzing.play(rounds: 2_000) { random, seed in

@@ -21,7 +21,7 @@ import Testing
         #expect(frames(pair.deliverToA(answer)) == [frame(from: macB, to: macA, [9])])
     }
 
-    @Test func aFrameDoesNotWaitForItsPeersTurnToBeCalled() throws {
+    @Test func aQueuedFrameTriggersAnImmediateHandshake() throws {
         var pair = try Pair()
         #expect(pair.a.onFrame(frame([1]), vni: vni, now: pair.now).isEmpty)
         #expect(pair.a.needsTick)
@@ -44,7 +44,7 @@ import Testing
         #expect([UInt8](arrayLiteral: 0, 0, 0, 0, 0, 0, 1, 0).withUnsafeBytes { VXLANHeader($0) } == nil)
     }
 
-    @Test func anUnmadeChecksumIsMarkedAndTheMarkIsAuthentic() throws {
+    @Test func thePendingChecksumFlagIsCarriedAndAuthenticated() throws {
         var pair = try Pair()
         try pair.connect()
         var sent = try datagram(pair.a.onFrame(frame([1]), vni: vni, checksum: .pending, now: pair.now))
@@ -103,7 +103,7 @@ import Testing
         #expect(pair.b.counters[.handshakeReplayed] == 1)
     }
 
-    @Test func initiationsGrowLaterEvenWhenTheWallClockGoesBack() throws {
+    @Test func initiationTimestampsIncreaseEvenWhenTheWallClockGoesBack() throws {
         var pair = try Pair()
         pair.advance(.milliseconds(250))
         _ = pair.deliverToB(try datagram(pair.a.onTick(now: pair.now, wall: pair.wall, using: &pair.random)))
@@ -113,7 +113,7 @@ import Testing
         #expect(datagrams(pair.deliverToB(second)).count == 1)
     }
 
-    @Test func anotherClusterOrKeyOrStrangerGetsNoAnswer() throws {
+    @Test func anInitiationWithAWrongClusterKeyOrNodeGetsNoResponse() throws {
         var pair = try Pair()
         pair.advance(.milliseconds(250))
         var foreign = OverlayInstance(
@@ -137,7 +137,7 @@ import Testing
         #expect(pair.b.counters[.unknownPeer] == 1)
     }
 
-    @Test func aPeerMaySendOnlyForWhatIsItsOwn() throws {
+    @Test func aPeersFrameWithAnUnknownSourceDestinationOrNetworkIsDropped() throws {
         var pair = try Pair()
         try pair.connect()
         var lies = pair.tables(for: nodeA)
@@ -278,7 +278,7 @@ import Testing
         #expect(pair.a.onFrame(frame([1]), vni: vni, now: pair.now).isEmpty, "an expired key seals nothing")
     }
 
-    @Test func aPeerThatLostItsKeysIsCalledAgain() throws {
+    @Test func unansweredTrafficTriggersANewHandshake() throws {
         var pair = try Pair()
         try pair.connect()
         _ = try pair.sealed([1])
@@ -302,7 +302,7 @@ import Testing
         #expect(frames(pair.deliverToB(try pair.sealed([3]))) == [frame([3])])
     }
 
-    @Test func whoOnlyReceivesSaysThatItIsThere() throws {
+    @Test func aReceiveOnlyPeerSendsKeepalives() throws {
         var pair = try Pair()
         try pair.connect()
         _ = pair.deliverToB(try pair.sealed([1]))
@@ -314,7 +314,7 @@ import Testing
         #expect(pair.a.peers[0].unansweredSince == nil)
     }
 
-    @Test func bothSidesCallingAtOnceEndsWithWorkingSessions() throws {
+    @Test func simultaneousInitiationsEndWithWorkingSessions() throws {
         var pair = try Pair()
         pair.advance(.milliseconds(250))
         let callA = try datagram(pair.a.onTick(now: pair.now, wall: pair.wall, using: &pair.random))
@@ -330,7 +330,7 @@ import Testing
         #expect(frames(pair.deliverToA(back)).count == 1)
     }
 
-    @Test func answersAreLimitedPerSecond() throws {
+    @Test func theTokenBucketLimitsRateAndBurst() throws {
         var bucket = TokenBucket(perSecond: 50, burst: 100)
         let start = Instant(nanoseconds: 5)
         #expect((0..<500).count { _ in bucket.take(at: start) } == 100)

@@ -126,7 +126,7 @@ import Testing
     }
 
     /// The node's network process was killed and its clock was set back by an hour, so all its initiations are too old.
-    @Test func r27ANodeWhoseClockWentBackIsCalledByTheOthers() throws {
+    @Test func r27ANodeWhoseClockWentBackIsReconnectedByItsPeer() throws {
         var pair = try Pair()
         pass(.seconds(1), step: .milliseconds(250), &pair)
         pair.a = OverlayInstance(identity: pair.a.identity)

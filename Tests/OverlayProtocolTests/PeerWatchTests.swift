@@ -50,14 +50,14 @@ private struct Listeners {
 @Suite struct PeerWatchTests {
     private let peer = NodeID(value: 1)
 
-    @Test func `A peer that answers calls alone is never silent, and is not called all the time`() {
+    @Test func `A peer that answers only probes is not marked silent, and probes are paced`() {
         var world = Listeners()
         world.pass(.seconds(10))
         #expect(world.watch.silentPeers.isEmpty)
         #expect((10...20).contains(world.calls[peer] ?? 0), "\(world.calls)")
     }
 
-    @Test func `A peer that has gone is silent before TCP repeats a first packet, until something is heard of it`() {
+    @Test func `A dead peer is marked silent within a second, and probed with backoff until it answers`() {
         var world = Listeners()
         world.pass(.seconds(2))
         world.answerTime = nil
@@ -78,7 +78,7 @@ private struct Listeners {
         #expect(world.watch.silentPeers.isEmpty)
     }
 
-    @Test func `What one thread has heard counts for what others have sent`() {
+    @Test func `A reply received by one thread counts for packets sent by another`() {
         var (watch, now) = (PeerWatch(), Instant(nanoseconds: 1_000_000_000_000))
         var sender = OverlayPeerStatus(node: peer, endpoint: endpointB, queuedFrames: 0)
         (sender.sentAt, sender.unansweredSince) = (now, now)
@@ -90,7 +90,7 @@ private struct Listeners {
         #expect(watch.look([sender, receiver], now: now) == [PeerCall(peer, needsKeys: false)] && watch.isWaiting)
     }
 
-    @Test func `A slow peer is taken for silent once, not again and again`() {
+    @Test func `A slow peer is marked silent once and does not flap`() {
         var world = Listeners()
         world.answerTime = .milliseconds(600)
         var (changes, former) = (0, Set<NodeID>())
@@ -107,7 +107,7 @@ private struct Listeners {
         #expect(world.watch.silentPeers == [peer], "it has no more time than others again")
     }
 
-    @Test func `Who was kept from looking calls nobody silent for it`() {
+    @Test func `A delayed check does not mark a responsive peer silent`() {
         var world = Listeners()
         world.pass(.seconds(1))
         // Each probe is answered in time, but the answer is seen only at the next check.
@@ -118,7 +118,7 @@ private struct Listeners {
         }
     }
 
-    @Test func `Calls are limited in a large cluster, and everybody has a turn`() {
+    @Test func `Probes are rate-limited in a large cluster and reach every peer`() {
         var world = Listeners(1_000)
         world.pass(.seconds(10))
         #expect(world.calls.values.reduce(0, +) <= 4_100)
@@ -126,7 +126,7 @@ private struct Listeners {
         #expect((world.calls.values.min() ?? 0) >= 3)
     }
 
-    @Test func `Many that are gone leave calls for those that are there`() {
+    @Test func `Many dead peers do not starve the probes of live ones`() {
         var world = Listeners(1_000)
         world.goneFrom = 10
         world.pass(.seconds(30))
@@ -136,7 +136,7 @@ private struct Listeners {
 
     // MARK: Probes
 
-    @Test func `A call is a ping between the nodes' own addresses, or asks for keys where that is impossible`() throws {
+    @Test func `A probe is a ping between the nodes' ingress addresses, or a handshake without them`() throws {
         var pair = try Pair()
         try pair.connect()
         let call = PeerCall(nodeB, needsKeys: false)
@@ -159,7 +159,7 @@ private struct Listeners {
         #expect(datagrams(pair.a.takeDirectives()).count == 1 && pair.a.needsTick)
     }
 
-    @Test func `A peer that never answered for keys is one that was asked in vain`() throws {
+    @Test func `An unanswered initiation marks the peer as unanswered`() throws {
         var pair = try Pair()
         #expect(pair.a.peerStatuses()[0].unansweredSince == nil)
         pair.advance(.milliseconds(250))

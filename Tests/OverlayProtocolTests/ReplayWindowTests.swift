@@ -20,14 +20,14 @@ import Testing
         #expect(window.check(20_000 - 8_128) == .tooOld)
     }
 
-    @Test func aLookDoesNotMoveTheWindow() {
+    @Test func aCheckDoesNotMoveTheWindow() {
         let window = ReplayWindow()
         #expect(window.check(1 << 40) == .fresh)
         #expect(window.check(0) == .fresh)
     }
 
     /// Compares the window with an unbounded set, over seeded jumps of every size.
-    @Test(arguments: 0..<20) func itAgreesWithAPerfectMemory(seed: UInt64) {
+    @Test(arguments: 0..<20) func theWindowAgreesWithAnUnboundedSet(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var window = ReplayWindow()
         var seen: Set<UInt64> = []

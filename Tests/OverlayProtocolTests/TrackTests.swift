@@ -121,7 +121,7 @@ private struct TrackedPair {
 
     /// Nodes without track support read only the lower bits of an initiation's cipher byte, but compare the whole byte
     /// in a response.
-    @Test func `A node with one track says and hears what it did before there were more`() throws {
+    @Test func `Single-track handshake messages keep the encoding from before tracks`() throws {
         #expect(HandshakeMessage.Initiation(offer: 3, tracks: 1).encoded == [2, 3])
         #expect(HandshakeMessage.Initiation(offer: 3, tracks: 16).encoded == [2, 0xf3])
         #expect(try HandshakeMessage.Initiation([2, 3]).tracks == 1)
@@ -130,7 +130,7 @@ private struct TrackedPair {
         #expect(response.suite == .chaCha20Poly1305 && response.tracks == 4 && response.keyID == 7)
     }
 
-    @Test func `A track that is used has all keys replaced when they are old, without loss`() throws {
+    @Test func `Traffic on one track rekeys all tracks without loss`() throws {
         var both = try TrackedPair(3, 3)
         both.pass(.milliseconds(250))
         #expect(try both.carries(track: 1))
@@ -147,7 +147,7 @@ private struct TrackedPair {
         for node in both.nodes { #expect(node.dropFirst().allSatisfy { $0.counters.initiationsSent == 0 }) }
     }
 
-    @Test func `New keys count for all tracks once one of them was used`() throws {
+    @Test func `Using new keys on one track confirms them for all tracks`() throws {
         var both = try TrackedPair(3, 3)
         both.pair.advance(.milliseconds(250))
         let response = try datagram(both.deliver(try datagram(both.tick(0, track: 0)), to: 1))
@@ -168,7 +168,7 @@ private struct TrackedPair {
         #expect(try both.carries(track: 0))
     }
 
-    @Test func `Keys that were made with a peer's former key are not taken`() throws {
+    @Test func `Keys negotiated with a peer's previous public key are ignored`() throws {
         var both = try TrackedPair(2, 2)
         both.pair.advance(.milliseconds(250))
         let response = try datagram(both.deliver(try datagram(both.tick(0, track: 0)), to: 1))
@@ -205,7 +205,7 @@ private struct TrackedPair {
     }
 
     /// Otherwise the peer would keep sending on tracks that have no receiver.
-    @Test func `A next process that lacks threads or records of a peer makes new keys`() throws {
+    @Test func `A new process with too few threads or handover records negotiates new keys`() throws {
         var both = try TrackedPair(3, 3)
         both.pass(.milliseconds(250))
         let records = PeerHandover.inOrder((0..<3).flatMap { both.nodes[0][$0].handOver() })

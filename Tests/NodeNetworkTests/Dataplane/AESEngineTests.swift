@@ -75,7 +75,7 @@ extension AESEngine {
         ],
     ]
 
-    @Test func eachEngineMakesWhatNISTPublished() throws {
+    @Test func eachEngineReproducesTheNISTVectors() throws {
         for engine in engines {
             for vector in AESEngineTests.vectors.map({ $0.map(bytes) }) {
                 let (key, nonce, plain, header) = (vector[0], vector[1], vector[2], vector[3])
@@ -88,7 +88,7 @@ extension AESEngine {
     }
 
     /// Includes the lengths at which the libraries switch code paths.
-    @Test func enginesMakeTheSameBytesAndOpenEachOthers() throws {
+    @Test func enginesProduceTheSameCiphertextAndDecryptEachOthers() throws {
         var random = SeededRandom(seed: 21)
         func some(_ count: Int) -> [UInt8] { (0..<count).map { _ in UInt8(truncatingIfNeeded: random.next()) } }
         let drawn = (0..<60).map { _ in Int(random.next(upperBound: UInt64(9_000))) }
@@ -104,7 +104,7 @@ extension AESEngine {
         }
     }
 
-    @Test func whatWasChangedIsRefusedAndNothingOfItIsLeft() throws {
+    @Test func tamperedInputIsRejectedAndTheOutputIsZeroed() throws {
         var random = SeededRandom(seed: 22)
         let plain = (0..<1_400).map { _ in UInt8(truncatingIfNeeded: random.next()) }
         let (key, nonce, header) = (Array(UInt8(0)..<32), Array(UInt8(0)..<12), Array(UInt8(0)..<16))
@@ -126,7 +126,7 @@ extension AESEngine {
         }
     }
 
-    @Test func theFastestIsTakenAndOneThatErrsNever() throws {
+    @Test func theBenchmarkPicksTheFastestEngineAndExcludesAFaultyOne() throws {
         guard let sodium = AESEngine.sodium else { return }
         func figure(_ name: StaticString, _ time: Duration) -> AESEngineBenchmark.Figure {
             let engine = AESEngine(

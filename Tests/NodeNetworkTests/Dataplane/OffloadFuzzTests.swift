@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    @Test func whatIsJoinedAndCutAgainIsWhatCame() throws {
+    @Test func coalescingThenSegmentingRestoresTheFrames() throws {
         let tap = try FakeTAP()
         try Fuzzing.play(rounds: 300) { random, seed in
             var coalescer = Coalescer()
@@ -61,7 +61,7 @@ import Testing
         }
     }
 
-    @Test func whatTheKernelLeavesToBeCutIsCutWholeOrRefused() throws {
+    @Test func aFuzzedSuperFrameIsSegmentedCompletelyOrRejected() throws {
         try Fuzzing.play(rounds: 300) { random, seed in
             let isTCP = Bool.random(using: &random)
             let content = random.bytes(Int.random(in: 0...900, using: &random))
@@ -80,7 +80,7 @@ import Testing
     }
 
     /// The virtio header that precedes each frame from a TAP, and the checksum that it marks as pending.
-    @Test func aHeaderIsReadAsItWasWrittenAndItsChecksumStaysInside() throws {
+    @Test func aVirtioHeaderRoundTripsAndChecksumOffsetsAreBoundsChecked() throws {
         try Fuzzing.play(rounds: 1_000) { random, seed in
             let bytes = random.bytes(Int.random(in: 0...12, using: &random))
             guard let header = bytes.withUnsafeBytes({ VirtioHeader($0) }) else { return }

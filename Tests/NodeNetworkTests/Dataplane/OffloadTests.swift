@@ -149,7 +149,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
     @Test(arguments: [
         ("6.5.0-1-amd64\n", true), ("6.10.3", true), ("7.0", true), ("6.4.16", false), ("6.2-rc1", false), ("", false),
     ])
-    func joinedUDPPacketsNeedAKernelThatCutsThemRight(release: String, isRight: Bool) {
+    func udpCoalescingNeedsLinux65OrLater(release: String, isRight: Bool) {
         #expect(Dataplane.cutsJoinedUDP(kernel: release) == isRight)
     }
 
@@ -173,7 +173,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         }
     }
 
-    @Test func aUDPSuperFrameIsCutToo() throws {
+    @Test func aUDPSuperFrameIsSegmented() throws {
         let content = payload(2_500)
         var frame = TCPFrame(payload: []).bytes[..<34] + [0x9c, 0x40, 0x14, 0x51, 0, 0, 0, 0] + content
         frame[23] = 17
@@ -183,7 +183,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(result.flatMap { $0[42...] } == content)
     }
 
-    @Test func aDatagramOfIPv6IsCutWithWholeChecksums() throws {
+    @Test func anIPv6UDPSuperFrameIsSegmentedWithCompleteChecksums() throws {
         let content = payload(2_500)
         let addresses = [UInt8](repeating: 0xfd, count: 16) + [UInt8](repeating: 0xfe, count: 16)
         let head: [UInt8] = [UInt8](repeating: 2, count: 12) + [0x86, 0xdd, 0x60, 0, 0, 0, 0, 0, 17, 64]
@@ -208,7 +208,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(frame.withUnsafeBytes { SuperFrame(header, $0) } == nil)
     }
 
-    @Test func nonsenseIsRefused() {
+    @Test func malformedSuperFramesAreRejected() {
         let good = TCPFrame(payload: payload(3_000)).bytes
         func plan(_ bytes: [UInt8], _ header: VirtioHeader) -> SuperFrame? {
             bytes.withUnsafeBytes { SuperFrame(header, $0) }
@@ -222,7 +222,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         for length in 0..<60 { _ = plan(Array(good[..<length]), superHeader(.tcp4, 100)) }
     }
 
-    @Test func theChecksumThatHardwareWouldMakeIsRight() throws {
+    @Test func aPendingChecksumIsCompletedCorrectly() throws {
         var frame = TCPFrame(payload: payload(333)).bytes
         let layout = try #require(frame.withUnsafeBytes { IPv4Layout($0) })
         frame.withUnsafeMutableBytes { memory in
@@ -253,7 +253,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(header.pendingChecksum == .init(start: 34, offset: 16))
     }
 
-    @Test func whatDiffersStaysApartAndInOrder() throws {
+    @Test func mismatchedTCPSegmentsAreNotCoalesced() throws {
         let first = TCPFrame(sequence: 0, payload: payload(100))
         var next = TCPFrame(sequence: 100, payload: payload(100))
         #expect(try coalesced([first.bytes, next.bytes]).count == 1)
@@ -277,7 +277,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(try coalesced([first.bytes, short.bytes, after.bytes]).map(\.1.count) == [204, 104])
     }
 
-    @Test func udpPacketsAreJoinedAndCutIntoTheSameAgain() throws {
+    @Test func udpPacketsSurviveCoalescingAndSegmentation() throws {
         let packets = (0..<40).map { index in
             UDPFrame(identification: 9 + UInt16(index), payload: payload(index < 39 ? 1_370 : 200, UInt64(index))).bytes
         }
@@ -295,7 +295,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(zip(again, packets).allSatisfy { $0[..<40] == $1[..<40] && $0[42...] == $1[42...] })
     }
 
-    @Test func udpPacketsThatAreNotOfOneFlowStayApart() throws {
+    @Test func mismatchedUDPPacketsAreNotCoalesced() throws {
         let first = UDPFrame(payload: payload(1_000)).bytes
         let changes: [(String, (inout UDPFrame) -> Void)] = [
             ("destination", { $0.destination = 4 }), ("port", { $0.sourcePort = 40_001 }),
@@ -353,7 +353,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
     }
 
     /// Kernels before Linux 6.2 do not accept coalesced UDP packets, and 6.2 to 6.4 split them incorrectly.
-    @Test func udpPacketsGoAloneWhereTheKernelCannotCutThem() throws {
+    @Test func udpPacketsAreNotCoalescedWithoutKernelSupport() throws {
         let packets = (0..<3).map { UDPFrame(payload: payload(100, $0)).bytes }
         let written = try coalesced(packets, joinsUDP: false)
         #expect(written.map { $0.1[42...] } == packets.map { $0[42...] })
@@ -368,7 +368,7 @@ func payload(_ count: Int, _ seed: UInt64 = 1) -> [UInt8] {
         #expect(written.allSatisfy { $0.0 == VirtioHeader() })
     }
 
-    @Test func aPendingChecksumOnAnythingElseIsRefused() throws {
+    @Test func aPendingChecksumOnAnICMPOrTruncatedFrameIsRejected() throws {
         let tap = try FakeTAP()
         var coalescer = Coalescer()
         var icmp = TCPFrame(payload: payload(10)).bytes

@@ -33,7 +33,7 @@ struct PairTests {
     }
 
     @Test(arguments: [("auto", 1), ("chacha", 1), ("auto", 2)])
-    func containersTalkAndTheUnderlayNeverHoldsWhatTheySay(cipher: String, threads: Int) throws {
+    func containersCommunicateAndTheUnderlayCarriesNoPlaintext(cipher: String, threads: Int) throws {
         let environment = [
             "SECONDS_EACH": "1", "CIPHER": cipher, "THREADS_A": "\(threads)", "THREADS_B": "\(threads)",
         ]
@@ -66,7 +66,7 @@ struct PairTests {
     /// R20b: underlays with a tunnel's MTU, with jumbo frames, and with an MTU that has shrunk below what the network
     /// needs.
     @Test(arguments: [(1_420, 1_338), (9_000, 8_918), (1_420, 1_418)])
-    func r20bAnUnderlayOfAnyWidthCarriesAll(underlay: Int, network: Int) throws {
+    func r20bTrafficPassesOverSmallAndJumboUnderlayMTUs(underlay: Int, network: Int) throws {
         let environment = ["UNDERLAY_MTU": "\(underlay)", "INNER_MTU": "\(network)", "SECONDS_EACH": "1"]
         let lines = try run("carry", environment: environment)
         let text = lines.joined(separator: "\n")

@@ -8,7 +8,7 @@ import Testing
 @testable import OverlayProtocol
 
 @Suite struct ThreadTests {
-    @Test func `The number of threads follows the machine, and what it is told`() throws {
+    @Test func `The thread count follows the CPU count, and an explicit count is validated`() throws {
         let expected = [1: 1, 2: 1, 3: 1, 4: 2, 8: 4, 16: 8, 128: 8]
         for (processors, threads) in expected { #expect(OverlayThreads.fitting(processors: processors) == threads) }
         #expect(try OverlayThreads.number("3") == 3)
@@ -69,7 +69,7 @@ import Testing
         }
     }
 
-    @Test func `The kernel leads a datagram to the socket of its track, and at the end all to the first`() throws {
+    @Test func `Datagrams are steered to their track's socket, or all to the first with one track`() throws {
         let port = try Port(sockets: 3)
         defer { port.close() }
         var datagrams: [[UInt8]] = (0..<12).map { [2, 3, 0, UInt8($0 % 4)] + [UInt8](repeating: 7, count: 60) }
@@ -80,7 +80,7 @@ import Testing
         #expect(port.received(datagrams) == [13, 0, 0])
     }
 
-    @Test func `A parcel holds packets in order, up to its room`() {
+    @Test func `A parcel holds packets in order, up to its capacity`() {
         let parcel = Parcel()
         let packet = [UInt8](repeating: 1, count: 60_000)
         let added = (0..<6).count { _ in packet.withUnsafeBytes { parcel.add($0, .datagram) } }
@@ -95,7 +95,7 @@ import Testing
         #expect(lengths == [60_000, 60_000, 60_000, 60_000, 16] && networks == [7])
     }
 
-    @Test func `A thread that does not keep up gets no more parcels, and of tables only the newest`() throws {
+    @Test func `A thread's mailbox limits queued parcels and coalesces consecutive table updates`() throws {
         let thread = DataplaneShared(wakeup: overlay_wakeup_open())
         let taken = (0..<DataplaneLimits.waitingParcels + 3).count { _ in thread.post(.parcel(Parcel())) }
         #expect(taken == DataplaneLimits.waitingParcels && thread.hasMail)
