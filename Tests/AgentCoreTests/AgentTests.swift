@@ -55,7 +55,7 @@ import Testing
     }
 
     /// A node that is cut off from the managers cannot know that they start a replacement task.
-    @Test mutating func r30ATaskStopsByItselfWhereNoManagerIsHeardOf() throws {
+    @Test mutating func r30ATaskWithADisconnectTimeoutStopsWithoutManagerContact() throws {
         let limited = task { $0.stopsAfter = .seconds(60) }
         let steady = task()
         run(limited)
@@ -110,7 +110,7 @@ import Testing
     }
 
     /// A program that does not listen yet would refuse connections that other tasks could accept.
-    @Test(arguments: [true, false]) mutating func clientsComeOnceTheProgramListensIfOthersServe(isAlone: Bool) {
+    @Test(arguments: [true, false]) mutating func aTaskServesOnlyOnceItListensIfOtherTasksServe(isAlone: Bool) {
         let network = NetworkID(value: 7)
         let other = NetworkEndpoint(
             network: network, task: TaskID(value: 5), node: NodeID(value: 1), address: IPv4Address(10, 0, 0, 3),
@@ -134,7 +134,7 @@ import Testing
     }
 
     /// If the managers keep routing clients to the task, no other task is serving.
-    @Test(arguments: [true, false]) mutating func theLastOneThatServesKeepsItsClientsUntilItEnds(isLed: Bool) {
+    @Test(arguments: [true, false]) mutating func theLastServingTaskKeepsServingUntilItExits(isLed: Bool) {
         let network = NetworkID(value: 7)
         let address = IPv4Address(10, 0, 0, 2)
         var task = task { $0.networks = [NetworkAttachment(network: network, address: address)] }
@@ -151,7 +151,7 @@ import Testing
         #expect(agent[task.id]?.status.isServing == false)
     }
 
-    @Test mutating func anExitThatNobodyAskedForIsCompleteOrFailed() {
+    @Test mutating func anUnrequestedExitIsCompleteOrFailedByExitCode() {
         for (code, state) in [(0, TaskState.complete), (3, .failed)] as [(Int32, TaskState)] {
             let task = task()
             run(task)
@@ -172,7 +172,7 @@ import Testing
     }
 
     /// Its successor is waiting, and no program has started that could exit gracefully.
-    @Test mutating func aTaskThatHasNotRunIsEndedAtOnce() {
+    @Test mutating func aTaskThatHasNotRunIsStoppedWithoutAGracePeriod() {
         var task = task { $0.desiredState = .ready }
         _ = assign([.task(task)])
         _ = agent.onPrepared(task.id, .success(container), now: start, wallClock: clock)
@@ -212,7 +212,7 @@ import Testing
         #expect(size(agent) == size(Agent()))
     }
 
-    @Test mutating func aRemovalThatFailedIsTriedAgainUntilNothingIsLeft() {
+    @Test mutating func aFailedRemovalIsRetriedWithBackoff() {
         let task = task()
         run(task)
         _ = assign([], complete: true)
@@ -230,7 +230,7 @@ import Testing
         #expect(agent.nextWakeUp == nil)
     }
 
-    @Test mutating func aCompleteSetIsTakenOverWhole() {
+    @Test mutating func aCompleteAssignmentSetIsAppliedOnlyAfterItsLastPart() {
         let first = task()
         let second = task()
         run(first)
@@ -320,7 +320,7 @@ import Testing
         #expect(agent[exited.id]?.status.container?.exitCode == 9)
     }
 
-    @Test mutating func aContainerThatEndedWithItsMachineHasNotSucceeded() throws {
+    @Test mutating func aTaskWhoseContainerIsGoneAfterARebootFails() throws {
         let task = task()
         run(task)
         let record = try #require(agent[task.id])
@@ -332,7 +332,7 @@ import Testing
 
     /// The daemon exited during the image pull, or just before the start.
     @Test(arguments: [TaskState.preparing, .ready, .starting])
-    mutating func aTaskThatHasNotRunBeginsAnewWithTheDaemon(state: TaskState) throws {
+    mutating func anUnstartedTaskIsPreparedAgainAfterADaemonRestart(state: TaskState) throws {
         var task = task { $0.desiredState = state == .starting ? .running : .ready }
         _ = assign([.task(task)])
         if state >= .ready { _ = agent.onPrepared(task.id, .success(container), now: start, wallClock: clock) }
@@ -373,7 +373,7 @@ import Testing
     }
 
     /// `service ps` shows how long the task has been running.
-    @Test mutating func aHealthyTaskIsNoYoungerAfterARestartOfTheDaemon() throws {
+    @Test mutating func aHealthyTaskKeepsItsStatusAndTimestampAfterADaemonRestart() throws {
         let task = task {
             $0.spec.container.healthcheck = Healthcheck(test: ["CMD", "ok"], interval: .seconds(1), retries: 2)
         }
@@ -429,7 +429,7 @@ import Testing
         #expect(reported(ended) == [.failed])
     }
 
-    @Test mutating func aStopThatFailedIsTriedAgainLaterEachTime() {
+    @Test mutating func aFailedStopIsRetriedWithExponentialBackoff() {
         var task = task()
         run(task)
         task.desiredState = .shutdown

@@ -13,15 +13,15 @@ import Testing
     }
 
     /// R27: that manager's clock may be the wrong one.
-    @Test func oneManagersClockDoesNotSpeakForTheOthers() {
+    @Test func rejectionsBySomeManagersAreNotUnanimous() {
         #expect(verdicts(of: ["a:1", "a:1", "b:1"]) == [false, false, false])
     }
 
-    @Test func whatAllManagersSayCounts() {
+    @Test func rejectionsByAllManagersAreUnanimous() {
         #expect(verdicts(of: ["a:1", "c:1", "b:1"]) == [false, false, true])
     }
 
-    @Test func whoIsNotReachedHasNoSay() {
+    @Test func unreachableManagersAreNotCounted() {
         var earlier = CertificateRejections()
         earlier.onSilence(at: "b:1")
         #expect(verdicts(of: ["a:1", "c:1"], after: earlier) == [false, true])
@@ -31,7 +31,7 @@ import Testing
         #expect(verdicts(of: ["c:1"], after: earlier) == [true])
     }
 
-    @Test func aManagerThatTakesTheCertificateHasChangedItsMind() {
+    @Test func aManagerThatAcceptsTheCertificateWithdrawsItsRejection() {
         var earlier = CertificateRejections()
         _ = earlier.onLapse(at: "a:1", known: managers)
         earlier.onOther(at: "a:1")
@@ -39,7 +39,7 @@ import Testing
     }
 
     /// This also holds if there were more managers earlier.
-    @Test func theOnlyManagerSpeaksForAll() {
+    @Test func aRejectionByTheOnlyManagerIsUnanimous() {
         var verdicts = CertificateRejections()
         let among = verdicts.onLapse(at: "a:1", known: managers)
         let alone = verdicts.onLapse(at: "a:1", known: ["a:1"])

@@ -63,7 +63,7 @@ import Testing
         #expect((patience * 1_000...(patience + 2 * retries) * 1_000).contains(Int(never.end)), "\(never.end)")
     }
 
-    @Test func aStartIntervalOfTheUsersIsKept() throws {
+    @Test func anExplicitStartIntervalIsKept() throws {
         let own = try run(check(interval: 30, startPeriod: 60, startInterval: 4), up: 11, effort: .zero)
         #expect(own.probes == [4_000, 8_000, 12_000])
     }
@@ -75,7 +75,7 @@ import Testing
     }
 
     /// PostgreSQL's image answers while it initializes its first database, and then restarts.
-    @Test func whoseDataAreStillToBeSetUpIsAskedAsDockerDoes() throws {
+    @Test func dockerProbeIntervalDisablesEarlyProbes() throws {
         #expect(try run(check(interval: 10).withDockerProbeInterval, up: 3, effort: .zero).probes == [10_000])
         #expect(
             try run(check(interval: 10, startPeriod: 30).withDockerProbeInterval, up: 6, effort: .zero).probes == [

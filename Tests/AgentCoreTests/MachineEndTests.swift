@@ -35,7 +35,7 @@ import Testing
         _ = agent.onStarted(task.id, .success(container), now: start, wallClock: clock)
     }
 
-    @Test mutating func whatRunsIsWithdrawnThenStoppedAsItsServiceSays() throws {
+    @Test mutating func aRunningTaskIsWithdrawnThenStoppedWithItsStopSignal() throws {
         let task = assign { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080)] }
         run(task)
         let withdrawn = agent.onMachineEnd(now: start, wallClock: clock)
@@ -50,7 +50,7 @@ import Testing
         #expect(agent.isAtRest)
     }
 
-    @Test mutating func nothingBeginsAnyMore() {
+    @Test mutating func noTaskStartsDuringAMachineShutdown() {
         let (preparing, starting) = (assign(), assign())
         #expect(prepare(starting).last == .start(starting.id))
         #expect(agent.onMachineEnd(now: start, wallClock: clock) == [])

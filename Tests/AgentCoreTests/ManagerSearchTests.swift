@@ -17,7 +17,7 @@ import Testing
         #expect(next([]) == nil)
     }
 
-    @Test mutating func theLeaderThatIsNamedIsAskedAtOnce() {
+    @Test mutating func aRedirectToTheLeaderIsFollowedWithoutAPause() {
         #expect(next(["a", "b"]) == "a")
         #expect(!waits(after: "a", naming: "c"))
         #expect(next(["a", "b"]) == "c")
@@ -25,12 +25,12 @@ import Testing
         #expect(next(["a", "b"]) == "b")
     }
 
-    @Test mutating func oneThatNamesItselfIsNotAskedAtOnce() {
+    @Test mutating func aManagerThatRedirectsToItselfIsRetriedAfterAPause() {
         #expect(next(["a"]) == "a")
         #expect(waits(after: "a", naming: "a"))
     }
 
-    @Test mutating func managersThatNameEachOtherAreAskedWithAPause() {
+    @Test mutating func aRedirectLoopIsFollowedWithAPause() {
         #expect(next(["a", "b"]) == "a")
         #expect(!waits(after: "a", naming: "b"))
         #expect(next(["a", "b"]) == "b")
@@ -65,7 +65,7 @@ import Testing
 
     /// R28: a certificate renewal ends the session, and a node that stays without a session for long may be mistaken
     /// for another.
-    @Test mutating func aManagerThatThisNodeHasCutOffIsAskedAgainAtOnce() {
+    @Test mutating func aNodeThatClosedItsSessionReconnectsToTheSameManagerAtOnce() {
         #expect(next(["a", "b"]) == "a")
         let pauses = search.onEnded(at: "a", .cutOff)
         #expect(!pauses)

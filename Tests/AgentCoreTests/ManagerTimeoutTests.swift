@@ -5,7 +5,7 @@ import Testing
 @Suite struct ManagerTimeoutTests {
     private func at(_ milliseconds: Int) -> Instant { Instant(nanoseconds: 0) + .milliseconds(milliseconds) }
 
-    @Test func anUnansweredHeartbeatIsTooLongAfterHalfAPeriod() {
+    @Test func anUnansweredHeartbeatTimesOutAfterHalfAPeriod() {
         var silence = ManagerTimeout(now: at(0))
         silence.onMessage()
         silence.onHeartbeat(now: at(5_000))
@@ -20,7 +20,7 @@ import Testing
 
     /// The timeout is at least a second even with short heartbeats, and longer for the first message, which may hold
     /// all assignments.
-    @Test func aManagerHasTimeToAnswer() {
+    @Test func theTimeoutIsAtLeastASecondAndLongerForTheFirstMessage() {
         var silence = ManagerTimeout(now: at(0))
         #expect(!silence.isTooLong(heartbeatPeriod: .seconds(1), now: at(5_000)))
         #expect(silence.isTooLong(heartbeatPeriod: .seconds(1), now: at(5_001)))

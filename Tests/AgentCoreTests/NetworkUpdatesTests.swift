@@ -21,7 +21,7 @@ import Testing
     }
 
     /// R46: retries need no new assignments, and back off while the kernel keeps returning errors.
-    @Test mutating func r46WhatFailedIsTriedAgainByItselfAndEverMoreRarely() throws {
+    @Test mutating func r46AFailedUpdateIsRetriedWithExponentialBackoff() throws {
         #expect(updates.step(to: view(1)) == .apply(view(1)))
         updates.onApplied()
         var now = start

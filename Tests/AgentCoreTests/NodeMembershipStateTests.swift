@@ -32,7 +32,7 @@ extension NodeMembershipState {
 
     // MARK: Pending role changes
 
-    @Test func aRoleIsDueWhereTheNodeIsAnotherThing() {
+    @Test func aRoleChangeIsDueWhenTheAssignedRoleDiffers() {
         #expect(!Standing(.worker).isRoleDue(certified: .worker))
         #expect(!told(.worker, .worker).isRoleDue(certified: .worker))
         #expect(told(.worker, manager).isRoleDue(certified: .manager))
@@ -44,14 +44,14 @@ extension NodeMembershipState {
     }
 
     /// Caused by a crash or a full disk between storing the certificate and starting or stopping the manager.
-    @Test func aRoleIsDueWhereCertificateAndManagerDiffer() {
+    @Test func aRoleChangeIsDueWhenCertificateAndManagerStateDisagree() {
         #expect(told(.manager(raftID: 7), .waiting(raftID: 7)).isRoleDue(certified: .manager))
         #expect(told(.manager(raftID: 7), manager).isRoleDue(certified: .worker))
         #expect(told(.worker, manager).isRoleDue(certified: .worker))
         #expect(told(.worker, .worker).isRoleDue(certified: .manager))
     }
 
-    @Test func r22AManagerThatIsToBeAnotherMemberIsDue() {
+    @Test func r22ARoleChangeIsDueWhenAManagerIsAssignedAnotherRaftID() {
         #expect(told(.manager(raftID: 0), manager).isRoleDue(certified: .manager))
         #expect(told(.manager(raftID: 8), manager).isRoleDue(certified: .manager))
     }
@@ -62,7 +62,7 @@ extension NodeMembershipState {
         #expect(standing.isRoleDue(certified: .manager))
     }
 
-    @Test func aCertificateIsDueAtItsTimeAndForAnotherTrust() {
+    @Test func renewalIsDueAtTheRenewalTimeOrWhenTheTrustDigestChanges() {
         let (before, half) = (Timestamp(nanoseconds: 9), Timestamp(nanoseconds: 10))
         var standing = told(.worker, .worker)
         #expect(!standing.isCertificateDue(renewsAt: half, trust: [1], now: before))
@@ -72,7 +72,7 @@ extension NodeMembershipState {
         #expect(!standing.isCertificateDue(renewsAt: half, trust: [2], now: before))
     }
 
-    @Test func whoIsRefusedAsksForNothingUntilTheManagersKnowItAgain() {
+    @Test func aRejectedNodeRequestsNoRoleOrCertificateUntilItGetsAssignments() {
         var standing = told(.worker, manager)
         let isNews = standing.onRefusal(removed)
         let isNewsAgain = standing.onRefusal(removed)
@@ -86,7 +86,7 @@ extension NodeMembershipState {
         #expect(standing.isRoleDue(certified: .manager))
     }
 
-    @Test func whoMeetsAManagerOfAnotherStateLacksALeaderOfItsOwnAtMost() {
+    @Test func aDivergedClusterStateIsAnErrorOnlyWithoutALeader() {
         var standing = told(.worker, manager)
         standing.onParting(Failure(.failedPrecondition, "another state"))
         #expect(standing.hindrance(hasLeader: false)?.code == .failedPrecondition)
@@ -106,7 +106,7 @@ extension NodeMembershipState {
         return try standing.step(role, raftID: raftID, askedAfter: 0)
     }
 
-    @Test func anAnswerMakesOfTheNodeWhatItSays() throws {
+    @Test func anAnswerLeadsToRenewalPromotionReplacementOrDemotion() throws {
         #expect(try step(.worker, 0, of: .worker) == "renew")
         #expect(try step(.worker, 0, of: .retired) == "renew")
         #expect(try step(.manager, 7, of: manager) == "renew")
@@ -146,7 +146,7 @@ extension NodeMembershipState {
     }
 
     /// Two managers with the same Raft ID could vote twice.
-    @Test func anAnswerToAnEarlierQuestionChangesNothing() throws {
+    @Test func aStaleAnswerIsIgnored() throws {
         var standing = Standing(.worker)
         let asked = standing.answersTaken
         _ = try standing.take(.manager, raftID: 7, askedAfter: asked)
@@ -157,7 +157,7 @@ extension NodeMembershipState {
         #expect(try standing.step(.worker, raftID: 0, askedAfter: standing.answersTaken) == "demote")
     }
 
-    @Test func noAnswerIsTakenWhileAManagerEndsForAnother() throws {
+    @Test func answersAreRejectedWhileAReplacedManagerStops() throws {
         var standing = told(.manager(raftID: 8), manager)
         _ = try standing.take(.manager, raftID: 8, askedAfter: 0)
         #expect(standing.isTaking && standing.manager == nil && !standing.isRoleDue(certified: .manager))
@@ -170,7 +170,7 @@ extension NodeMembershipState {
         #expect(standing.manager == "second")
     }
 
-    @Test func whatWasAskedForBeforeIsNotDueBehindAnAnswer() throws {
+    @Test func anAppliedAnswerSupersedesAnEarlierRoleAssignment() throws {
         var standing = told(.manager(raftID: 0), .worker)
         _ = try standing.take(.manager, raftID: 9, askedAfter: 0)
         standing.onMember(9)
@@ -182,7 +182,7 @@ extension NodeMembershipState {
 
     // MARK: Lost logs
 
-    @Test func aLostLogIsNotBegunAgainUnderItsRaftID() throws {
+    @Test func aManagerThatLostItsLogDoesNotReuseItsRaftID() throws {
         var standing = told(.manager(raftID: 7), lost)
         #expect(standing.hasLostLog)
         #expect(standing.hindrance(hasLeader: true)?.code == .dataLoss)
@@ -194,7 +194,7 @@ extension NodeMembershipState {
         #expect(!standing.hasLostLog && standing.hindrance(hasLeader: true) == nil)
     }
 
-    @Test func r26eWhoseLogIsLostMayBeDemotedAndBeAnotherMember() throws {
+    @Test func r26eAManagerThatLostItsLogCanBeDemotedOrGetANewRaftID() throws {
         var standing = told(.worker, lost)
         #expect(standing.isRoleDue(certified: .manager))
         #expect(try standing.step(.worker, raftID: 0, askedAfter: 0) == "demote")
@@ -208,7 +208,7 @@ extension NodeMembershipState {
 
     // MARK: Managers that stop
 
-    @Test func r28bTheManagerOfACopyEndsOnceAndTakesNoAnswer() throws {
+    @Test func r28bAFencedCloneStopsItsManagerOnceAndRejectsAnswers() throws {
         var standing = told(.manager(raftID: 7), manager)
         let asked = standing.answersTaken
         _ = standing.onRefusal(fence)
@@ -231,7 +231,7 @@ extension NodeMembershipState {
     }
 
     /// The rejection arrives while the manager that an answer has replaced is still stopping.
-    @Test func r28bACopyBecomesNoOtherMember() throws {
+    @Test func r28bAFencedCloneStartsNoReplacementManager() throws {
         var standing = told(.manager(raftID: 8), manager)
         _ = try standing.take(.manager, raftID: 8, askedAfter: 0)
         _ = standing.onRefusal(fence)
@@ -242,7 +242,7 @@ extension NodeMembershipState {
         #expect(standing.manager == nil && !standing.isTaking)
     }
 
-    @Test func aRefusedWorkerHasNoManagerToEnd() {
+    @Test func aFencedWorkerHasNoManagerToStop() {
         var standing = told(.worker, .worker)
         _ = standing.onRefusal(fence)
         let ending = standing.beginSettingAside(loss)
@@ -251,7 +251,7 @@ extension NodeMembershipState {
     }
 
     /// The hung manager may write to its log at any time, so no other manager is started.
-    @Test func aManagerThatHangsWhileItEndsLeavesAStartAnewOnly() throws {
+    @Test func aManagerThatHangsWhileStoppingRequiresADaemonRestart() throws {
         var standing = told(.worker, manager)
         _ = try standing.take(.worker, raftID: 0, askedAfter: 0)
         _ = standing.onRetirement()

@@ -61,7 +61,7 @@ import Testing
         #expect(agent.nextWakeUp == now + .seconds(5))
     }
 
-    @Test mutating func oneThatIsReadyNoMoreGoesOnAndComesBack() throws {
+    @Test mutating func aTaskThatBecomesUnreadyKeepsRunningAndServesAgainOnceReady() throws {
         let task = run()
         var now = start
         _ = try answer(task, nil, at: &now)
@@ -75,7 +75,7 @@ import Testing
     }
 
     /// Otherwise a message that contains a timestamp would cause a write on the managers for every probe.
-    @Test mutating func changingTextsAreToldNowAndThen() throws {
+    @Test mutating func changingProbeMessagesAreRateLimited() throws {
         let task = run()
         var now = start
         var told = 0
@@ -85,7 +85,7 @@ import Testing
         #expect((6...8).contains(told), "\(told)")
     }
 
-    @Test mutating func aHealthCheckComesFirst() throws {
+    @Test mutating func aReadyTaskServesOnlyAfterPassingItsHealthCheck() throws {
         let minute = Duration.seconds(60)
         let task = run { $0.healthcheck = Healthcheck(test: ["CMD", "ok"], interval: minute, startInterval: minute) }
         var now = start
@@ -95,7 +95,7 @@ import Testing
         #expect(agent[task.id]?.status.state == .running && agent[task.id]?.status.isServing == true)
     }
 
-    @Test mutating func whatStopsIsAskedNoMore() throws {
+    @Test mutating func aStoppingTaskIsNoLongerProbed() throws {
         var task = run()
         var now = start
         _ = try answer(task, nil, at: &now)
@@ -108,7 +108,7 @@ import Testing
     }
 
     /// The task's clients do not notice the restart.
-    @Test(arguments: [true, false]) mutating func aRestartedDaemonKnowsWhoWasReady(isReady: Bool) throws {
+    @Test(arguments: [true, false]) mutating func readinessSurvivesADaemonRestart(isReady: Bool) throws {
         let task = run()
         var now = start
         _ = try answer(task, isReady ? nil : "busy", at: &now)
@@ -119,7 +119,7 @@ import Testing
         #expect(agent[task.id]?.status.container?.isReady == isReady)
     }
 
-    @Test func whatIsSaidByHTTP() {
+    @Test func anHTTPProbeSendsItsPathAndHeaders() {
         let probe = Readiness.HTTP(port: 80, path: "/ready?deep=1", headers: ["host": "shop.example", "X-Probe": "1"])
         let lines = String(decoding: probe.request, as: UTF8.self).split(
             separator: "\r\n", omittingEmptySubsequences: false)
@@ -135,7 +135,7 @@ import Testing
             ("SSH-2.0-x\r\n", "GET /ready at port 80: the answer is not HTTP"),
             ("", "GET /ready at port 80: closed without an answer"),
         ] as [(String, String?)])
-    func whatIsHeardByHTTP(answer: String, fault: String?) {
+    func anHTTPProbeEvaluatesTheStatusLine(answer: String, fault: String?) {
         #expect(Readiness.HTTP(port: 80, path: "/ready").fault(in: Array(answer.utf8)) == fault)
     }
 }

@@ -12,7 +12,7 @@ import Testing
         TaskMeter.Reading(cpuNanoseconds: UInt64(seconds * 1e9), memoryBytes: bytes)
     }
 
-    @Test func aFigureIsWhatWasUsedBetweenTwoLooks() {
+    @Test func cpuUsageIsTheRateBetweenTwoReadings() {
         var meter = TaskMeter()
         let begins = [0, 60].map { meter.begins(now: start + .seconds($0)) }
         #expect(begins == [true, false], "the first look is not over")

@@ -40,7 +40,7 @@ import Testing
         }
     }
 
-    @Test func aTaskArrivesWhole() async {
+    @Test func aTaskStaysIntactAcrossAsyncCalls() async {
         let agent = Agent()
         for number in 0..<2_000 {
             var container = ContainerSpec(image: "an image whose name is on the heap \(number) ")

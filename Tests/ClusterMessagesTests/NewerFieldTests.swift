@@ -17,7 +17,7 @@ import Testing
         #expect(try Transaction(encoded: transaction.encoded()) == transaction)
     }
 
-    @Test func accountsAtRegistriesAreInANewerFormatAndPrintNoPassword() throws {
+    @Test func registryLoginsAreInANewerFormatAndPrintNoPassword() throws {
         var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
         #expect(Transaction([.create(.cluster(cluster))], time: .zero).encoded().first == 1)
         cluster.keep(

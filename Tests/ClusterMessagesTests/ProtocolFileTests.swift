@@ -74,7 +74,7 @@ import Testing
         Checked("RaftSnapshotMetadata", SnapshotMetadata.self), Checked("SnapshotHeader", SnapshotHeader.self),
     ]
 
-    @Test func whatTheFilesDescribeIsReadAndWrittenAgain() throws {
+    @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
         for checked in ProtocolFileTests.all {
             // These rounds cover every case of every `oneof`.
             for kind in 0..<8 {

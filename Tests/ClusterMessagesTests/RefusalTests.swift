@@ -84,7 +84,7 @@ import Testing
         }
     }
 
-    @Test func aNumberThatNeedsMoreBitsIsNotCut() {
+    @Test func anOutOfRangeNumberIsRejectedNotTruncated() {
         var coder = MessageCoder()
         coder.write(2, 256 as UInt64)
         let unknown = coder.finish()
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func whatIsMissingOrDamagedNamesItsPath() {
+    @Test func errorsNameThePathOfAMissingOrDamagedField() {
         // A transaction that creates a service (field 3 of an object) whose spec has no task.
         var service = MessageCoder()
         service.write(1, ServiceID(value: 1))
@@ -129,7 +129,7 @@ import Testing
         #expect(throws: MessageError("message", "missing or of an unknown kind")) { try ServiceMode(serialized: []) }
     }
 
-    @Test func aKeyMayNotComeTwice() {
+    @Test func aDuplicateMapKeyIsRejected() {
         var coder = MessageCoder()
         coder.write(1, SecretID(value: 1))
         coder.write(2, Meta())
@@ -144,7 +144,7 @@ import Testing
             (IPv4Address(value: 0), 33, "prefix_length: 33 is above 32"),
             (IPv4Address(value: 0), 256, "prefix_length: 256 is above 32"),
         ] as [(IPv4Address, UInt32, String)])
-    func aNetworkThatIsNoneIsRefused(address: IPv4Address, length: UInt32, message: String) {
+    func anInvalidSubnetIsRejected(address: IPv4Address, length: UInt32, message: String) {
         var coder = MessageCoder()
         coder.write(1, "n")
         coder.write(3, address, length)

@@ -28,7 +28,7 @@ import Testing
     }
 
     /// Once the state holds data that older versions cannot read, the longer encoding is no longer needed.
-    @Test(arguments: 0..<10 as Range<UInt64>) func whatTasksHaveAlikeIsWrittenOnce(seed: UInt64) throws {
+    @Test(arguments: 0..<10 as Range<UInt64>) func sharedTaskSpecsAreEncodedOnce(seed: UInt64) throws {
         var made = RandomObjects(seed: seed)
         for _ in 0..<30 {
             let transaction = made.transaction()
@@ -54,7 +54,7 @@ import Testing
     }
 
     /// Older versions did not count removals, so their snapshots do not record them.
-    @Test func removalsOfOlderProgramsAreToldFromOthers() throws {
+    @Test func removalsByOlderVersionsAreRecognizedByTheirFormat() throws {
         let removal = Transaction([.delete(.config(ConfigID(value: 1)), version: nil)], time: .zero)
         #expect(removal.encoded().first == 2)
         #expect(try Transaction(encoded: removal.encoded()) == removal)
@@ -65,7 +65,7 @@ import Testing
         #expect(try Transaction(encoded: task.encoded()) == task)
     }
 
-    @Test func anEarlierAttemptIsToldInAFormatOfItsOwn() throws {
+    @Test func aRetriedTransactionUsesFormat2() throws {
         var made = RandomObjects(seed: 1)
         var config = made.config()
         config.isTemplate = false
@@ -95,7 +95,7 @@ import Testing
     }
 
     /// Older versions read formats up to 2, and would drop the field.
-    @Test func whatOlderProgramsWouldDropIsInAFormatThatTheyRefuse() throws {
+    @Test func newerFieldsUseAFormatThatOlderVersionsReject() throws {
         var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "v1")))
         func transaction() -> Transaction {
             Transaction([.create(.service(Service(id: ServiceID(value: 1), spec: spec)))], time: .zero)
@@ -185,7 +185,7 @@ import Testing
         #expect(try Transaction(encoded: transaction().encoded()) == transaction())
     }
 
-    @Test func eachFeatureIsReadByThisProgram() {
+    @Test func everyStoredFeatureIsReadableByThisVersion() {
         for feature in StoredFeature.allCases {
             #expect(feature.since <= .current && feature.format <= MessageLimits.transactionFormatVersion)
             // A node that reads one format reads all below it.

@@ -38,7 +38,7 @@ import Testing
     }
 
     /// The writer of a snapshot holds only one chunk in memory at a time.
-    @Test func piecesAreEncodedWhenTheyAreAskedFor() throws {
+    @Test func chunksAreEncodedLazily() throws {
         let config = Config(id: ConfigID(value: 1), name: "c", data: [UInt8](repeating: 7, count: 100_000))
         let all = (0..<30).map { _ in ClusterObject.config(config) }
         var taken = 0
@@ -70,7 +70,7 @@ import Testing
         #expect(chunks.allSatisfy { $0.count < 2 * MessageLimits.snapshotBatchBytes })
     }
 
-    @Test func aSnapshotCutAnywhereIsNotWhole() throws {
+    @Test func aSnapshotTruncatedAnywhereIsRejected() throws {
         let bytes = snapshot(of: objects(5, seed: 2))
         for length in 0..<bytes.count {
             var decoder = SnapshotDecoder()
@@ -88,7 +88,7 @@ import Testing
     }
 
     /// A version that would drop part of the snapshot must reject it.
-    @Test func itHasTheFormatOfTheState() throws {
+    @Test func theHeaderKeepsItsFormatVersion() throws {
         for format in [1, 3] as [UInt8] {
             var decoder = SnapshotDecoder()
             guard case .header(let header) = try decoder.append(snapshot(of: [], format: format)).first else {
@@ -105,7 +105,7 @@ import Testing
         #expect(throws: MessageError("snapshot", "a record after the end")) { try decoder.append(bytes + bytes) }
     }
 
-    @Test func anEnormousLengthIsRefusedBeforeItIsWaitedFor() throws {
+    @Test func anOversizedRecordIsRejectedByItsLengthPrefix() throws {
         var decoder = SnapshotDecoder()
         #expect(throws: MessageError.self) { try decoder.append([0xff, 0xff, 0xff, 0xff]) }
     }

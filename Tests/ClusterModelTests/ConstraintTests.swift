@@ -34,7 +34,7 @@ import Testing
             ("node.labels.exists==1", "node.labels.exists==1", false),
             ("node.labels.what exists!=1", "node.labels.what exists!=1", true),
         ] as [(String, String, Bool)])
-    func aConstraintIsReadAndJudged(text: String, written: String, isSatisfied: Bool) throws {
+    func aConstraintIsParsedPrintedAndEvaluated(text: String, written: String, isSatisfied: Bool) throws {
         let constraint = try Constraint(parsing: text)
         #expect(constraint.description == written)
         #expect(try Constraint(parsing: written) == constraint)
@@ -46,7 +46,7 @@ import Testing
             ("node.ip==2001:db8::/32", true), ("node.ip==2001:DB8:0::7", true), ("node.ip!=2001:db8::/32", false),
             ("node.ip in (10.0.0.0/8, fd00::/8)", false), ("node.ip==192.0.2.7", false),
         ] as [(String, Bool)])
-    func nodesOfIPv6AreFoundByTheirNetworksToo(text: String, isSatisfied: Bool) throws {
+    func nodeIPConstraintsMatchIPv6AddressesAndSubnets(text: String, isSatisfied: Bool) throws {
         #expect(try Constraint(parsing: text).isSatisfied(by: Self.node(address: "2001:db8::7")) == isSatisfied)
     }
 
@@ -67,7 +67,7 @@ import Testing
             ("node.role exists", "asks for what every node has: exists is for labels (character 11)"),
             ("rack in (1)", "asks for \"rack\", which is not one of"),
         ])
-    func whatIsWrongIsNamedWithItsPlace(text: String, fault: String) {
+    func aSyntaxErrorIsReportedWithItsPosition(text: String, fault: String) {
         let failure = #expect(throws: Failure.self) { try Constraint(parsing: text) }
         #expect(failure?.message.hasPrefix("constraint \"\(text)\" \(fault)") == true, "\(failure?.message ?? "")")
         #expect(failure?.code == .invalidArgument)
@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    @Test func containersAreToldWhatTheyHave() {
+    @Test func resourcesBecomeEnvironmentVariables() {
         let named = GenericResource(kind: "nvidia-gpu", amount: .named(["GPU-1", "GPU-2"]))
         #expect(named.environmentVariable == "DOCKER_RESOURCE_NVIDIA-GPU=GPU-1,GPU-2")
         #expect(GenericResource(kind: "ssd", amount: .count(2)).environmentVariable == "DOCKER_RESOURCE_SSD=2")

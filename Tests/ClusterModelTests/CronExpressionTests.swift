@@ -39,7 +39,7 @@ import Testing
         ("0 * * * *", "2026-03-29T00:00:00Z", ["2026-03-29T01:00", "2026-03-29T02:00"]),
         ("0 12 1 1,7 *", "2026-02-01T00:00:00Z", ["2026-07-01T10:00", "2027-01-01T11:00"]),
     ])
-    func clocksThatAreChangedCostNoRunAndDoubleNone(text: String, after: String, expected: [String]) throws {
+    func daylightSavingChangesNeitherSkipNorRepeatARun(text: String, after: String, expected: [String]) throws {
         var (found, time) = ([] as [String], after)
         for _ in expected {
             let due = try #require(try next(text, after: time, in: "CET-1CEST,M3.5.0,M10.5.0/3"))
@@ -61,7 +61,7 @@ import Testing
         ("0 0 30 2 *", "\"0 0 30 2 *\" is not a schedule: there is no such day"),
         ("@often", "\"@often\" is not a schedule: it is not one of @annually, @daily"),
     ])
-    func whatIsNoScheduleIsNamed(text: String, message: String) {
+    func anInvalidScheduleIsRejectedWithTheReason(text: String, message: String) {
         let failure = #expect(throws: Failure.self) { try CronExpression(text) }
         #expect(failure?.message.hasPrefix(message) == true, "\(failure?.message ?? "")")
     }
@@ -82,7 +82,7 @@ import Testing
             "the label swarm.job.history: \"-1\" is not a number"
         ),
     ])
-    func aLabelThatSaysNothingIsNamed(labels: [String: String], message: String) {
+    func anInvalidJobLabelIsRejectedByName(labels: [String: String], message: String) {
         let failure = #expect(throws: Failure.self) { try JobSchedule(labels: labels) }
         #expect(failure?.message.hasPrefix(message) == true, "\(failure?.message ?? "")")
     }

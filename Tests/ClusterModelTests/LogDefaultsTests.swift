@@ -8,7 +8,7 @@ import Testing
         try LogDefaults(driver: driver, options: node).driver(named: name, options: own).options
     }
 
-    @Test func noLogFillsTheDiskUnlessSomebodyWantsIt() throws {
+    @Test func logSizeIsLimitedByDefault() throws {
         let limit = ["max-size": "20m", "max-file": "5"]
         #expect(try options() == limit && LogDefaults().driver(named: nil, options: [:]).options == limit)
         #expect(try options(named: "json-file") == limit)
@@ -25,7 +25,7 @@ import Testing
     }
 
     /// As in Docker.
-    @Test func theNodesOptionsCountForItsOwnDriver() throws {
+    @Test func theNodesOptionsApplyOnlyToItsDefaultDriver() throws {
         let node = ["max-size": "1m", "max-file": "3"]
         #expect(try options(node) == node)
         #expect(try options(node, of: ["max-size": "2m"]) == ["max-size": "2m", "max-file": "3"])
@@ -35,7 +35,7 @@ import Testing
         #expect(all == LogDriver(name: "syslog", options: syslog.merging(["tag": "x"]) { $1 }))
     }
 
-    @Test func whatWouldHaveNoEffectIsRefused() {
+    @Test func anUnsupportedDriverOrInvalidOptionIsRejected() {
         #expect(throws: LogDriver.Fault.self) { try LogDefaults(driver: "awslogs", options: [:]) }
         #expect(throws: LogDriver.Fault.self) { try LogDefaults(driver: nil, options: ["max-size": "-2"]) }
     }

@@ -25,7 +25,7 @@ import Testing
         ),
         ("fluentd", ["fluentd-address": "unix:///run/fluent.sock", "cache-max-size": "1m"]),
     ])
-    func whatWorksIsTaken(driver: String, options: [String: String]) {
+    func supportedDriversAndOptionsAreAccepted(driver: String, options: [String: String]) {
         #expect(fault(driver, options) == nil)
     }
 
@@ -41,12 +41,12 @@ import Testing
         ("json-file", ["labels-regex": "("], "is not a regular expression"),
         ("awslogs", [:], "\"awslogs\" is not supported"),
     ])
-    func whatWouldHaveNoEffectIsNamed(driver: String, options: [String: String], text: String) throws {
+    func invalidSettingsAreRejectedWithTheReason(driver: String, options: [String: String], text: String) throws {
         let found = try #require(fault(driver, options))
         #expect(found.contains(text))
     }
 
-    @Test func attributesAreThoseThatWereAskedFor() throws {
+    @Test func attributesAreTheSelectedLabelsAndEnvironmentVariables() throws {
         let settings = try LogSettings(
             LogDriver(name: "journald", options: ["labels": "tier", "labels-regex": "^com\\.", "env": "SITE"]))
         let chosen = settings.attributes.chosen(
@@ -55,7 +55,7 @@ import Testing
     }
 
     /// The driver was stored by a version that did not validate drivers.
-    @Test func anUnknownStoredDriverIsAFileWithItsSize() {
+    @Test func anUnknownStoredDriverFallsBackToAFileAndKeepsMaxSize() {
         let settings = LogSettings(stored: LogDriver(name: "splunk", options: ["max-size": "2k", "splunk-url": "x"]))
         #expect(settings.destination == .file && settings.rotation.maximumBytes == 2048)
     }

@@ -41,7 +41,7 @@ import Testing
         // Unknown placeholders may be meant for the program, and stay unchanged.
         ("{{.Name}} {{- upper .Node.ID -}} {{.Task.Slot", "{{.Name}} {{- upper .Node.ID -}} {{.Task.Slot"),
     ])
-    func aServicesTextsHavePlaceholdersToo(text: String, expected: String) {
+    func placeholdersInATaskSpecAreExpanded(text: String, expected: String) {
         #expect(task.expanded(text, on: node) == expected)
     }
 
@@ -50,7 +50,7 @@ import Testing
         ("{{.Service.Name", "not closed"), (#"{{env "A" "B"}}"#, "only fields"), (#"{{"a}}"#, "not closed"),
         ("{{.Service.Size}}", "{{.Service.Size}}"),
     ])
-    func whatItDoesNotKnowIsNamed(text: String, part: String) {
+    func anInvalidTemplateIsRejectedWithTheReason(text: String, part: String) {
         let failure = #expect(throws: Failure.self) { try filled(text) }
         #expect(failure?.message.contains("config a is a template") == true)
         #expect(failure?.message.contains(part) == true, "\(failure?.message ?? "")")
@@ -87,14 +87,14 @@ import Testing
         #expect(task.expanded("data-{{.Task.Slot}}", on: node) == "data-0", "the first of a job's tasks")
     }
 
-    @Test func theNodesAddressStandsInItsHosts() {
+    @Test func hostGatewayIsReplacedByTheNodesAddress() {
         var container = ContainerSpec(image: "a")
         container.hosts = ["host-gateway up", "10.0.0.1 host-gateway", "host-gateways b"]
         #expect(
             container.withHostGateway("1.2.3.4").hosts == ["1.2.3.4 up", "10.0.0.1 host-gateway", "host-gateways b"])
     }
 
-    @Test func aResourceNamedByADeviceIsTheDevice() {
+    @Test func aGenericResourceNamedByADevicePathGrantsThatDevice() {
         let named = GenericResource(kind: "gpu", amount: .named(["/dev/dri/renderD128", "GPU-5e1f"]))
         #expect(named.devices == [HostDevice(path: "/dev/dri/renderD128", target: "/dev/dri/renderD128")])
         #expect(GenericResource(kind: "gpu", amount: .count(2)).devices.isEmpty)

@@ -9,7 +9,7 @@ import Testing
             labels: Dictionary(uniqueKeysWithValues: labels.map { ("swarm.readiness." + $0.key, $0.value) }))
     }
 
-    @Test func labelsSayHowATaskIsAsked() throws {
+    @Test func labelsConfigureTheReadinessProbe() throws {
         #expect(try Readiness(labels: ["a": "b"]) == nil)
         #expect(try read(["tcp": "5432"]) == Readiness(.tcp(5432)))
         #expect(
@@ -65,7 +65,7 @@ import Testing
             ),
             (["tcp": "1", "retries": "0"], "the label swarm.readiness.retries: \"0\" is not a number above 0"),
         ] as [([String: String], String)])
-    func whatIsNotRightIsNamed(labels: [String: String], message: String) {
+    func invalidLabelsAreRejectedWithTheReason(labels: [String: String], message: String) {
         let failure = #expect(throws: Failure.self) { try read(labels) }
         #expect(failure?.message.hasPrefix(message) == true, "\(failure?.message ?? "")")
     }
@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    @Test func listsAreReadAsOtherProgramsWriteThem() {
+    @Test func listsAreParsedAsJSONStringArrays() {
         #expect(TextList.read(#" [ "caf\u00e9" , "\ud83d\udc0b\n\/" ] "#) == ["café", "🐋\n/"])
         #expect(TextList.read("[]") == [])
         for text in ["", "a", "[", "[1]", #"["a",]"#, #"["a"] b"#, #"["a"#, #"["\ud83d"]"#, #"["\x"]"#] {

@@ -2,7 +2,7 @@ import ClusterModel
 import Testing
 
 @Suite struct ResolverTextTests {
-    @Test func theUsersLinesTakeThePlaceOfTheNodes() {
+    @Test func dnsSettingsReplaceTheMatchingLinesOfTheNodesResolvConf() {
         let node = "# made by hand\ndomain home\nnameserver 10.0.0.1\nnameserver 10.0.0.2\noptions edns0\n"
         #expect(DNSConfig().text(over: node) == node)
         #expect(

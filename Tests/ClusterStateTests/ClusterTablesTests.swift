@@ -62,7 +62,7 @@ import Testing
     }
 
     /// The first attempt succeeded but its result was lost, and the object is removed before the second attempt.
-    @Test mutating func whatWasRemovedIsNotMadeAgainByItsSecondAttempt() throws {
+    @Test mutating func aRetriedCreateDoesNotRecreateARemovedObject() throws {
         var tables = ClusterTables()
         let web = service("web")
         let creation = Transaction([.create(.service(web))], time: time)
@@ -91,7 +91,7 @@ import Testing
     }
 
     /// A rejected transaction counts too, because it is in the log.
-    @Test mutating func theFormatIsThatOfTheNewestTransaction() throws {
+    @Test mutating func theStateFormatIsTheHighestOfAllTransactions() throws {
         var tables = ClusterTables()
         var web = service("web")
         _ = try tables.apply(Transaction([.create(.service(web))], time: time), at: 1).get()
@@ -160,7 +160,7 @@ import Testing
         #expect(tables.services[web.id]?.meta.specVersion == 7)
     }
 
-    @Test func aRemovedNetworkHasNoNameAndIsGoneToPeople() throws {
+    @Test func aRemovedNetworkFreesItsNameAndEmitsOneRemoveEvent() throws {
         var tables = ClusterTables()
         func apply(_ change: Change) -> Result<[StateChange], TransactionRefusal> {
             tables.apply(Transaction([change], time: time), at: tables.index + 1)
@@ -215,7 +215,7 @@ import Testing
         #expect(tables.tasks.count == 0)
     }
 
-    @Test mutating func whoWasRemovedOrDemotedIsRemembered() throws {
+    @Test mutating func demotionRevokesTheRaftIDAndRemovalRevokesTheNode() throws {
         var tables = ClusterTables()
         let cluster = Cluster(id: ClusterID(using: &random), addressPools: [])
         let node = Node(

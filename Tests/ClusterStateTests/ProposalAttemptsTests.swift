@@ -15,7 +15,7 @@ import Testing
 
     /// Otherwise it would look like a retry that may already have been applied, and unrelated removals would get it
     /// rejected.
-    @Test func whatWasNeverSentIsProposedAsItIs() {
+    @Test func anUnsentProposalIsNotMarkedAsARetry() {
         var attempts = attempts()
         attempts.begin(applied: 5)
         let isToLook = attempts.fail(Failure(.unavailable, "no leader"))
@@ -26,7 +26,7 @@ import Testing
         #expect(!isDoubted)
     }
 
-    @Test func theMarkIsThatOfTheFirstAttemptThatMayHaveBeenMade() {
+    @Test func aRetryCarriesTheIndexOfTheFirstUncertainAttempt() {
         var attempts = attempts()
         attempts.begin(applied: 5)
         _ = attempts.fail(Failure(.unavailable, "no leader"))
@@ -40,7 +40,7 @@ import Testing
 
     /// Two clients send the same write, based on the same version, and both lose their leader. Only one write is
     /// applied.
-    @Test func whatSomebodyElseHasWrittenIsNotTakenForOnesOwn() throws {
+    @Test func anIdenticalWriteByAnotherClientDoesNotCountAsSuccess() throws {
         var tables = ClusterTables()
         var outcomes = RecentOutcomes(after: 0)
         func apply(_ transaction: Transaction) -> Bool {
@@ -70,7 +70,7 @@ import Testing
         #expect(!isDoubted && first.uncertainty == nil)
     }
 
-    @Test func whatWasOverwrittenOrRemovedSinceWasMade() {
+    @Test func anAppliedAttemptCountsEvenIfItsObjectWasRemovedSince() {
         var attempts = attempts()
         attempts.begin(applied: 4)
         _ = attempts.fail(nobodyKnows)
@@ -84,7 +84,7 @@ import Testing
     }
 
     /// The first attempt is lost, and another object is removed before the second.
-    @Test func whatWasNeverMadeIsMadeThoughSomethingWasRemoved() throws {
+    @Test func aLostCreateIsRetriedSuccessfullyDespiteAnUnrelatedRemoval() throws {
         var tables = ClusterTables()
         let old = Config(id: ConfigID(value: 8), name: "old", data: [])
         _ = try tables.apply(Transaction([.create(.config(old))], time: .zero), at: 1).get()
@@ -104,7 +104,7 @@ import Testing
     }
 
     /// The outcome is unknown if a snapshot covers the attempt, or if the attempt is too old.
-    @Test func nobodyKnowsOfWhatIsNotRemembered() {
+    @Test func theOutcomeIsUnknownOutsideTheRecentHistory() {
         var attempts = attempts()
         attempts.begin(applied: 4)
         _ = attempts.fail(nobodyKnows)

@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 0..<8 as Range<UInt64>) func itLeavesNothingBehind(seed: UInt64) throws {
+    @Test(arguments: 0..<8 as Range<UInt64>) func aRejectedTransactionIsRolledBackCompletely(seed: UInt64) throws {
         var world = World(seed: seed)
         for index in stride(from: UInt64(2), to: 120, by: 2) {
             let changes = world.changes()

@@ -17,7 +17,7 @@ import Testing
         _ = try tables.apply(Transaction(changes, time: .zero), at: tables.index + 1).get()
     }
 
-    @Test func revisionsAreOrderedByNumberAndGoWithTheirService() throws {
+    @Test func revisionsAreOrderedByNumberAndRemovedWithTheirService() throws {
         var tables = ClusterTables()
         let own = Revision.Subject.service(web.id)
         try apply(
@@ -40,7 +40,7 @@ import Testing
     }
 
     /// From then on, versions that would drop revisions are not admitted.
-    @Test func aRevisionMakesTheStateOneOfItsFormat() throws {
+    @Test func aRevisionRaisesTheStateFormat() throws {
         var tables = ClusterTables()
         try apply([.create(.service(web))], to: &tables)
         #expect(tables.format == 1)

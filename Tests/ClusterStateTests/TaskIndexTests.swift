@@ -66,7 +66,7 @@ import Testing
         #expect(tables.nodesWithTasks == Set(all.compactMap(\.nodeID)), sourceLocation: sourceLocation)
     }
 
-    @Test(arguments: 0..<20 as Range<UInt64>) func indexesAreWhatALookAtEveryTaskTells(seed: UInt64) {
+    @Test(arguments: 0..<20 as Range<UInt64>) func indexLookupsMatchAFullScan(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var tables = ClusterTables()
         var refused = 0

@@ -33,7 +33,7 @@ import Testing
     }
 
     /// An oversized unit is rejected with a reason when it is proposed; it must not block the units after it.
-    @Test func whatIsTooLargeByItselfGoesAlone() {
+    @Test func anOversizedUnitGetsItsOwnTransaction() {
         let large = (0..<StateLimits.changesPerTransaction + 1).map { config($0) }
         let units = [[config(1_000)], large, [config(1_001)]]
         let transactions = TransactionPacker.transactions(of: units, at: .zero)
@@ -45,7 +45,7 @@ import Testing
         #expect(outcomes == [true, false, true])
     }
 
-    @Test func nothingIsNoTransaction() {
+    @Test func emptyInputYieldsNoTransaction() {
         #expect(TransactionPacker.transactions(of: [], at: .zero).isEmpty)
         var packer = TransactionPacker()
         #expect(packer.isEmpty && packer.add([config(1)]) && packer.count == 1)

@@ -18,7 +18,7 @@ import Testing
         #expect(called.message == failure.description && linked.message == failure.description)
     }
 
-    @Test func whatHasNoKindIsInternal() {
+    @Test func anUnmappedStatusCodeBecomesInternal() {
         #expect(RPCError(code: .outOfRange, message: "").failure.code == .internal)
     }
 

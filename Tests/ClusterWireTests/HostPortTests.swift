@@ -6,7 +6,7 @@ import Testing
     @Test(arguments: [
         ("10.0.0.1:2377", "10.0.0.1"), ("node.example:2377", "node.example"), ("[2001:db8::1]:2377", "2001:db8::1"),
     ])
-    func whatIsSplitIsJoinedAgain(text: String, host: String) throws {
+    func hostAndPortRoundTripThroughSplitAndJoin(text: String, host: String) throws {
         let parts = try HostPort.split(text)
         #expect(parts == (host, 2377) && HostPort.join(parts.host, parts.port) == text)
         let read = try HostPort.read(text)
@@ -14,7 +14,7 @@ import Testing
     }
 
     @Test(arguments: ["", "a", ":1", "a:x", "a:70000", "2001:db8::1:x", "1:2:3:2377", "[a]:1", "[::1:1", "::1]:1"])
-    func whatIsNoAddressIsRefused(text: String) {
+    func malformedAddressesAreRejected(text: String) {
         #expect(throws: Failure.self) { try HostPort.split(text) }
     }
 
@@ -29,7 +29,7 @@ import Testing
         ("ipv4:10.0.0.1:40000", "10.0.0.1"), ("ipv6:[2001:db8::1]:40000", "2001:db8::1"),
         ("ipv6:[::ffff:10.0.0.1]:40000", "10.0.0.1"), ("unix:/run/a.sock", "unix:/run/a.sock"),
     ])
-    func theOtherEndOfAConnectionHasAnAddress(text: String, host: String) {
+    func theHostIsExtractedFromAPeerAddress(text: String, host: String) {
         #expect(HostPort.host(ofPeer: text) == host)
     }
 }

@@ -17,7 +17,7 @@ import Testing
             heartbeatPeriod: .seconds(5))
     }
 
-    @Test func removedNodesAreNobodyAndFormerManagersWorkers() {
+    @Test func removedNodesAreRevokedAndFormerManagersDemoted() {
         var members = KnownMembers()
         #expect(members.standing(of: peer(1, .manager)) == .member(.manager))
         members.take(message(1, managers: [1, 2], removed: [8]))
@@ -34,7 +34,7 @@ import Testing
         #expect(members.standing(of: peer(1, .manager)) == .member(.manager))
     }
 
-    @Test func aFormerManagerMayDoWhatWorkersMayAndSpeakOfRaft() {
+    @Test func aDemotedManagerMayCallOnlyWorkerAndRaftMethods() {
         for (method, callers) in AuthorizationTable.callers {
             let isOfRaft = [AuthorizationTable.link, "swarm.v1.Raft/InstallSnapshot"].contains(method)
             #expect(callers.contains(.demoted) == (callers.contains(.worker) || isOfRaft), "\(method)")

@@ -53,7 +53,7 @@ import Testing
         try await body(connections)
     }
 
-    @Test func aMemberWhoseCertificateRanOutIsToldWhatToDoAndARenewalOpensTheDoor() async throws {
+    @Test func anExpiredMemberIsRejectedWithARemedyAndAcceptedAfterRenewal() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [Counting()])
         try await running(world) { connections in
             #expect(try await ask(connections, world.address) == 1)
@@ -71,7 +71,7 @@ import Testing
     }
 
     /// A stream opened before the certificate expired accepts no messages after the expiry.
-    @Test func aStreamEndsWithItsCertificate() async throws {
+    @Test func aStreamEndsWhenItsCertificateExpires() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [Counting()])
         try await running(world) { connections in
             let client = try connections.client(to: world.address)
@@ -138,7 +138,7 @@ import Testing
     }
 
     /// R27: the peer's certificate is not yet valid by the local clock.
-    @Test func aManagerFromTheFutureIsNamedWithBothClocks() async throws {
+    @Test func aManagersNotYetValidCertificateIsReportedWithTheLocalTime() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [Counting()])
         try await running(world) { connections in
             world.clock.move(by: .seconds(-86_400))

@@ -62,7 +62,7 @@ import Testing
 
     private var reason: Failure? { books.reason.withLock { $0 } }
 
-    @Test func framesAreTakenHoweverTheyAreCut() throws {
+    @Test func framesAreReassembledFromSingleBytes() throws {
         let channel = try channel()
         var all = bytes(hello)
         var rest = [bytes(proposal(1)), bytes(LinkFrame(bytes: [])), bytes(proposal(2, bytes: 5000))]
@@ -73,7 +73,7 @@ import Testing
     }
 
     /// The caller is unknown before the hello, so other frames are rejected and large frames are not even read.
-    @Test(arguments: [0, 1, 2]) func nothingComesBeforeTheHello(_ wrong: Int) throws {
+    @Test(arguments: [0, 1, 2]) func framesBeforeTheHelloAreRejected(_ wrong: Int) throws {
         let channel = try channel()
         let large = proposal(1, bytes: WireLimits.helloBytes)
         try channel.writeInbound(bytes([LinkFrame(bytes: []), proposal(1), large][wrong]))
@@ -87,7 +87,7 @@ import Testing
         #expect(books.ends.withLock { $0 } == 0)
     }
 
-    @Test func aCallerThatSaysNothingIsSentAway() throws {
+    @Test func aCallerThatSendsNoHelloTimesOut() throws {
         let channel = try channel()
         channel.embeddedEventLoop.advanceTime(by: .init(WireLimits.firstBytes) - .milliseconds(1))
         #expect(reason == nil)
@@ -95,7 +95,7 @@ import Testing
         #expect(reason != nil)
     }
 
-    @Test func aRestingLinkCarriesEmptyFramesAndASilentOneEnds() throws {
+    @Test func anIdleLinkSendsKeepAlivesAndASilentOneTimesOut() throws {
         let channel = try channel()
         try channel.writeInbound(bytes(hello))
         _ = try sent(channel)
@@ -108,7 +108,7 @@ import Testing
     }
 
     /// A burst waits in the outbox, where it can still be withdrawn, not in the channel.
-    @Test func whatTheOtherEndDoesNotTakeIsNotTakenOut() throws {
+    @Test func framesStayInTheOutboxWhileTheChannelIsNotWritable() throws {
         let channel = try channel()
         try channel.writeInbound(bytes(hello))
         channel.isWritable = false
@@ -121,7 +121,7 @@ import Testing
         #expect(books.unsent.withLock { $0.isEmpty })
     }
 
-    @Test func nothingIsTakenAfterTheEnd() throws {
+    @Test func framesAfterARefusalAreIgnored() throws {
         let channel = try channel()
         try channel.writeInbound(bytes(hello))
         var both = bytes(LinkFrame(LinkControl.refusal(Failure(.conflict, "enough"))))
@@ -134,7 +134,7 @@ import Testing
 
     // MARK: LinkBell
 
-    @Test func ringsOfAFormerLinkNeitherReachNorSilenceTheNext() throws {
+    @Test func wakeUpsOfAFormerLinkDoNotAffectTheNext() throws {
         let (former, next) = (EmbeddedEventLoop(), EmbeddedEventLoop())
         let looks = Mutex<[String]>([])
         let first = bell.connect(former) { looks.withLock { $0.append("former") } }
@@ -152,7 +152,7 @@ import Testing
         #expect(looks.withLock { $0.count } == 1)
     }
 
-    @Test func manyRingsAreOne() throws {
+    @Test func pendingWakeUpsAreCoalesced() throws {
         let loop = EmbeddedEventLoop()
         let looks = Mutex(0)
         _ = bell.connect(loop) { looks.withLock { $0 += 1 } }

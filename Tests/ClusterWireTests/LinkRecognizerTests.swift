@@ -55,7 +55,7 @@ import Testing
         return channel
     }
 
-    @Test func gRPCHearsOfItsConnectionFromTheBeginning() throws {
+    @Test func gRPCReceivesAllEventsAndBytesOfItsConnection() throws {
         let channel = try channel()
         for piece in ["PRI ", "* HTTP/2.0"] { try channel.writeInbound(ByteBuffer(string: piece)) }
         #expect(listener.heard == ["active", "handshake", "PRI * HTTP/2.0", "complete"])
@@ -65,7 +65,7 @@ import Testing
     }
 
     /// Even a read-complete event starts gRPC's keepalive, which would close the link a few seconds later.
-    @Test func gRPCHearsOfALinksEndAlone() throws {
+    @Test func gRPCReceivesOnlyTheCloseEventOfALink() throws {
         let channel = try channel()
         var bytes = ByteBuffer(bytes: Preface.link)
         LinkFrame(LinkControl.hello(LinkHello(lane: .messages))).write(to: &bytes)
@@ -84,14 +84,14 @@ import Testing
     }
 
     /// gRPC no longer accepts connections, and would trap on a new one.
-    @Test func whatComesWhileTheListenerEndsIsNobodys() throws {
+    @Test func aConnectionIsNotPassedToGRPCDuringShutdown() throws {
         let channel = try channel(behind: [PoliteHandler()])
         channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())
         try channel.writeInbound(ByteBuffer(string: "PRI * HTTP/2.0"))
         #expect(listener.heard.isEmpty)
     }
 
-    @Test func aConnectionWithoutAByteIsClosed() throws {
+    @Test func aConnectionWithAnIncompletePrefaceTimesOut() throws {
         let channel = try channel()
         try channel.writeInbound(ByteBuffer(string: "PRI"))
         channel.embeddedEventLoop.advanceTime(by: .init(WireLimits.firstBytes))

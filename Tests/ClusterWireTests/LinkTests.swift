@@ -178,7 +178,7 @@ import Testing
         #expect(failure?.code == .unauthenticated && failure?.message.contains("for another key") == true)
     }
 
-    @Test func connectionsEndWithARootAlone() throws {
+    @Test func onlyARootChangeTriggersTheDistrustCallback() throws {
         let (world, other) = (
             try WireWorld(validity: .seconds(3600), services: []), try WireWorld(validity: .seconds(3600), services: [])
         )
@@ -192,7 +192,7 @@ import Testing
     }
 
     /// R26: a link accepts no frames once the caller's certificate has expired.
-    @Test func aLinkEndsWithItsCallersCertificate() async throws {
+    @Test func aLinkEndsWhenItsCallersCertificateExpires() async throws {
         let world = try world()
         let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
         let caller = Caller()
@@ -218,7 +218,7 @@ import Testing
     }
 
     /// The listener's shutdown waits for all accepted connections.
-    @Test func aListenerEndsItsLinksAndThenItself() async throws {
+    @Test func aGracefulShutdownClosesAllLinks() async throws {
         let world = try WireWorld(validity: .seconds(3600), services: [], links: service)
         let serving = Task { try await world.server.serve() }
         let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
@@ -250,7 +250,7 @@ import Testing
     }
 
     /// The listener's certificate is verified as on any other connection.
-    @Test func aStrangersListenerIsRefused() async throws {
+    @Test func aListenerOfAnotherClusterIsRejected() async throws {
         let (world, other) = (try world(), try world())
         let connections = NodeConnections(credentials: other.store(try other.member(3, .manager)))
         let failure = await #expect(throws: Failure.self) {

@@ -115,7 +115,7 @@ import Testing
         return try await all.futureResult.get()
     }
 
-    @Test func bytesPassBothWaysAndAnEndOfSendingPassesAlone() async throws {
+    @Test func bytesPassBothWaysAndAHalfCloseIsForwarded() async throws {
         try await withWorld { world, group, callers in
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
             defer { connections.close() }
@@ -130,7 +130,7 @@ import Testing
     }
 
     /// This happens when a program exits while its client keeps typing.
-    @Test func theEndOfAnAnswerEndsATunnelThatIsStillSentTo() async throws {
+    @Test func aServerCloseEndsATunnelThatTheClientKeepsOpen() async throws {
         try await withWorld { world, group, _ in
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
             defer { connections.close() }
@@ -141,7 +141,7 @@ import Testing
     }
 
     /// Users see this error after `docker exec web.2`.
-    @Test func aNodeThatIsAwayIsNamedInPlainWords() async throws {
+    @Test func anUnreachableNodeGivesAReadableError() async throws {
         try await withWorld { world, group, _ in
             let listener = try await ServerBootstrap(group: group).bind(host: "127.0.0.1", port: 0).get()
             let port = try #require(listener.localAddress?.port)
@@ -156,7 +156,7 @@ import Testing
     }
 
     /// A former manager's certificate stays valid for months.
-    @Test func aManagerIsLetInForAsLongAsItIsOne() async throws {
+    @Test func aDemotedManagerLosesItsTunnelAndCannotOpenAnother() async throws {
         let members = Members()
         try await withWorld(members) { world, group, callers in
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
@@ -174,7 +174,7 @@ import Testing
         }
     }
 
-    @Test func aWorkerIsNotLetIn() async throws {
+    @Test func aWorkerCannotOpenATunnel() async throws {
         try await withWorld { world, group, callers in
             let connections = NodeConnections(credentials: world.worker)
             defer { connections.close() }

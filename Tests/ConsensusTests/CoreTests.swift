@@ -85,7 +85,7 @@ import Testing
     }
 
     /// Paper §5.3: an append that repeats existing entries never truncates the log.
-    @Test func mergeKeepsWhatMatches() throws {
+    @Test func mergeTruncatesOnlyConflictingEntries() throws {
         var log = log([1, 1, 2])
         var cut = try log.merge([LogEntry(index: 2, term: 1, kind: .normal)])
         #expect(cut == nil)
@@ -179,7 +179,7 @@ import Testing
     }
 
     /// The same index may be written, truncated and written again before the first write completes.
-    @Test func writesOfWhatWasCutOffDoNotCount() {
+    @Test func writesOfTruncatedEntriesDoNotCountAsDurable() {
         var queue = PersistQueue()
         let first = queue.issue(lastIndex: 9, hardState: HardState())
         queue.clamp(below: 5)

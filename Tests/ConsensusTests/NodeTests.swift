@@ -7,7 +7,7 @@ import Testing
     private let nothing = KnownCommit(index: 0, term: 0)
 
     /// Paper §5.2: a member that gets no messages campaigns after a timeout drawn from the configured range.
-    @Test func silenceLeadsToACampaign() throws {
+    @Test func anElectionTimeoutStartsACampaign() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.tick(1, times: 9)
         #expect(try cluster.status(1).role == .follower)
@@ -56,7 +56,7 @@ import Testing
     }
 
     /// Thesis §9.6: an isolated member does not raise its term, and does not disrupt the cluster when it returns.
-    @Test func preVoteKeepsTermsQuiet() throws {
+    @Test func preVoteKeepsAnIsolatedMemberFromRaisingItsTerm() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
         cluster.isolate(3)
@@ -191,7 +191,7 @@ import Testing
     }
 
     /// Each attempt sends up to 4 GiB, to a member that may never be able to accept it.
-    @Test func aSnapshotThatFailsIsSentAgainLaterAndLater() throws {
+    @Test func aFailedSnapshotTransferIsRetriedWithBackoff() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
         cluster.isolate(3)
@@ -217,7 +217,7 @@ import Testing
     }
 
     /// Paper §5.3: an append confirms only the entries that it covers, not later entries from an earlier leader.
-    @Test func onlyWhatAnAppendCoversIsAcknowledged() throws {
+    @Test func onlyEntriesCoveredByAnAppendAreAcknowledged() throws {
         let entries = (1...5).map { LogEntry(index: $0, term: 1, kind: .normal) }
         let restored = RestoredState(
             hardState: HardState(term: 1), snapshot: SnapshotMetadata(membership: Membership(voters: [1, 2, 3])),
@@ -246,7 +246,7 @@ import Testing
     }
 
     /// The leader's log may be shorter than the follower's committed log, and must not count as matching it.
-    @Test func aLeaderThatLacksWhatIsCommittedIsNoticed() throws {
+    @Test func aLeaderThatLacksCommittedEntriesIsDetected() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
         _ = try cluster.propose(1, "a")
@@ -345,7 +345,7 @@ import Testing
         #expect(try cluster[2].disk.snapshot.index == 3)
     }
 
-    @Test func aFollowerIsReadyOnceItLacksLittleOfTheLog() throws {
+    @Test func aFollowerIsCaughtUpIfItIsActiveAndWithinTheLagLimit() throws {
         var cluster = try TestCluster(voters: [1, 2])
         try cluster.elect(1)
         try cluster.add([3, 4], membership: Membership())
@@ -365,7 +365,7 @@ import Testing
     }
 
     /// Entries after an in-flight snapshot are retained, so that the member does not need another snapshot.
-    @Test func theLogIsKeptBehindASnapshotOnItsWay() throws {
+    @Test func entriesAfterAnInFlightSnapshotAreRetained() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
         cluster.isolate(3)
@@ -445,7 +445,7 @@ import Testing
     }
 
     /// The leader always knows which members are active, even just after a quorum check.
-    @Test func aLeaderKnowsWhomItHears() throws {
+    @Test func aLeaderTracksWhichFollowersAreActive() throws {
         var cluster = try TestCluster(voters: [1, 2, 3])
         try cluster.elect(1)
         cluster.isolate(3)

@@ -39,7 +39,7 @@ import Testing
         for size in [997, 300_000, 10_000_000] { #expect(try opened(file, by: size, with: key) == text) }
     }
 
-    @Test mutating func nothingCanBeReadChangedOrCutOff() throws {
+    @Test mutating func aBackupIsEncryptedAndRejectsTamperingAndTruncation() throws {
         let marker = Array("a marker that nobody shall read".utf8)
         let file = try sealed([bytes(300_000), marker])
         #expect(!file.windows(of: marker.count).contains { $0.elementsEqual(marker) })
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    @Test mutating func twoBackupsOfOneStateHaveNothingInCommon() throws {
+    @Test mutating func differentSaltsGiveDifferentCiphertexts() throws {
         let text = bytes(1000)
         let (first, second) = (try sealed([text], salt: 1), try sealed([text], salt: 2))
         #expect(first[46...] != second[46...])

@@ -75,7 +75,7 @@ import Testing
         #expect(recovered.snapshot?.bytes == Array((marker + marker + marker).prefix(100)))
     }
 
-    @Test func anotherKeyIsToldFromDamage() throws {
+    @Test func aWrongKeyIsDistinguishedFromCorruption() throws {
         for prefix in ["log-", "snapshot-"] {
             let files = try written()
             for name in try files.list() where !name.hasPrefix(prefix) { try files.remove(name) }
@@ -93,7 +93,7 @@ import Testing
 
     /// Checksums detect disk errors without the key. This includes the last batch, which was acknowledged like the
     /// others.
-    @Test func turnedBitIsRefusedWhereverItIs() throws {
+    @Test func flippedBitIsRejectedAtEveryOffset() throws {
         let files = try written()
         for name in try files.list() {
             let whole = try files.read(name)
@@ -111,7 +111,7 @@ import Testing
     }
 
     /// Simulates an attacker who can write the files and fix the checksums, but has no key.
-    @Test func whatIsChangedOnPurposeIsRefused() throws {
+    @Test func tamperedBatchWithValidChecksumsFailsAuthentication() throws {
         let files = try written()
         let name = try name(files, "log-")
         let whole = try files.read(name)
@@ -232,7 +232,7 @@ import Testing
     }
 
     /// Writing a snapshot needs memory for only one piece and one chunk.
-    @Test func piecesAreWrittenAsTheyCome() throws {
+    @Test func snapshotIsStreamedToDisk() throws {
         let files = TornFiles()
         var (log, _) = try open(files)
         var aside = log.asideSnapshot(index: 1, term: 1, metadata: [])

@@ -14,7 +14,7 @@ import Testing
         try ReadLog.open(files, LogSizes(segmentBytes: segmentBytes))
     }
 
-    @Test func checksumsAreTheStandardsOnes() {
+    @Test func crc32cMatchesTheStandardTestVectors() {
         #expect(CRC32C.checksum(Array("123456789".utf8)) == 0xe306_9283)
         // RFC 3720 B.4
         #expect(CRC32C.checksum([UInt8](repeating: 0, count: 32)) == 0x8a91_36aa)
@@ -22,7 +22,7 @@ import Testing
         #expect(CRC32C.checksum((0..<32).map(UInt8.init)) == 0x46dd_794e)
     }
 
-    @Test func whatWasWrittenIsThereAgain() throws {
+    @Test func entriesAndHardStateSurviveAReopen() throws {
         let files = TornFiles()
         var (log, empty) = try open(files)
         #expect(empty.entries.isEmpty && empty.hardState == nil)
@@ -123,7 +123,7 @@ import Testing
     }
 
     /// A killed process leaves unsynced data in the page cache, and the next process treats what it reads as durable.
-    @Test(arguments: 0..<30) func whatIsFoundIsDurable(operations: Int) throws {
+    @Test(arguments: 0..<30) func dataRecoveredAfterAKillSurvivesAPowerCut(operations: Int) throws {
         for seed in 0..<8 {
             var random = SeededRandom(seed: UInt64(seed))
             let files = TornFiles()
@@ -143,7 +143,7 @@ import Testing
         }
     }
 
-    @Test func segmentsRollAndAreRemovedBehindASnapshot() throws {
+    @Test func segmentsRollAndAreRemovedAfterASnapshot() throws {
         let files = TornFiles()
         var (log, _) = try open(files)
         let big = String(repeating: "b", count: 3 << 20)
@@ -159,7 +159,7 @@ import Testing
     }
 
     /// The snapshot's writer may have failed before it created the file.
-    @Test func whatThereIsOfAFailedSnapshotIsRemoved() throws {
+    @Test func thePartialFileOfAFailedSnapshotIsRemoved() throws {
         let files = TornFiles()
         var (log, _) = try open(files)
         try log.append(LogBatch(entries: [entry(1)]))
@@ -203,7 +203,7 @@ import Testing
     }
 
     /// Loses power at the N-th operation, for every N. All acknowledged writes must be recovered.
-    @Test(arguments: 0..<60) func whatWasAcknowledgedSurvivesAPowerCut(operations: Int) throws {
+    @Test(arguments: 0..<60) func acknowledgedWritesSurviveAPowerCut(operations: Int) throws {
         var random = SeededRandom(seed: UInt64(operations))
         let files = TornFiles()
         files.operationsLeft = operations
@@ -231,7 +231,7 @@ import Testing
     }
 
     /// The member exits and restarts, then the power fails. The entries that it read in between have been acknowledged.
-    @Test func whatASyncFailedForIsWrittenAgainBeforeItCounts() throws {
+    @Test func entriesRecoveredAfterAFailedSyncAreMadeDurable() throws {
         for isFirst in [true, false] {
             let files = TornFiles()
             var (log, _) = try open(files)
@@ -247,7 +247,7 @@ import Testing
     }
 
     /// Otherwise the member could vote twice and lose acknowledged entries.
-    @Test func aSnapshotWithoutItsLogIsNoBeginning() throws {
+    @Test func aSnapshotWithoutItsLogIsRejectedAsDataLoss() throws {
         let files = TornFiles()
         var (log, _) = try open(files)
         try log.append(LogBatch(entries: [entry(1)]))

@@ -196,7 +196,7 @@ private struct Member {
     }
 
     /// Kills the process instead, and cuts the power after the next process has read the files.
-    @Test func whatAKilledMemberFindsIsDurable() throws {
+    @Test func stateRecoveredAfterAKillSurvivesAPowerCut() throws {
         for operation in 0..<(try operations()) {
             var random = SeededRandom(seed: UInt64(operation))
             let files = TornFiles()
@@ -212,7 +212,7 @@ private struct Member {
     }
 
     /// Hard state, truncation and entries are persisted atomically.
-    @Test func aTornWriteCountsInNoPart() throws {
+    @Test func aTornWriteIsDiscardedCompletely() throws {
         for sectors in 0..<20 {
             var random = SeededRandom(seed: UInt64(sectors))
             let files = TornFiles()
@@ -232,7 +232,7 @@ private struct Member {
         Issue.record("the write never counted")
     }
 
-    @Test func membershipsAreThereAgainWithTheirData() throws {
+    @Test func membershipEntriesAndTheirDataSurviveAReopen() throws {
         let files = TornFiles()
         var (storage, _, _) = try SegmentedStorage.open(files, founders: [], sealing: .test())
         let membership = Membership(voters: [5, 1 << 40], outgoingVoters: [2, 5], learners: [.max])
@@ -251,7 +251,7 @@ private struct Member {
     }
 
     /// A log that no crash could have produced is rejected and left unchanged.
-    @Test func aContradictionIsRefused() throws {
+    @Test func aLogThatContradictsItsSnapshotIsRejectedAndLeftUnchanged() throws {
         let gap = [LogEntry(index: 7, term: 1, kind: .normal)]
         let branch = (1...7).map { LogEntry(index: $0, term: 1, kind: .normal) }
         for (entries, commit) in [(gap, 0), (branch, 6)] as [([LogEntry], LogIndex)] {

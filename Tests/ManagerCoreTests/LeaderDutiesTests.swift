@@ -47,7 +47,7 @@ import Testing
     }
 
     /// An unwritable report must not block the others.
-    @Test mutating func aReportThatCannotBeWrittenIsGivenUpAlone() {
+    @Test mutating func anUnwritableReportIsDroppedWithoutBlockingOthers() {
         for node in [node, NodeID(value: 6)] { _ = register(node) }
         var lost: [Change] = []
         var written: [Change] = []
@@ -67,7 +67,7 @@ import Testing
         #expect(lost.count == 1 && written.count == 1)
     }
 
-    @Test mutating func assignmentsWaitForOthersToGoWithThem() throws {
+    @Test mutating func assignmentChangesAreBatchedIntoOneFlush() throws {
         _ = register(node)
         let isFlush = { (directive: LeaderDuties.Directive) in if case .flush = directive { true } else { false } }
         let manager = Node(
@@ -80,7 +80,7 @@ import Testing
         #expect(duties.onChanges([], tables).isEmpty)
     }
 
-    @Test mutating func whoLeadsNoMoreWritesNothing() {
+    @Test mutating func aFormerLeaderEndsAllSessionsAndWritesNoReports() {
         _ = register(node)
         guard case .endAll? = duties.end().last else { return #expect(Bool(false), "the agents stay") }
         #expect(duties.hasEnded && duties.takeReports(at: .zero) == nil)
@@ -113,7 +113,7 @@ import Testing
     }
 
     /// A volume that a database has had mounted for a year has an old `usedAt`.
-    @Test func servicesVolumesAreStoredBeforeOthers() {
+    @Test func serviceVolumesTakePriorityAtTheVolumeLimit() {
         let other = (0..<1_000).map {
             NodeVolume(name: "x\($0)", usedAt: Timestamp(nanoseconds: Int64($0) + 2))
         }
@@ -154,7 +154,7 @@ import Testing
         #expect(stored(reports) == volumes)
     }
 
-    @Test func tooManyChangesAreALookAtEverything() {
+    @Test func aBacklogOverflowRequestsAFullRescan() {
         let change = StateChange(before: nil, after: .node(Node(id: node, spec: NodeSpec(role: .worker))))
         var backlog = ChangeBacklog()
         backlog.add([change])

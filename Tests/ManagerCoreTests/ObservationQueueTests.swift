@@ -12,7 +12,7 @@ import Testing
         TaskStatus(state: state, timestamp: Timestamp(nanoseconds: 1), error: error)
     }
 
-    @Test mutating func theNewestOfATaskIsWrittenOnce() {
+    @Test mutating func onlyTheLatestStatusOfATaskIsWritten() {
         let id = TaskID(using: &random)
         let other = TaskID(using: &random)
         var queue = ObservationQueue()
@@ -22,7 +22,7 @@ import Testing
         #expect(queue.isEmpty)
     }
 
-    @Test mutating func whatWasNotWrittenComesAgainWithWhatWasHeardMeanwhile() {
+    @Test mutating func aRequeuedBatchIsMergedWithNewerStatuses() {
         let id = TaskID(using: &random)
         let other = TaskID(using: &random)
         var queue = ObservationQueue()
@@ -41,7 +41,7 @@ import Testing
         #expect(queue.takeBatch() == [.observeTask(id, status(.failed))])
     }
 
-    @Test func thatATaskIsReadyForWhichAnotherOneRunsIsWrittenAtOnce() {
+    @Test func theReadyStatusOfAnAwaitedTaskIsWrittenWithoutDelay() {
         var random = random
         let (awaited, other) = (TaskID(using: &random), TaskID(using: &random))
         var queue = ObservationQueue()
@@ -53,7 +53,7 @@ import Testing
     }
 
     /// Half of an agent's reports about a starting task are outdated before they could be written.
-    @Test mutating func thatATaskIsPreparedRestsForAMoment() {
+    @Test mutating func aPreparingStatusIsDelayedUnlessItHasAnError() {
         let (quick, slow) = (TaskID(using: &random), TaskID(using: &random))
         var now = Instant(nanoseconds: 1)
         var queue = ObservationQueue()
@@ -77,7 +77,7 @@ import Testing
         #expect(queue.takeBatch().count == 1 && queue.isEmpty)
     }
 
-    @Test mutating func whatIsStoredIsNoNewsUnlessSomethingElseIsOnItsWay() throws {
+    @Test mutating func anAlreadyStoredStatusIsSkippedUnlessAnotherIsPending() throws {
         let id = TaskID(using: &random)
         let task = ClusterTask(
             id: id, serviceID: ServiceID(using: &random), slot: 1, name: "t", serviceName: "s", serviceVersion: 0,
@@ -113,7 +113,7 @@ import Testing
     }
 
     /// One report that can never be written must not block the others forever.
-    @Test mutating func whatCannotBeWrittenIsFoundAndGivenUp() {
+    @Test mutating func anUnwritableStatusIsIsolatedAndDropped() {
         let bad = TaskID(using: &random)
         var queue = ObservationQueue()
         for number in 0..<8 {

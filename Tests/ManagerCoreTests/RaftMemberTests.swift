@@ -85,7 +85,7 @@ private final class Answers: Sendable {
         .create(.config(Config(id: ConfigID(value: number), name: "c\(number)", data: [])))
     }
 
-    @Test mutating func eachProposerHearsWhatBecameOfHis() throws {
+    @Test mutating func eachProposalGetsItsOwnResult() throws {
         propose("early", [config(1)])
         try lead()
         for number in [1, 2, 1] as [UInt128] { propose("\(number)", [config(number)]) }
@@ -96,7 +96,7 @@ private final class Answers: Sendable {
     }
 
     /// Other members may have committed the proposal by then.
-    @Test mutating func whoLosesTheLeadDoesNotKnowWhatBecomesOfProposals() throws {
+    @Test mutating func pendingProposalsHaveAnUnknownOutcomeAfterLosingLeadership() throws {
         try lead()
         propose("write", [config(1)])
         member.read(at: start, answers.hear("read"))
@@ -106,7 +106,7 @@ private final class Answers: Sendable {
 
     /// The log is not compacted until the snapshot is durable. A second snapshot meanwhile would be written to the same
     /// place.
-    @Test mutating func theLogIsCutBehindASnapshotThatIsDurable() throws {
+    @Test mutating func theLogIsCompactedOnceTheSnapshotIsDurable() throws {
         try lead()
         for number in 1...3 as ClosedRange<UInt128> { propose("\(number)", [config(number)]) }
         try performAll()

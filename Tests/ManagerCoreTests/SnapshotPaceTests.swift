@@ -16,14 +16,14 @@ import Testing
         #expect(SnapshotPace().isDue(entries: 20_000, bytes: 1 << 30, lastSnapshot: 1 << 30))
     }
 
-    @Test func ofLargeEntriesFewerStayBehindASnapshot() {
+    @Test func fewerEntriesAreRetainedAfterASnapshotIfTheyAreLarge() {
         #expect(SnapshotPace().kept(entries: 10_000, bytes: 10_000 * 1_200) == 500)
         #expect(SnapshotPace().kept(entries: 256, bytes: 256 << 20) == 32)
         #expect(SnapshotPace().kept(entries: 5, bytes: 0) == 500)
         #expect(SnapshotPace().kept(entries: 0, bytes: 0) == 500)
     }
 
-    @Test func aFailedSnapshotIsTriedAgainLaterAndLater() {
+    @Test func aFailedSnapshotIsRetriedWithExponentialBackoff() {
         var pace = SnapshotPace()
         var now = Instant(nanoseconds: 5)
         #expect(pace.allows(now))

@@ -21,7 +21,7 @@ import Testing
         return tables
     }
 
-    @Test func aNewLeaderWaitsForAllThatAreThereAndTakesTheLeast() throws {
+    @Test func aNewLeaderWaitsForAllReadyNodesAndUsesTheSmallestMTU() throws {
         let tables = try tables([.ready, .ready, .down, .unknown])
         var survey = UnderlaySurvey(own: 1_398)
         #expect(survey.mtu(tables, now: start) == nil)
@@ -34,7 +34,7 @@ import Testing
     }
 
     /// The previous leader's node may be down and never answer.
-    @Test func itWaitsNoLongerThanItsLimitAndAsksNoNodeTwice() throws {
+    @Test func theSurveyTimesOutAndDoesNotRestartForANewNode() throws {
         let tables = try tables([.ready, .ready])
         var survey = UnderlaySurvey(own: 1_398)
         survey.onTold(0, by: NodeID(value: 1), tables)
@@ -45,7 +45,7 @@ import Testing
         #expect(survey.mtu(try self.tables([.ready, .ready, .ready]), now: end) == 1_398)
     }
 
-    @Test func aNodeThatWasRemovedCountsNoMore() throws {
+    @Test func aRemovedNodesMTUIsForgotten() throws {
         let all = try tables([.ready, .ready])
         var survey = UnderlaySurvey(own: 1_398)
         survey.onTold(1_300, by: NodeID(value: 2), all)

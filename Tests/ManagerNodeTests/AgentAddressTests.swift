@@ -4,7 +4,7 @@ import Primitives
 import Testing
 
 @Suite struct AgentAddressTests {
-    @Test func aNodeIsCalledWhereItListens() {
+    @Test func theAgentAddressUsesTheNodesPortOrItsManagerAddress() {
         var node = Node(
             id: NodeID(value: 5), spec: NodeSpec(role: .worker),
             description: NodeDescription(hostname: "n5", resources: Resources()))

@@ -16,7 +16,7 @@ import Testing
                 status: TaskStatus(state: state)))
     }
 
-    @Test func `Only what ends by itself is counted, once`() {
+    @Test func `Only tasks that end by themselves are counted, once each`() {
         var ended = EndedTasks()
         let failure = StateChange(before: task(.running), after: task(.failed))
         ended.take([

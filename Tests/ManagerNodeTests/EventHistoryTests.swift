@@ -26,7 +26,7 @@ import Testing
         return names
     }
 
-    @Test func thePastIsToldAndThenWhatFollows() async throws {
+    @Test func storedEventsAreReplayedBeforeNewOnes() async throws {
         record(0..<2, at: start)
         record(2..<3, at: start + .seconds(5))
         let past = history.follow(since: start + .seconds(1), until: start + .seconds(9), now: start + .seconds(9))
@@ -42,13 +42,13 @@ import Testing
         #expect(seen == ["s0", "s1", "s2", "s3"])
     }
 
-    @Test func onlyTheLatestAreKept() async throws {
+    @Test func onlyTheLatestEventsAreKept() async throws {
         record(0..<ManagerLimits.recentEvents + 10, at: start)
         let all = try await names(history.follow(since: .zero, until: start, now: start))
         #expect(all.count == ManagerLimits.recentEvents && all.first == "s10")
     }
 
-    @Test func aSlowReaderIsSentAway() async throws {
+    @Test func aSlowReaderIsDisconnected() async throws {
         let stream = history.follow(since: nil, until: nil, now: start).coming
         for batch in 0..<11 { record(batch * 1000..<(batch + 1) * 1000, at: start) }
         var count = 0
@@ -58,7 +58,7 @@ import Testing
     }
 
     /// The last old entry is often committed together with the first new one.
-    @Test func whatIsAppliedAgainAtTheStartIsNoNews() async throws {
+    @Test func entriesReplayedAtStartupEmitNoEvents() async throws {
         history.begin(behind: 7)
         for (number, index) in [(0, 5), (1, 8), (2, 9)] as [(Int, LogIndex)] {
             history.onApplied([change(number)], ClusterTables().roster, through: index, at: start)
@@ -66,7 +66,7 @@ import Testing
         #expect(try await names(history.follow(since: .zero, until: start, now: start)) == ["s2"])
     }
 
-    @Test func thePastBeginsBehindASnapshot() async throws {
+    @Test func aSnapshotClearsTheHistory() async throws {
         record(0..<1, at: start)
         history.record([StateChange(before: nil, after: nil)], ClusterTables().roster, at: start)
         record(1..<2, at: start)

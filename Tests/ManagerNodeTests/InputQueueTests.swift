@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func whatWaitsIsTakenAtOnce() {
+    @Test func queuedInputsAreTakenTogetherWithMessagesFirst() {
         #expect(queue.push(proposal) && queue.push(message))
         #expect(
             kinds(queue.take(until: Clock.now + .seconds(60), proposalsFrom: longPast, orWith: 9)) == [
@@ -41,7 +41,7 @@ import Testing
         #expect(kinds(queue.take(until: release, proposalsFrom: longPast, orWith: 9)) == ["proposal"])
     }
 
-    @Test func heldProposalsAreTakenWhenTheirTimeHasCome() {
+    @Test func heldProposalsAreTakenAfterTheBatchingDelay() {
         let start = Clock.now
         let release = start + .milliseconds(20)
         #expect(queue.push(proposal))
@@ -50,7 +50,7 @@ import Testing
     }
 
     /// The batching delay is long, but no more proposals are expected.
-    @Test func proposalsDoNotWaitOnceTheirCompanyIsThere() throws {
+    @Test func aFullBatchOfProposalsSkipsTheBatchingDelay() throws {
         let (queue, proposal) = (queue, proposal)
         let start = Clock.now
         let release = start + .seconds(60)
@@ -75,7 +75,7 @@ import Testing
     }
 
     /// Each push arrives while the thread waits or is about to. No wake-up may be lost.
-    @Test func whoWaitsIsWokenForEachInput() throws {
+    @Test func theConsumerIsWokenForEachInput() throws {
         let (queue, proposal) = (queue, proposal)
         let hasTaken = ThreadSignal()
         let pushed = 2_000
@@ -95,7 +95,7 @@ import Testing
         }
     }
 
-    @Test func aClosedQueueTakesNothingAndReturnsWhatWaited() {
+    @Test func closingReturnsPendingInputsAndRejectsNewOnes() {
         #expect(queue.push(proposal) && queue.push(message))
         #expect(kinds(queue.close()) == ["message", "proposal"])
         #expect(!queue.push(message))
@@ -116,7 +116,7 @@ import Testing
     }
 
     /// These inputs would never be resent.
-    @Test func aFullQueueTakesWhatIsSaidOnce() {
+    @Test func aFullQueueStillAcceptsStopAndSnapshotResults() {
         while queue.push(message) {}
         #expect(!queue.push(proposal))
         #expect(queue.push(.stop) && queue.push(.snapshotSent(2, succeeded: false)))

@@ -8,7 +8,7 @@ import Testing
 
 @Suite struct LeaderCallTests {
     /// A proposal in flight may have been applied. Unsent and later proposals were not.
-    @Test func anEndLeavesTheOutcomeOpenAndTakesNothingMore() async throws {
+    @Test func endingACallFailsSentProposalsAsUnknownAndOthersAsUnavailable() async throws {
         let call = LeaderCall(to: "192.0.2.1:2377")
         let pending = Task { try await call.propose([1]) }
         while call.underWay == 0 { await Task.yield() }
@@ -46,7 +46,7 @@ import Testing
         #expect(refused?.code == .conflict && refused?.message == "stale")
     }
 
-    @Test func whoeverHasNoAnswerInTimeIsToldThatNobodyKnows() async throws {
+    @Test func aTimedOutProposalHasAnUnknownOutcome() async throws {
         let call = LeaderCall(to: "192.0.2.1:2377")
         let pending = Task { try await call.propose([1]) }
         while call.underWay == 0 { await Task.yield() }
@@ -58,7 +58,7 @@ import Testing
         #expect(call.takeUnsent().isEmpty, "nobody expects it to be made any more")
     }
 
-    @Test func whatWaitsTravelsTogetherUpToTheLimitOfAMessage() async throws {
+    @Test func queuedProposalsAreBatchedUpToTheFrameLimit() async throws {
         let call = LeaderCall(to: "192.0.2.1:2377")
         let third = [UInt8](repeating: 0, count: ManagerLimits.frameBytes / 3 + 1)
         let large = [UInt8](repeating: 0, count: ManagerLimits.frameBytes + 1)

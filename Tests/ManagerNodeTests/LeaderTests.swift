@@ -22,7 +22,7 @@ import Testing
     }
 
     /// The stuck leader does not know that another has taken over, which would mark the nodes of its agents down.
-    @Test func aLeaderWhoseDiskHangsLetsItsAgentsGo() async throws {
+    @Test func aLeaderWhoseDiskHangsEndsAndRejectsAgentSessions() async throws {
         var tables = ClusterTables()
         _ = try tables.apply(Transaction([.create(.node(node))], time: .zero), at: 1).get()
         let replica = Replica()

@@ -6,7 +6,7 @@ import Testing
 
 struct ManagerLinksTests {
     /// A manager that has just started knows no peers yet, so it lets the caller retry.
-    @Test func nobodyIsSentAwayForGoodBeforeTheOthersAreKnown() {
+    @Test func onlyAnUpToDateLeaderRejectsAnUnknownPeerPermanently() {
         let node = NodeID(value: 1)
         guard case .notLeader? = ManagerLinks.refusal(of: node, Replica.View()) else {
             Issue.record("a manager that may know less than others sends one away for good")

@@ -10,14 +10,14 @@ import Testing
 
 /// R25b: the address that a member announces is used until the cluster state has a newer one.
 @Suite struct PeerBookTests {
-    @Test func aJoinersAddressesCountUntilTheStateHasOne() {
+    @Test func addressesFromTheJoinAreUsedUntilTheStateHasOne() {
         let book = PeerBook([7: "10.0.0.7:2377"])
         #expect(book.address(of: 7, stored: nil) == "10.0.0.7:2377")
         #expect(book.address(of: 7, stored: "10.0.0.8:2377") == "10.0.0.8:2377")
         #expect(book.address(of: 9, stored: nil) == nil)
     }
 
-    @Test func aMemberIsWhereItSaysUntilTheStateKnowsBetter() {
+    @Test func anAnnouncedAddressIsUsedUntilTheStoredOneChanges() {
         let book = PeerBook([:])
         #expect(!book.announce(7, at: "a:1", stored: "a:1"))
         #expect(book.announce(7, at: "b:1", stored: "a:1"))
@@ -33,7 +33,7 @@ import Testing
     }
 
     /// R28b: as long as the original has a link, a copy with its certificate gets none.
-    @Test func oneMachineAtATimeSpeaksForAMember() {
+    @Test func aMemberHasLinksFromOnlyOneAddressAtATime() {
         let book = PeerBook([:])
         #expect(book.beginLink(7, at: "a:1") && book.beginLink(7, at: "a:1"))
         #expect(!book.beginLink(7, at: "b:1"))
@@ -57,7 +57,7 @@ import Testing
     }
 
     /// An address can pass to another node; a certificate cannot.
-    @Test func aMessageIsTakenFromTheNodeOfItsRaftIDAlone() throws {
+    @Test func aMessageIsAcceptedOnlyFromTheNodeThatOwnsItsRaftID() throws {
         var random = SeededRandom(seed: 3)
         let nodes = [NodeID(using: &random), NodeID(using: &random)]
         var tables = ClusterTables()
@@ -80,7 +80,7 @@ import Testing
     }
 
     /// The removed member's certificate is still valid.
-    @Test func aMemberThatWasTakenOutIsNotHeardAnyMore() throws {
+    @Test func messagesFromARemovedMemberAreRejected() throws {
         var random = SeededRandom(seed: 3)
         let cluster = Cluster(id: ClusterID(using: &random), addressPools: [])
         var node = Node(id: NodeID(using: &random), spec: NodeSpec(role: .manager))

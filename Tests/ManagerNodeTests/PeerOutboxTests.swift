@@ -13,7 +13,7 @@ import Testing
             payload: .append(Append(previousIndex: previous, previousTerm: 1, commit: 0, entries: [entry])))
     }
 
-    @Test func whatWaitsTravelsTogetherInOrderUpToTheLimitOfAFrame() throws {
+    @Test func queuedMessagesAreBatchedInOrderUpToTheFrameLimit() throws {
         let outbox = PeerOutbox()
         let third = ManagerLimits.frameBytes / 3
         let sizes = [third, third, third, third, ManagerLimits.frameBytes * 2, 0]
@@ -27,7 +27,7 @@ import Testing
         #expect(frames == [[0, 1, 2], [3], [4], [5]])
     }
 
-    @Test func aPeerThatIsTooFarBehindGetsNoMore() {
+    @Test func aFullOutboxRejectsMessages() {
         let outbox = PeerOutbox()
         for _ in 0..<ManagerLimits.peerMessages { #expect(outbox.push(append(0, bytes: 0))) }
         #expect(!outbox.push(append(0, bytes: 0)))

@@ -11,7 +11,7 @@ import Testing
     private let late = Failure(.deadlineExceeded, "too late")
 
     /// The disk hangs: the answer may come in an hour, or never.
-    @Test func whoWaitsTooLongIsToldAndALateAnswerIsNobodys() async throws {
+    @Test func anOverdueCallFailsAndItsLateAnswerGoesToTheLateHandler() async throws {
         let answers = PendingAnswers()
         let unwanted = Mutex<[Int]>([])
         let asked = Mutex<RaftCompletion<Int>?>(nil)
@@ -31,7 +31,7 @@ import Testing
     }
 
     /// A caller cancelled before the request sends nothing. If it is cancelled later, the answer goes to `whenLate`.
-    @Test func whoIsCancelledWaitsNoMore() async throws {
+    @Test func aCancelledCallerStopsWaiting() async throws {
         let answers = PendingAnswers()
         let asked = Mutex<RaftCompletion<Int>?>(nil)
         let unwanted = Mutex<[Int]>([])
@@ -56,14 +56,14 @@ import Testing
         #expect(!second.withLock { $0 })
     }
 
-    @Test func anAnswerInTimeIsTheAnswer() async throws {
+    @Test func aTimelyAnswerIsReturned() async throws {
         let answers = PendingAnswers()
         let answer: Int = try await answers.answer(until: Clock.now, orElse: late) { $0(.success(7)) }
         #expect(answer == 7)
         answers.failOverdue(at: Clock.now)
     }
 
-    @Test func aStateThatDoesNotComeIsNotWaitedForForEver() async throws {
+    @Test func waitingForAnAppliedIndexTimesOut() async throws {
         let replica = Replica()
         let deadline = Clock.now
         let applied = Task { [late] in try await replica.waitUntilApplied(5, until: deadline, orElse: late) }

@@ -10,7 +10,7 @@ import Testing
 
 @Suite struct PosixLogFilesTests {
     /// An open descriptor keeps a removed file's space allocated.
-    @Test func snapshotsThatAreWrittenAsideLeaveNothingOpen() async throws {
+    @Test func writingSnapshotsLeaksNoFileDescriptors() async throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("raft-\(UUID().uuidString)").path
         defer { try? FileManager.default.removeItem(atPath: folder) }
         let key = try #require(LogKey([UInt8](repeating: 7, count: LogKey.byteCount)))
@@ -38,7 +38,7 @@ import Testing
     }
 
     /// The next segment's space is written in advance. If a segment is needed sooner, its space is only reserved.
-    @Test func roomForASegmentIsFilledAhead() async throws {
+    @Test func nextSegmentIsPreallocated() async throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("raft-\(UUID().uuidString)").path
         defer { try? FileManager.default.removeItem(atPath: folder) }
         func inode(_ name: String) throws -> Int? {
@@ -86,7 +86,7 @@ import Testing
 
     /// A new snapshot needs the space of the previous one, whose blocks a background thread is freeing.
     @Test(.enabled(if: geteuid() == 0, "mounts a small file system: needs root"))
-    func fullDiskWaitsForWhatIsBeingRemoved() async throws {
+    func createOnAFullDiskWaitsForPendingRemovals() async throws {
         try await onDisk(megabytes: 100) { files in
             try files.create("0", bytes: 90 * megabyte)
             for name in 1...20 {

@@ -10,7 +10,7 @@ import Testing
     private let other = NodeID(value: 2)
 
     /// A late proposal from an older link was abandoned by its sender, and may since have been retried and undone.
-    @Test func theNewestLinkOfAManagerCountsInItsTerm() {
+    @Test func onlyAManagersNewestLinkIsValidAndOnlyInItsTerm() {
         let first = links.begin(from: one, in: 4)
         let another = links.begin(from: other, in: 4)
         #expect(links.counts(first, in: 4) && !links.counts(first, in: 5))

@@ -81,7 +81,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// The other threads outlive the Raft thread, and must not keep the scheduling policy chosen for its load.
-    @Test func threadsAreScheduledAsACrowdUntilTheEnd() async throws {
+    @Test func batchSchedulingIsResetWhenTheThreadStops() async throws {
         let thread = RaftThread()
         let policies = Mutex<[SchedulingPolicy]>([])
         try startAlone(thread, schedule: { policy in policies.withLock { $0.append(policy) } })
@@ -98,7 +98,7 @@ private struct NotingStorage: RaftStorage, Sendable {
 
     /// `recover` keeps these entries, so `holdings` must include them. After a restart, the commit index may be
     /// unknown.
-    @Test func whatTheLogHoldsIsFoundWithoutAMajority() async throws {
+    @Test func uncommittedEntriesCanBeReadWithoutAQuorum() async throws {
         let thread = RaftThread()
         let network = Network(id: NetworkID(value: 7), spec: NetworkSpec(name: "kept"))
         let entry = LogEntry(
@@ -128,7 +128,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// The quorum check runs before the change, against the membership known at that time.
-    @Test func managersAreChangedOnlyFromTheMembershipThatWasJudged() async throws {
+    @Test func aChangeBasedOnAStaleMembershipIsRejected() async throws {
         let thread = RaftThread()
         try startAlone(thread)
         defer { thread.push(.stop) }
@@ -197,7 +197,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// Another member may use the same directory next.
-    @Test func whoIsStoppedWritesNoMoreOfItsSnapshot() async throws {
+    @Test func stoppingEndsTheSnapshotWriteBeforeStorageCloses() async throws {
         let thread = RaftThread()
         let storage = NotingStorage()
         try await beginSnapshot(thread, storage)
@@ -221,7 +221,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// The write takes as long as the disk needs. Meanwhile the member must answer its peers and vote in elections.
-    @Test func aReceivedSnapshotIsWrittenBesideRaft() async throws {
+    @Test func writingAReceivedSnapshotDoesNotBlockRaft() async throws {
         let (thread, storage, outcomes) = (RaftThread(), NotingStorage(), Outcomes())
         let answers = Mutex(0)
         try start(thread, storage) { messages in
@@ -248,7 +248,7 @@ private struct NotingStorage: RaftStorage, Sendable {
         #expect(storage.notes.begun.withLock { $0 } == [10] && storage.notes.discarded.withLock { $0 }.isEmpty)
     }
 
-    @Test func aReceivedSnapshotThatCannotBeKeptEndsNoManager() async throws {
+    @Test func aFailedWriteOfAReceivedSnapshotDoesNotStopTheManager() async throws {
         let (thread, storage, outcomes) = (RaftThread(), NotingStorage(), Outcomes())
         storage.notes.problem.withLock { $0 = Failure(.resourceExhausted, "the disk is full") }
         try start(thread, storage)
@@ -266,7 +266,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// The request or its response was lost. The read fails so that the caller can retry.
-    @Test func aReadThatNobodyConfirmsEnds() async throws {
+    @Test func anUnconfirmedReadFailsAsUnavailable() async throws {
         final class Outcome: Sendable { let result = Mutex<Result<LogIndex, Failure>?>(nil) }
         let outcome = Outcome()
         let thread = RaftThread()
@@ -286,7 +286,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// A response that was in flight when the member restarted must not match a new read.
-    @Test func readsOfTwoLivesHaveDifferentNumbers() async throws {
+    @Test func readContextsDifferAcrossRestarts() async throws {
         final class Contexts: Sendable { let seen = Mutex<[UInt64]>([]) }
         let contexts = Contexts()
         for life in 1...2 {
@@ -306,7 +306,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// A caller is waiting for each of these inputs.
-    @Test func whatComesWithTheStopIsAnswered() async throws {
+    @Test func requestsQueuedAfterAStopFail() async throws {
         let thread = RaftThread()
         let outcomes = Mutex<[Result<LogIndex, Failure>]>([])
         let isKept = Mutex<Result<Void, Failure>?>(nil)
@@ -323,7 +323,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// A disk without space for a snapshot may still have space for many entries.
-    @Test func aSnapshotThatCannotBeWrittenEndsNoManager() async throws {
+    @Test func aFailedSnapshotWriteDoesNotStopTheManager() async throws {
         let thread = RaftThread()
         let storage = NotingStorage()
         storage.notes.problem.withLock { $0 = Failure(.resourceExhausted, "the disk is full") }
@@ -343,7 +343,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// Even if the disk hangs, the manager's owner learns that it has stopped, and that it may still write.
-    @Test func anEndIsToldBeforeTheDiskIsWaitedFor() async throws {
+    @Test func aStopIsReportedBeforeStorageHasClosed() async throws {
         let thread = RaftThread()
         let storage = NotingStorage()
         storage.notes.holdsClose.withLock { $0 = true }
@@ -356,7 +356,7 @@ private struct NotingStorage: RaftStorage, Sendable {
     }
 
     /// No change is missed, and none is delivered that the initial state already contains.
-    @Test func aWatchIsAStateAndEveryChangeBehindIt() async throws {
+    @Test func aWatchDeliversAStateAndEveryLaterChangeOnce() async throws {
         let thread = RaftThread()
         try startAlone(thread)
         defer { thread.push(.stop) }

@@ -22,7 +22,7 @@ import Testing
     }
 
     /// The holder of an earlier root's key can issue certificates for any node.
-    @Test func certificatesForOtherKeysOrOfEarlierRootsAreFoundOut() {
+    @Test func knownNodesArePinnedToTheirKeyAndUnknownOnesToTheNewestRoot() {
         var description = NodeDescription(hostname: "n1", resources: Resources())
         description.certificate = CertificateInfo(keyDigest: [7])
         let known = Node(
@@ -46,7 +46,7 @@ import Testing
     }
 
     /// A join that failed partway is retried with the same key.
-    @Test func aNodeThatNeverJoinedIsKnownByTheKeyOfItsMachine() {
+    @Test func aNodeLeftByAFailedJoinIsFoundByItsKey() {
         func node(_ id: UInt128, _ key: [UInt8], _ state: NodeState) -> Node {
             var description = NodeDescription(hostname: "n\(id)", resources: Resources())
             description.certificate = CertificateInfo(keyDigest: key)

@@ -6,7 +6,7 @@ import Testing
 @testable import ManagerNode
 
 struct ReplicaTests {
-    @Test func aReaderKeepsTheStateOfTheMomentThatItLooked() {
+    @Test func aReadersTablesAreUnaffectedByLaterChanges() {
         let replica = Replica()
         let config = Config(id: ConfigID(value: 1), name: "first", data: [1])
         replica.change { _ = $0.apply(Transaction([.create(.config(config))], time: .zero), at: 1) }

@@ -16,7 +16,7 @@ struct RoleChangeGateTests {
     }
 
     /// The caller was cancelled before it proposed to Raft, so no outcome ever arrives.
-    @Test func aChangeThatNobodyProposedKeepsNobodyOut() {
+    @Test func anAbandonedChangeReleasesTheGate() {
         let gate = RoleChangeGate()
         func giveUp() { _ = gate.enter() }
         giveUp()

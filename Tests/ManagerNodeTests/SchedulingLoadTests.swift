@@ -6,7 +6,7 @@ import Testing
 @Suite struct SchedulingLoadTests {
     private let limit = ManagerLimits.batchSchedulingThreshold
 
-    @Test func threadsStopInterruptingEachOtherWhereManyWrite() {
+    @Test func manyConcurrentWritesSelectBatchSchedulingWithHysteresis() {
         var crowd = SchedulingLoad()
         crowd.onBatch(underWay: limit)
         #expect(crowd.look() == .batch)
@@ -17,13 +17,13 @@ import Testing
         #expect(crowd.look() == .normal)
     }
 
-    @Test func whoeverWritesAloneIsNoCrowdHoweverOften() {
+    @Test func aSingleWriterNeverSelectsBatchScheduling() {
         var crowd = SchedulingLoad()
         for _ in 0..<100 { crowd.onBatch(underWay: 1) }
         #expect(crowd.look() == nil)
     }
 
-    @Test func itEndsWithTheWrites() {
+    @Test func batchSchedulingEndsWhenWritesStop() {
         var crowd = SchedulingLoad()
         crowd.onBatch(underWay: 10 * limit)
         #expect(crowd.look() == .batch)
@@ -32,7 +32,7 @@ import Testing
     }
 
     /// A peak is forgotten after two calls of `look`, once the other writers are gone.
-    @Test func halfOfThoseWhoWriteGoTogether() {
+    @Test func theBatchTargetIsHalfTheRecentPeakOfConcurrentWrites() {
         var crowd = SchedulingLoad()
         #expect(crowd.company == 0)
         crowd.onBatch(underWay: 1)

@@ -53,7 +53,7 @@ import Testing
     }
 
     /// Otherwise its tasks would be rescheduled after three missed heartbeats, which it cannot send.
-    @Test func aWorkerThatKnowsNoAddressOfTheManagerIsNotTakenForAlive() throws {
+    @Test func workersAreMarkedDisconnectedIfTheManagerHasANewAddress() throws {
         let worker = nodes[3].id
         let moved = try SoleManager(tables).successor(staying: survivor(), at: .zero)
         #expect(moved.nodes[worker]?.status.state == .disconnected)
@@ -66,7 +66,7 @@ import Testing
     }
 
     /// Workers forget a manager that left before restoring its backup, although the backup contains its address.
-    @Test func afterARestoreNoWorkerIsTakenForOneThatKnowsTheAddress() throws {
+    @Test func aRestoreMarksWorkersDisconnectedEvenAtAKnownAddress() throws {
         let restored = Node(
             id: NodeID(value: 99), spec: NodeSpec(role: .manager),
             manager: ManagerStatus(raftID: 77, address: "10.0.0.1:2377"))
@@ -76,7 +76,7 @@ import Testing
         for lost in nodes[0...2] { #expect(after.nodes[lost.id]?.status == tables.nodes[lost.id]?.status) }
     }
 
-    @Test mutating func moreWorkersAreStrandedThanOneTransactionTakes() throws {
+    @Test mutating func workersBeyondTheTransactionLimitAreAllMarkedDisconnected() throws {
         for _ in 0...StateLimits.changesPerTransaction {
             let worker = Node(id: NodeID(using: &random), spec: NodeSpec(role: .worker))
             _ = try tables.apply(Transaction([.create(.node(worker))], time: .zero), at: tables.index + 1).get()
@@ -85,7 +85,7 @@ import Testing
         #expect(after.nodes.sorted.count { $0.status.state == .disconnected } == StateLimits.changesPerTransaction + 2)
     }
 
-    @Test mutating func aMachineThatTheStateDoesNotKnowCanGoOnWithIt() throws {
+    @Test mutating func aNodeUnknownToTheStateCanBecomeItsSoleManager() throws {
         let node = Node(
             id: NodeID(using: &random), spec: NodeSpec(role: .manager),
             manager: ManagerStatus(raftID: 5, address: "10.0.0.5:2377"))

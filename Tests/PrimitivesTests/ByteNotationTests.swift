@@ -10,7 +10,7 @@ import Testing
     func sizesAreRead(text: String, bytes: Int64) { #expect(Int64(bytesNotation: text) == bytes) }
 
     @Test(arguments: ["", "GB", "1x", "1gbb", "-1", "1e3", "99999999PB", "1.2.3k"])
-    func otherTextsAreNone(text: String) { #expect(Int64(bytesNotation: text) == nil) }
+    func malformedSizesAreRejected(text: String) { #expect(Int64(bytesNotation: text) == nil) }
 
     @Test(
         arguments: [
@@ -18,5 +18,5 @@ import Testing
             ("1.5m", nil),
             ("1 m", nil), ("1mib", nil), ("-1", nil), ("99999999999g", nil),
         ] as [(String, Int64?)])
-    func optionsHaveWholeNumbers(text: String, bytes: Int64?) { #expect(Int64(byteOption: text) == bytes) }
+    func optionSizesAreIntegersInBinaryUnits(text: String, bytes: Int64?) { #expect(Int64(byteOption: text) == bytes) }
 }

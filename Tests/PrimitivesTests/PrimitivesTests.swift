@@ -34,11 +34,11 @@ import Testing
 
     /// Images from reproducible builds have a creation date in the year 1.
     @Test(arguments: ["0001-01-01T00:00:00Z", "9999-12-31T23:59:59Z", "1677-01-01T00:00:00Z", "2262-12-31T00:00:00Z"])
-    func refusesYearsThatItDoesNotHold(text: String) {
+    func refusesYearsOutOfRange(text: String) {
         #expect(Timestamp(rfc3339: text) == nil)
     }
 
-    @Test func whatIsTooFarAwayIsAsFarAsThereIs() {
+    @Test func arithmeticSaturatesOnOverflow() {
         let (late, early) = (Timestamp(nanoseconds: .max - 1), Timestamp(nanoseconds: .min + 1))
         #expect(late + .seconds(1) == Timestamp(nanoseconds: .max))
         #expect(early - .seconds(1) == Timestamp(nanoseconds: .min))
@@ -142,7 +142,7 @@ import Testing
         #expect(reader.isAtEnd)
     }
 
-    @Test func namesTheOffsetOfWhatIsMissing() {
+    @Test func aLengthAboveTheLimitIsReportedWithItsOffset() {
         var reader = ByteReader([0, 0, 0, 9, 1])
         #expect(throws: DecodeError("length 9 above the limit of 8", offset: 0)) {
             try reader.readPrefixedBytes(maximum: 8)

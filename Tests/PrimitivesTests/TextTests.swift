@@ -13,8 +13,8 @@ import Testing
             ("", []), ("/", []), ("//a/./b/", ["a", "b"]), ("/a/../../b", ["b"]), ("../a/..", []),
             ("/a/.../b", ["a", "...", "b"]),
         ] as [(String, [String])])
-    func pathsAreReadFromTheRoot(path: String, names: [String]) { #expect(path.pathNames.map(String.init) == names) }
+    func pathsAreNormalized(path: String, names: [String]) { #expect(path.pathNames.map(String.init) == names) }
 
     @Test(arguments: [("", ""), ("aZ09-_.~", "aZ09-_.~"), ("/run/a b%", "%2Frun%2Fa%20b%25"), ("\u{1}ö", "%01%C3%B6")])
-    func whatIsNoLetterIsEscapedInURLs(text: String, encoded: String) { #expect(text.percentEncoded == encoded) }
+    func specialCharactersArePercentEncoded(text: String, encoded: String) { #expect(text.percentEncoded == encoded) }
 }

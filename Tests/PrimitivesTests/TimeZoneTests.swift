@@ -20,12 +20,12 @@ import Testing
         ("AAA0BBB,J60/0,J300", "2028-02-29T23:59:59Z", 0), ("AAA0BBB,J60/0,J300", "2028-03-01T00:00:00Z", 3600),
         ("AAA0BBB,60/0,300", "2028-02-29T23:59:59Z", 0), ("AAA0BBB,60/0,300", "2028-03-01T00:00:00Z", 3600),
     ])
-    func aRuleIsFollowed(rule: String, time: String, offset: Int64) throws {
+    func aPOSIXRuleGivesTheUTCOffset(rule: String, time: String, offset: Int64) throws {
         #expect(try #require(TimeZoneRules(rule: rule)).offset(at: Self.time(time)) == offset)
     }
 
     @Test(arguments: ["", "CE-1", "CET", "CET-1CEST", "CET-1CEST,M13.1.0,M10.5.0", "CET-1CEST,M3.5.0,M10.5.0/3x"])
-    func whatIsNoRuleIsRefused(rule: String) {
+    func malformedRulesAreRejected(rule: String) {
         #expect(TimeZoneRules(rule: rule) == nil)
     }
 
@@ -44,7 +44,7 @@ import Testing
         return bytes + Array("UTC\0\nXXX2\n".utf8)
     }
 
-    @Test func aFileSaysWhatWasAndWhatWillBe() throws {
+    @Test func aTZifFileGivesOffsetsFromItsTransitionsAndItsRule() throws {
         let rules = try #require(TimeZoneRules(file: Self.file()))
         let offsets = try [
             "1980-01-01T00:00:00Z", "1990-01-01T00:00:00Z", "1999-12-31T23:59:59Z", "2030-01-01T00:00:00Z",
@@ -53,7 +53,7 @@ import Testing
         #expect(offsets == [0, 3600, 3600, -7200])
     }
 
-    @Test func aFileThatIsCutShortIsNone() {
+    @Test func aTruncatedTZifFileIsRejected() {
         let file = Self.file()
         for length in 0..<file.count { #expect(TimeZoneRules(file: Array(file.prefix(length))) == nil) }
     }

@@ -12,7 +12,7 @@ import Testing
         return report
     }
 
-    @Test func whatNeverOccursInAThousandSeedsFails() {
+    @Test func missingCoverageFailsACampaignOfAThousandSeeds() {
         let few = report(of: CampaignReport.completeCount - 1)
         #expect(few.exitCode == 0 && few.missing.isEmpty)
         let many = report(of: CampaignReport.completeCount)

@@ -14,7 +14,7 @@ import Testing
         LogEntry(index: index, term: term, kind: .normal, data: data)
     }
 
-    @Test func anotherEntryAtTheSamePlaceIsRefused() throws {
+    @Test func differentEntriesAppliedAtOneIndexAreRefused() throws {
         var checker = RaftChecker()
         #expect(try checker.applied(entry(1, 1), by: 1, coverage))
         #expect(try !checker.applied(entry(1, 1), by: 2, coverage))
@@ -40,7 +40,7 @@ import Testing
         #expect(throws: Violation.self) { try checker.observeLeader(try leader(2), coverage) }
     }
 
-    @Test func aLeaderWithoutWhatWasAppliedIsRefused() throws {
+    @Test func aLeaderThatLacksAnAppliedEntryIsRefused() throws {
         var holds = RaftChecker()
         _ = try holds.applied(entry(1, 1), by: 2, coverage)
         try holds.observeLeader(try leader(1), coverage)
@@ -141,7 +141,7 @@ import Testing
         #expect(throws: Violation.self) { try check([network], [.task(task(1)), .task(task(2, slot: 2))]) }
     }
 
-    @Test func whatARunHasDoneIsNotDoneAgain() throws {
+    @Test func aCompletedJobSlotIsNotRunAgainInTheSameRun() throws {
         let node = Node(id: NodeID(value: 1), spec: NodeSpec(role: .worker), status: NodeStatus(state: .ready))
         let tables = ClusterTables(objects: [.node(node)], index: 100)
         func task(_ number: UInt128, run: UInt64 = 1, _ state: TaskState, _ desired: TaskState = .running)
@@ -193,7 +193,7 @@ import Testing
     }
 
     /// A virtual IP differs from the addresses of tasks, the gateway and other services.
-    @Test func aVirtualIPIsNobodyElsesAddress() throws {
+    @Test func aVirtualIPCollidesWithNoOtherAddress() throws {
         func service(_ number: UInt128, _ last: UInt32?) -> ClusterObject {
             .service(
                 Service(
@@ -227,7 +227,7 @@ import Testing
         #expect(throws: Violation.self) { try check([StateChange(before: nil, after: double)], [double]) }
     }
 
-    @Test func noNetworkGoesBeforeItsTasks() throws {
+    @Test func noNetworkIsDeletedWhileItsTasksRun() throws {
         func check(_ state: TaskState) throws {
             let gone = StateChange(before: try network(3, vni: 4096, "10.0.0.0/24"), after: nil)
             let tables = ClusterTables(objects: [.task(task(1, state: state))], index: 1)
@@ -238,7 +238,7 @@ import Testing
         #expect(throws: Violation.self) { try check(.running) }
     }
 
-    @Test func subnetsHaveNothingInCommon() throws {
+    @Test func subnetsDoNotOverlap() throws {
         let inside = try network(4, vni: 4097, "10.0.0.128/25")
         #expect(throws: Violation.self) { try check([StateChange(before: nil, after: inside)], [inside]) }
     }
@@ -306,7 +306,7 @@ import Testing
         #expect(throws: Violation.self) { try check(.startFirst, .starting) }
     }
 
-    @Test func whatHadAnotherOwnerCountsAsReused() throws {
+    @Test func reassignedVNIsAddressesAndPortsCountAsReused() throws {
         var checker = ClusterChecker()
         let objects = [
             try network(4, vni: 4097, "10.0.1.0/24"), service(3, port: 30_000),
@@ -328,7 +328,7 @@ import Testing
         #expect(throws: Violation.self) { try check([created], [.task(task(1)), .task(task(2))]) }
     }
 
-    @Test func historyThatIsNotJudgedIsRefused() throws {
+    @Test func historyThatExceedsTheSearchLimitIsRefused() throws {
         var history = History(keys: 1)
         for value in 0..<8 as Range<UInt64> {
             let call = history.call(0, 1, .compareAndSet(expected: value, new: value + 1), at: Int(value))
@@ -352,7 +352,7 @@ import Testing
         SimulatedDisk(syncMicroseconds: 100, chance: Chance(seed: seed), coverage: CoverageCounter())
     }
 
-    @Test func whatIsSyncedWithItsNameSurvivesThePowerCut() throws {
+    @Test func syncedFileInASyncedFolderSurvivesAPowerCut() throws {
         for seed in 0..<50 as Range<UInt64> {
             let disk = disk(seed)
             try disk.create("a", bytes: 4)
@@ -391,7 +391,7 @@ import Testing
         #expect(outcomes == [0, 512, 1024, 1536])
     }
 
-    @Test func fullDiskTakesAPartAndSaysSo() throws {
+    @Test func fullDiskFailsWritesAndCreates() throws {
         let disk = disk(1)
         try disk.create("a", bytes: 0)
         disk.isFull = true
@@ -400,7 +400,7 @@ import Testing
         #expect(throws: Failure.self) { try disk.create("b", bytes: 1) }
     }
 
-    @Test func faultsCountWhereTheyAreMet() throws {
+    @Test func faultsAreCountedOnlyWhenAnOperationHitsThem() throws {
         let coverage = CoverageCounter()
         let disk = SimulatedDisk(syncMicroseconds: 100, chance: Chance(seed: 1), coverage: coverage)
         try disk.create("a", bytes: 0)
@@ -415,7 +415,7 @@ import Testing
         #expect(coverage.value[.slowSync] == 1)
     }
 
-    @Test func fullDiskMayTakeWhatAFileHasRoomFor() throws {
+    @Test func fullDiskMayAcceptWritesToPreallocatedSpace() throws {
         let disk = disk(1)
         try disk.create("a", bytes: 3)
         disk.isFull = true
@@ -425,7 +425,7 @@ import Testing
         #expect(try disk.read("a").prefix(3) == [0, 1, 3])
     }
 
-    @Test func whatASecondThreadWritesIsThereStepByStep() throws {
+    @Test func postponedOperationsTakeEffectOneByOne() throws {
         let disk = disk(1)
         let operations = try disk.postpone { () throws(Failure) in
             try disk.create("a", bytes: 0)

@@ -20,7 +20,7 @@ import Testing
 
     private func isRight(_ operations: [Operation]) -> Bool { Linearizability.check(operations) == .linearizable }
 
-    @Test func emptyHistoryIsRight() { #expect(isRight([])) }
+    @Test func emptyHistoryIsLinearizable() { #expect(isRight([])) }
 
     @Test func readMaySeeAnOverlappingWriteOrNot() {
         #expect(isRight([write(0, 1, 0...10), read(0, 2...8)]))
@@ -41,7 +41,7 @@ import Testing
         #expect(!isRight([write(0, 1, 0...1, .unknown), read(1, 50...51), read(0, 60...61)]))
     }
 
-    @Test func refusalNeedsAnotherValue() {
+    @Test func compareAndSetMayFailOnlyIfTheValueDiffers() {
         #expect(isRight([write(0, 1, 0...1), write(0, 2, 2...3, .refused)]))
         #expect(!isRight([write(0, 1, 0...1), write(1, 2, 2...3, .refused)]))
     }

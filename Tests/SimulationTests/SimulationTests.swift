@@ -24,7 +24,7 @@ import Testing
         return result
     }
 
-    @Test func clustersKeepTheirPromisesUnderFaults() {
+    @Test func clustersKeepTheirInvariantsUnderFaults() {
         var coverage = Coverage()
         for seed in Self.seeds { coverage += run(seed, faultSeconds: Self.faultSeconds).coverage }
         guard Self.seeds.count >= 100 else { return }
@@ -53,7 +53,7 @@ import Testing
     }
 
     /// Hash seeds differ between processes, and so does the order of every `Set`, `Dictionary` and persistent map.
-    @Test(arguments: [5, 12, 15] as [UInt64]) func seedIsTheWholeRun(seed: UInt64) throws {
+    @Test(arguments: [5, 12, 15] as [UInt64]) func seedReproducesTheRunInAnotherProcess(seed: UInt64) throws {
         var story: [String] = []
         let result = Simulation(seed: seed, faultSeconds: Self.faultSeconds) { story.append($0) }.run()
         #expect(story.count > 10)
@@ -64,7 +64,7 @@ import Testing
     }
 
     /// Coverage lists the events that never occurred; `simulator` fails if there are any.
-    @Test func coverageNamesWhatIsMissing() {
+    @Test func coverageListsEventsThatNeverOccurred() {
         #expect(Coverage().missing.contains("fault tornWrite"))
         let coverage = Simulation(seed: 1, faultSeconds: 1).run().coverage
         #expect(!coverage.missing.contains("directive send"))

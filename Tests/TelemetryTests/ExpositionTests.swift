@@ -10,7 +10,7 @@ import Testing
         return String(decoding: exposition.finish(), as: UTF8.self)
     }
 
-    @Test func `A metric is described once, before its figures`() {
+    @Test func `A metric is described once, before its samples`() {
         let text = Self.text { exposition in
             exposition.add(ClusterMetric.nodes) { samples in
                 samples.add(2, ["state": "ready"])
@@ -32,7 +32,7 @@ import Testing
                 """)
     }
 
-    @Test func `OpenMetrics names counters without their end, and marks that of the text`() {
+    @Test func `OpenMetrics omits _total from counter metadata and ends with EOF`() {
         let text = Self.text(.openMetrics) { $0.add(EngineMetric.failedPulls, 3) }
         #expect(
             text == """
@@ -56,7 +56,7 @@ import Testing
             ("application/openmetrics-text;q=0", .prometheus), ("text/plain,application/openmetrics-text", .prometheus),
             ("*/*", .prometheus), ("", .prometheus), (nil, .prometheus),
         ] as [(String?, Exposition.Format)])
-    func `The format that is wanted most is used`(accept: String?, format: Exposition.Format) {
+    func `The format is negotiated from the Accept header`(accept: String?, format: Exposition.Format) {
         #expect(Exposition.Format(accept: accept) == format)
     }
 
@@ -64,12 +64,12 @@ import Testing
         (UInt64(0), "0"), (1, "0.000000001"), (1_500_000_000, "1.5"), (60_000_000_000, "60"),
         (12_000_000_340, "12.00000034"), (UInt64.max, "18446744073.709551615"),
     ])
-    func `Times are told in seconds, exactly`(nanoseconds: UInt64, seconds: String) {
+    func `Durations are written in seconds without rounding`(nanoseconds: UInt64, seconds: String) {
         let text = Self.text { $0.add(EngineMetric.processTime) { $0.add(nanoseconds: nanoseconds) } }
         #expect(text.hasSuffix("\nprocess_cpu_seconds_total \(seconds)\n"))
     }
 
-    @Test func `A histogram counts what took at most so long`() throws {
+    @Test func `Histogram buckets are cumulative`() throws {
         let histogram = Histogram(.latency)
         for milliseconds in [-5, 0, 1, 1, 2, 20_000] { histogram.note(.milliseconds(milliseconds)) }
         let lines = Self.text { $0.add(RaftMetric.syncLatency, histogram) }.split(separator: "\n").dropFirst(2)
@@ -84,12 +84,12 @@ import Testing
             ])
     }
 
-    @Test func `Labels cannot leave their quotes`() {
+    @Test func `Label values are escaped`() {
         let text = Self.text { $0.add(ClusterMetric.services, 1, ["name": "a\"} 7\nb\\n{"]) }
         #expect(text.hasSuffix("\nswarm_manager_services_total{name=\"a\\\"} 7\\nb\\\\n{\"} 1\n"))
     }
 
-    @Test func `A long value is cut between two characters`() {
+    @Test func `A long label value is truncated at a character boundary`() {
         let labels: MetricLabels = ["name": "a" + String(repeating: "é", count: 400)]
         #expect(String(decoding: labels.bytes, as: UTF8.self) == "name=\"a" + String(repeating: "é", count: 255) + "\"")
     }
@@ -109,7 +109,7 @@ import Testing
 }
 
 @Suite struct MetricTests {
-    @Test func `Every metric has a name of its own that says what it is`() {
+    @Test func `Every metric has a unique, conventional name and a help text`() {
         let names = Metrics.all.map(\.name)
         #expect(Set(names).count == names.count)
         for metric in Metrics.all {

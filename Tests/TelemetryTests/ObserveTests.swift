@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func `Every metric that is asked for is told`() throws {
+    @Test func `Every metric that the dashboard and alerts query exists`() throws {
         let told = Set(
             Metrics.all.flatMap { metric in
                 metric.kind == .histogram ? ["_bucket", "_sum", "_count"].map { metric.name + $0 } : [metric.name]

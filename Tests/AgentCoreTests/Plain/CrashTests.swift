@@ -5,7 +5,7 @@ import Testing
 /// Guarantees to users that hold even if the daemon or the machine crashes between any two steps.
 @Suite struct CrashTests {
     @Test(arguments: 0..<8)
-    func whatWasAnsweredHolds(_ batch: UInt64) throws {
+    func acknowledgedRequestsSurviveCrashes(_ batch: UInt64) throws {
         for seed in batch * 50..<batch * 50 + 50 {
             var world = World(seed: seed)
             for _ in 0..<200 { world.step() }

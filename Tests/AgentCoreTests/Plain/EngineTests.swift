@@ -30,7 +30,7 @@ import Testing
         #expect(try engine.start(id, now: at(2)).contains(.start(id)))
     }
 
-    @Test func pausesDoubleUpToAMinuteAndBeginAnewAfterASteadyRun() throws {
+    @Test func restartBackoffDoublesUpToAMinuteAndResetsAfterASteadyRun() throws {
         var engine = try engine(.always) { didSet { engine.assertSound() } }
         var now = at(0)
         var pauses: [Int64] = []
@@ -64,7 +64,7 @@ import Testing
     }
 
     /// Otherwise `docker ps` would show it as created, because the record on disk was written before the start.
-    @Test func whatEndedWithoutTheDaemonHasRun() throws {
+    @Test func aContainerThatExitedWhileTheDaemonWasDownHasAStartTime() throws {
         var first = try engine() { didSet { first.assertSound() } }
         guard case .save(let record)? = try first.start(id, now: at(0)).first else {
             Issue.record("nothing is kept of a start")
@@ -81,7 +81,7 @@ import Testing
     }
 
     /// A failed start by a user is reported and not retried; a failed start by the restart policy is retried.
-    @Test func aFailedStartIsTriedAgainByTheRuleAlone() throws {
+    @Test func aFailedStartIsRetriedOnlyIfTheRestartPolicyOrderedIt() throws {
         var engine = try engine(.always) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         #expect(engine.onStartFailed(id, end(127), now: at(0)).last == .tell(id, .startFailed(end(127))))
@@ -94,7 +94,7 @@ import Testing
         #expect(engine.nextWakeUp == at(300))
     }
 
-    @Test func aStopThatHangsCanBeMadeShorter() throws {
+    @Test func aKillOverridesAPendingStopAndIsRetried() throws {
         var engine = try engine() { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
@@ -106,7 +106,7 @@ import Testing
     }
 
     /// `docker events` reports die, stop, start and restart.
-    @Test func aRestartIsAStopToo() throws {
+    @Test func aRestartEmitsAStopEvent() throws {
         var engine = try engine() { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
@@ -122,7 +122,7 @@ import Testing
     }
 
     /// Otherwise `docker wait` would wait forever.
-    @Test func whoWaitsHearsThatAContainerIsNotStartedAgain() throws {
+    @Test func waitersAreNotifiedWhenAPendingRestartIsCancelled() throws {
         func waiting() throws -> Engine {
             var engine = try engine(.always) { didSet { engine.assertSound() } }
             _ = try engine.start(id, now: at(0))
@@ -138,7 +138,7 @@ import Testing
         for engine in [stopped, updated] { #expect(engine.nextWakeUp == nil && engine[id]?.phase == .resting) }
     }
 
-    @Test func aStopDoesNotKeepWhatIsBeingRemoved() throws {
+    @Test func aStopDoesNotCancelAForcedRemoval() throws {
         var engine = try engine() { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
         _ = engine.onStarted(id, now: at(0), wallClock: .zero)
@@ -163,7 +163,7 @@ import Testing
 
     /// The same as when the container exits. Otherwise a client that disconnects before the start would leak the
     /// volumes.
-    @Test func volumesWithoutANameGoWithAContainerThatWouldRemoveItself() throws {
+    @Test func removingAnAutoRemoveContainerRemovesItsAnonymousVolumes() throws {
         var engine = try engine(isRemovedAtEnd: true) { didSet { engine.assertSound() } }
         let removal = try engine.remove(id, isForced: true, withVolumes: false, now: at(0))
         #expect(removal.last == .remove(id, withVolumes: true))
@@ -181,7 +181,7 @@ import Testing
         #expect(engine[id]?.health?.failures == 0 && engine[id]?.health?.state == .starting)
     }
 
-    @Test func anUnhealthyContainerGoesOn() throws {
+    @Test func anUnhealthyContainerKeepsRunning() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(1), retries: 2)
         var engine = try engine(.always, check: check) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
@@ -219,7 +219,7 @@ import Testing
     }
 
     /// A wake-up with nothing due would repeat immediately, in a busy loop.
-    @Test func nobodyIsWokenForTheHealthOfWhatEndsOrStands() throws {
+    @Test func noHealthCheckIsScheduledForAPausedOrStoppingContainer() throws {
         let check = Healthcheck(test: ["CMD", "check"], interval: .seconds(1))
         var engine = try engine(check: check) { didSet { engine.assertSound() } }
         _ = try engine.start(id, now: at(0))
@@ -238,7 +238,7 @@ import Testing
         #expect(engine.nextWakeUp == nil)
     }
 
-    @Test func aNameIsFreeOnceItsOwnerHasAnotherOneOrIsGone() throws {
+    @Test func aNameIsFreedByRenameOrRemoval() throws {
         var engine = try engine() { didSet { engine.assertSound() } }
         let other = ContainerID(high: 2, low: 0)
         func create(_ name: String) throws {
@@ -255,7 +255,7 @@ import Testing
         #expect(engine.owner(of: "old") == other && engine.owner(of: "web") == nil)
     }
 
-    @Test func whatCannotBeIsRefused() throws {
+    @Test func invalidAndConflictingRequestsAreRejected() throws {
         var engine = try engine() { didSet { engine.assertSound() } }
         func refusal(_ body: () throws -> Void) -> Failure.Code? {
             do { try body() } catch { return (error as? Failure)?.code }
@@ -281,7 +281,7 @@ import Testing
 }
 
 @Suite struct ContainerNameTests {
-    @Test func aNameGoesBeforeTheBeginningOfAnID() throws {
+    @Test func aNameTakesPrecedenceOverAnIDPrefix() throws {
         let entries: [ContainerNames.Entry] = [
             .init(id: "abc1", names: ["web"]), .init(id: "abd2", names: ["abc"]), .init(id: "ff00", names: ["db"]),
         ]
@@ -292,7 +292,7 @@ import Testing
         #expect { try ContainerNames.find("", in: entries) } throws: { ($0 as? Failure)?.code == .notFound }
     }
 
-    @Test func madeUpNamesAreUnique() throws {
+    @Test func generatedNamesAreUnique() throws {
         var engine = Engine() { didSet { engine.assertSound() } }
         for number in 0..<100 {
             let record = PlainContainer.Record(
@@ -304,7 +304,7 @@ import Testing
         #expect(Set(engine.all.map(\.record.name)).count == 100)
     }
 
-    @Test func idsAreTextsAndBack() {
+    @Test func idsRoundTripAsLowercaseHex() {
         let id = ContainerID(high: 0xab, low: .max)
         #expect(id.description == String(repeating: "0", count: 30) + "ab" + String(repeating: "f", count: 32))
         #expect(ContainerID(id.description) == id)

@@ -27,7 +27,7 @@ import Testing
             (.no, 143, false), (.always, 0, true), (.unlessStopped, 0, true),
             (.onFailure(maximum: 1), 143, true), (.onFailure(maximum: 1), 0, false),
         ] as [(RestartRule, Int32, Bool)])
-    func itsRuleSaysWhetherItComesBack(rule: RestartRule, exitCode: Int32, comesBack: Bool) throws {
+    func theRestartPolicyAppliesAfterAReboot(rule: RestartRule, exitCode: Int32, comesBack: Bool) throws {
         let (_, record) = try shutDown(rule, exitCode: exitCode)
         // The shutdown does not count as a failure.
         #expect(record.restarts == 0)
@@ -37,7 +37,7 @@ import Testing
         #expect(directives.contains(.start(id)) == comesBack)
     }
 
-    @Test func nothingStartsUntilTheDaemonDoes() throws {
+    @Test func noContainerStartsDuringAMachineShutdown() throws {
         var (engine, _) = try shutDown(.always, exitCode: 0)
         #expect(engine[id]?.isUp == false)
         while let next = engine.nextWakeUp { #expect(engine.onTick(now: next) == []) }

@@ -21,7 +21,7 @@ import X509
             JoinerCredentials(at: now).certificate.publicKey, to: identity, validity: validity, at: now)
     }
 
-    @Test mutating func aMemberOfTheClusterIsAcceptedAndNobodyElse() async throws {
+    @Test mutating func onlyValidCertificatesOfClusterMembersAreAccepted() async throws {
         let cluster = ClusterID(using: &random)
         let authority = try CertificateAuthority(generatingFor: cluster, at: now)
         let foreign = try CertificateAuthority(generatingFor: cluster, at: now)
@@ -39,7 +39,7 @@ import X509
                 try member(of: authority, cluster: cluster, validity: .seconds(-60)), rest: [], at: now))
     }
 
-    @Test mutating func aJoinerIsAcceptedOnlyWhereJoinersAre() async throws {
+    @Test mutating func aJoinersCertificateIsAcceptedOnlyWithoutAChain() async throws {
         let cluster = ClusterID(using: &random)
         let authority = try CertificateAuthority(generatingFor: cluster, at: now)
         let verification = PeerVerification.membersAndJoiners(roots: [authority.certificate], cluster: cluster)
@@ -49,7 +49,7 @@ import X509
     }
 
     /// Any peer can present such a certificate before it is authenticated.
-    @Test mutating func aCertificateThatNeverEndsHarmsNobody() async throws {
+    @Test mutating func anExpiryInTheYear9999DoesNotOverflow() async throws {
         let cluster = ClusterID(using: &random)
         let authority = try CertificateAuthority(generatingFor: cluster, at: now)
         let door = PeerVerification.membersAndJoiners(roots: [authority.certificate], cluster: cluster)
@@ -87,7 +87,7 @@ import X509
                 try member(of: foreign, cluster: cluster), rest: [authority.certificate], at: now))
     }
 
-    @Test mutating func tokensRoundTripAndSayWhatIsWrong() throws {
+    @Test mutating func tokensRoundTripAndDamagedOnesAreRejected() throws {
         let authority = try CertificateAuthority(generatingFor: ClusterID(using: &random), at: now)
         let tokens = JoinTokens(using: &random)
         let token = JoinToken(
@@ -102,7 +102,7 @@ import X509
         }
     }
 
-    @Test mutating func credentialsSurviveTheirText() throws {
+    @Test mutating func credentialsRoundTripThroughPEM() throws {
         let cluster = ClusterID(using: &random)
         let authority = try CertificateAuthority(generatingFor: cluster, at: now)
         let restored = try CertificateAuthority(

@@ -24,7 +24,7 @@ import Testing
         // The last digit holds four bits only.
         ("SWMKEY-1-" + String(repeating: "A", count: 42) + "B", "truncated or damaged"),
     ])
-    func aTextThatIsNoUnlockKeySaysWhatIsWrong(text: String, reason: String) {
+    func anInvalidUnlockKeyIsRejectedWithTheReason(text: String, reason: String) {
         #expect { try UnlockKey(parsing: text) } throws: { "\($0)".contains(reason) && !"\($0)".contains("hello") }
     }
 
@@ -58,7 +58,7 @@ import Testing
         #expect(KeyFile.unlock([], with: key, of: node) == nil)
     }
 
-    @Test func aDamagedOrNewerFileIsNamed() {
+    @Test func aDamagedOrNewerKeyFileIsRejectedWithARemedy() {
         for text in [
             "", "swarm node keys 1 open\n0\nzz\n", "swarm node keys 1 open\n0\n00\n", "swarm node keys 1 ajar\n0\n\n",
         ] {

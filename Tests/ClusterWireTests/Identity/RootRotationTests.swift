@@ -35,7 +35,7 @@ import struct Foundation.Date
             .refusal(of: b.certificate, rest: b.roots + b.intermediates, at: now) == nil
     }
 
-    @Test func nodesOfBothRootsAcceptEachOtherAndSoDoesOneThatSleptThroughTwo() async throws {
+    @Test func nodesAcceptEachOtherAcrossTwoUnfinishedRotations() async throws {
         let first = try founded()
         let second = try await first.rotated(for: cluster, at: now)
         let third = try await second.rotated(for: cluster, at: now)
@@ -50,7 +50,7 @@ import struct Foundation.Date
         #expect(try new.info().trustDigest == third.trustDigest)
     }
 
-    @Test func afterTheEndTheOldRootCountsNoMore() async throws {
+    @Test func theOldRootIsNotTrustedAfterTheRotationCompletes() async throws {
         let first = try founded()
         let settled = try await first.rotated(for: cluster, at: now).settled()
         #expect(!settled.isRotating && settled.trusted.count == 1)
@@ -60,7 +60,7 @@ import struct Foundation.Date
         #expect(try new.info().trustDigest == settled.trustDigest)
     }
 
-    @Test func peopleHearInTimeThatTheRootEnds() throws {
+    @Test func aWarningBegins90DaysBeforeTheRootExpires() throws {
         let credentials = try member(try founded())
         let end = try #require(credentials.rootEnd)
         #expect(credentials.rootWarning(at: now) == nil)
@@ -70,7 +70,7 @@ import struct Foundation.Date
     }
 
     /// With a token printed before the rotation, a joining node trusts managers of either root.
-    @Test func aTokenOfTheEarlierRootLeadsToTheNewest() async throws {
+    @Test func aTokenOfTheEarlierRootTrustsManagersOfBothRoots() async throws {
         let first = try founded()
         let second = try await first.rotated(for: cluster, at: now)
         let digest = try Certificate(pemEncoded: second.commonRoot).tokenDigest()
@@ -94,7 +94,7 @@ import struct Foundation.Date
         #expect(failure?.code == .resourceExhausted && failure?.message.contains("swarmctl node rm") == true)
     }
 
-    @Test func aRootOfOnesOwnIsChecked() async throws {
+    @Test func aUserSuppliedRootIsValidated() async throws {
         let first = try founded()
         let own = try CertificateAuthority(generatingFor: cluster, at: now)
         let other = try CertificateAuthority(generatingFor: cluster, at: now)
@@ -152,7 +152,7 @@ import struct Foundation.Date
     }
 
     /// The clocks were corrected after a rotation.
-    @Test func aRootThatWasMadeWhileAClockWasAheadCounts() async throws {
+    @Test func aRootCreatedWhileTheClockWasAheadIsTrustedUntilItExpires() async throws {
         let ahead = now + .seconds(100 * 86_400)
         let settled = try await founded().rotated(for: cluster, at: ahead).settled()
         let member = try member(settled)
@@ -168,7 +168,7 @@ import struct Foundation.Date
     }
 
     /// `openssl req -x509` defaults to a validity of 30 days.
-    @Test func aRootThatEndsSoonIsRefused() async throws {
+    @Test func aRootThatExpiresSoonIsRejected() async throws {
         let own = try CertificateAuthority(generatingFor: cluster, at: now - .seconds((20 * 365 - 30) * 86_400))
         let failure = await #expect(throws: Failure.self) {
             try await founded().rotated(for: cluster, own: (own.certificatePEM(), own.keyPEM()), at: now)
@@ -178,7 +178,7 @@ import struct Foundation.Date
 
     /// R26, R27: a member outside its certificate's validity period may connect only to ask for a new one. The error
     /// names both times.
-    @Test func aCertificateOutOfItsTimeIsNamedWithBothClocks() async throws {
+    @Test func anExpiredOrNotYetValidCertificateIsReportedWithTheLocalTime() async throws {
         let authority = try founded()
         let worker = try member(authority, role: .worker)
         let late = now + .seconds(91 * 86_400)
@@ -198,7 +198,7 @@ import struct Foundation.Date
         }
     }
 
-    @Test func credentialsKeepWhatLeadsFromRootToRoot() async throws {
+    @Test func credentialsKeepCrossSignedIntermediatesThroughPEM() async throws {
         let second = try await founded().rotated(for: cluster, at: now)
         let member = try member(second)
         #expect(member.roots.count == 2 && member.intermediates.count == 1)

@@ -66,7 +66,7 @@ import Testing
     }
 
     /// Any node may be asked for images, and by managers for logs, so it must be able to check the caller.
-    @Test mutating func everybodyIsToldWhoTheManagersAreAndWhoWasRemoved() throws {
+    @Test mutating func assignmentsListTheManagersAndRemovedNodes() throws {
         try apply([.create(.cluster(Cluster(id: ClusterID(using: &random), addressPools: [])))])
         let (before, other, removed) = (try node(), try node(), try node())
         try apply([.delete(.node(before), version: nil)])
@@ -102,7 +102,7 @@ import Testing
     }
 
     /// The other nodes learn it from the next message, without waiting for the control loops.
-    @Test mutating func aLostNodesTasksAnswerNoMoreFromThenOn() throws {
+    @Test mutating func aDownNodesEndpointsStopServingImmediately() throws {
         let nodes = [try node(), try node()]
         let task = try serve(on: nodes)
         dispatcher.onHeartbeat(SessionID(value: 1), now: start + .seconds(14))
@@ -122,7 +122,7 @@ import Testing
 
     /// An operator may know before the managers that a node is lost. Here too, the other nodes do not wait for the
     /// control loops.
-    @Test mutating func aRemovedNodesTasksAreNowhereFromThenOn() throws {
+    @Test mutating func aRemovedNodesEndpointsAreRemovedImmediately() throws {
         let nodes = [try node(), try node()]
         let task = try serve(on: nodes)
         try apply([.delete(.node(nodes[0]), version: nil)])
@@ -158,7 +158,7 @@ import Testing
     }
 
     /// The node keeps the volumes of a service that is scaled down.
-    @Test mutating func onlyARemovedServicesTasksGoForGood() throws {
+    @Test mutating func desiredStateRemoveIsSentOnlyForARemovedService() throws {
         let node = try node()
         let service = Service(
             id: ServiceID(using: &random),
@@ -193,7 +193,7 @@ import Testing
 
     /// An agent that lost its records would start such a task again. During a session, the agent knows the state
     /// itself.
-    @Test mutating func aSessionBeginsWithWhatHasBeenStarted() throws {
+    @Test mutating func onlyTheInitialAssignmentsSayWhichTasksHaveStarted() throws {
         func states(_ directives: [Dispatcher.Directive]) -> [TaskState] {
             messages(directives).flatMap(\.updates).compactMap { item in
                 if case .task(let task) = item { task.status.state } else { nil }
@@ -215,7 +215,7 @@ import Testing
     }
 
     /// Kafka, Spark and RabbitMQ advertise their hostname to peers, so it must resolve on every node.
-    @Test mutating func othersLearnWhatARunningContainerCallsItself() throws {
+    @Test mutating func aRunningTasksEndpointCarriesItsShortIDAndHostname() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         _ = register(node, session: 1, at: start)
         guard case .write(let changes) = register(node, session: 1, at: start).first else { return }
@@ -238,7 +238,7 @@ import Testing
 
     /// Members of a clustered application discover each other through `tasks.<service>`, and become ready only after
     /// finding enough peers.
-    @Test mutating func aTaskThatIsNotReadyIsFoundAmongItsServicesTasks() throws {
+    @Test mutating func anUnreadyTaskResolvesUnderItsServicesTasksName() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         let task = try task(on: node) {
             $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
@@ -275,7 +275,7 @@ import Testing
     }
 
     /// While the service exists, its name resolves to nothing else.
-    @Test mutating func nodesKnowANameWithoutAnyTask() throws {
+    @Test mutating func nodesKnowAServiceNameWithoutAnyTask() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         _ = register(node, session: 1, at: start)
         _ = try task(on: node) {
@@ -366,7 +366,7 @@ import Testing
         #expect(status.state == .down)
     }
 
-    @Test mutating func statusesOfOtherNodesTasksAreNotListenedTo() throws {
+    @Test mutating func statusesForAnotherNodesTasksAreIgnored() throws {
         let first = try node()
         let second = try node()
         let task = try task(on: first)
@@ -376,7 +376,7 @@ import Testing
         #expect(directives.isEmpty)
     }
 
-    @Test mutating func aNodeIsToldWhatItIsToBe() throws {
+    @Test mutating func assignmentsCarryTheNodesDesiredRole() throws {
         let node = try node()
         #expect(messages(register(node, session: 1, at: start)).map(\.role) == [.worker])
         var stored = try #require(tables.nodes[node])
@@ -398,7 +398,7 @@ import Testing
         #expect(messages(dispatcher.flush(tables: tables)).map(\.role) == [.worker])
     }
 
-    @Test mutating func aManagerThatIsToBeAnotherMemberOfRaftIsToldSo() throws {
+    @Test mutating func aManagerRemovedFromRaftIsToldToRejoin() throws {
         let node = try node()
         var stored = try #require(tables.nodes[node])
         stored.spec.role = .manager
@@ -481,7 +481,7 @@ import Testing
         #expect(sent.map(\.isLast) == [false, false, false, false, false, false, true])
     }
 
-    @Test mutating func whatTasksNeedComesInNoLaterMessage() throws {
+    @Test mutating func secretsAreSentNoLaterThanTheirTasks() throws {
         let node = try node()
         _ = register(node, session: 1, at: start)
         for number in 0..<250 {
@@ -500,7 +500,7 @@ import Testing
     }
 
     /// Backoffs and updates compare nodes' timestamps with the managers' time.
-    @Test mutating func aTimeOfAClockThatIsWrongIsTheLeaders() throws {
+    @Test mutating func implausibleStatusTimestampsAreReplacedByTheLeadersTime() throws {
         let node = try node()
         let task = try task(on: node) { $0.status.timestamp = Timestamp(nanoseconds: 1_000) }
         _ = register(node, session: 1, at: start)
@@ -536,7 +536,7 @@ import Testing
         }
     }
 
-    @Test mutating func textsOfAStatusAreCut() throws {
+    @Test mutating func longStatusTextsAreTruncated() throws {
         let node = try node()
         let task = try task(on: node)
         _ = register(node, session: 1, at: start)
@@ -577,7 +577,7 @@ import Testing
     }
 
     @Test(arguments: [(60, 5), (5, 60), (5, 1)])
-    mutating func anotherHeartbeatPeriodLetsAgentsEndTheirPause(old: Int, new: Int) throws {
+    mutating func aNewHeartbeatPeriodLetsAgentsFinishTheirCurrentInterval(old: Int, new: Int) throws {
         let session = SessionID(value: 1)
         let node = try node()
         try setHeartbeat(.seconds(old))
@@ -597,7 +597,7 @@ import Testing
         #expect(!looks(until: next + .seconds(3 * new)).isEmpty)
     }
 
-    @Test mutating func aLateLookFindsNobodyDown() throws {
+    @Test mutating func aStalledLeaderGivesNodesAGracePeriod() throws {
         let node = try node()
         _ = register(node, session: 1, at: start)
         #expect(dispatcher.onTick(tables: tables, now: start, wallClock: clock).isEmpty)
@@ -608,7 +608,7 @@ import Testing
         #expect(!dispatcher.onTick(tables: tables, now: start + .seconds(35), wallClock: clock).isEmpty)
     }
 
-    @Test mutating func aNodeWhoseRemovalWasMissedIsSentAway() throws {
+    @Test mutating func aSessionIsClosedEvenIfItsNodesRemovalWasMissed() throws {
         let node = try node()
         _ = register(node, session: 1, at: start)
         index += 1
@@ -701,7 +701,7 @@ import Testing
     }
 
     @Test(arguments: 1...20 as ClosedRange<UInt64>)
-    mutating func r2AgentsKnowWhatTheyHaveToWhateverChanges(seed: UInt64) throws {
+    mutating func r2IncrementalAssignmentsMatchAFullRecomputation(seed: UInt64) throws {
         random = SeededRandom(seed: seed)
         let nodes = try (0..<3).map { _ in try node() }
         let networks = try (0..<3).map { number in
@@ -748,7 +748,7 @@ import Testing
         #expect(!held.isEmpty)
     }
 
-    @Test mutating func aChangeCostsWhatChangedNotWhatThereIs() throws {
+    @Test mutating func oneEndpointChangeIsSentWithoutScanningAllEndpoints() throws {
         let network = Network(
             id: NetworkID(using: &random), spec: NetworkSpec(name: "n"),
             allocation: NetworkAllocation(

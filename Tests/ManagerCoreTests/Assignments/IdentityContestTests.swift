@@ -47,7 +47,7 @@ import Testing
         dispatcher.onHeartbeat(SessionID(value: session), now: now)
     }
 
-    @Test mutating func aCopyThatLeavesTakesNothingWithIt() throws {
+    @Test mutating func aCloneIsDistinguishedFromTheOriginalByItsSessionMarks() throws {
         #expect(try register(1, original, at: start) == ["write", "send 1"])
         #expect(dispatcher.isCopy(node, copy, now: start + .seconds(1)) == nil)
         beat(1, at: start + .seconds(5))
@@ -67,7 +67,7 @@ import Testing
         #expect(dispatcher.isCopy(node, restarted, now: start + .seconds(61)) == false)
     }
 
-    @Test mutating func aCopyIsKeptOutAsLongAsTheNodeIsAlive() throws {
+    @Test mutating func aCloneIsFencedWhileTheOriginalIsAlive() throws {
         #expect(try register(1, original, at: start) == ["write", "send 1"])
         #expect(try register(2, copy, at: start + .seconds(1)) == ["close 2"])
         beat(1, at: start + .seconds(5))
@@ -85,7 +85,7 @@ import Testing
 
     /// The leader dies, or the node's daemon restarts. The copy keeps retrying, and may connect first.
     @Test(arguments: [true, false])
-    mutating func aKnownCopyDoesNotTakeTheNodesPlace(isLeaderNew: Bool) throws {
+    mutating func aKnownCloneDoesNotReplaceABrieflyDisconnectedOriginal(isLeaderNew: Bool) throws {
         #expect(try register(1, original, at: start) == ["write", "send 1"])
         #expect(try register(2, copy, at: start + .seconds(1)) == ["close 2"])
         beat(1, at: start + .seconds(5))
@@ -105,7 +105,7 @@ import Testing
     }
 
     /// skit#1183: after a power failure, the previous session is still open but silent.
-    @Test mutating func aMachineThatCameUpAgainIsNotLockedOut() throws {
+    @Test mutating func aRebootedMachineIsNotLockedOutByItsStaleSession() throws {
         #expect(try register(1, original, at: start) == ["write", "send 1"])
         beat(1, at: start + .seconds(2))
         var now = start + .seconds(3)
@@ -129,7 +129,7 @@ import Testing
     }
 
     /// A copy of a running machine has the earlier marks, but is outdated once the other machine opens a new session.
-    @Test mutating func aCopyOfTheMemoryFallsBehind() throws {
+    @Test mutating func aLiveCloneWithOutdatedSessionMarksIsFenced() throws {
         _ = try register(1, original, at: start)
         #expect(
             try register(2, SessionMarks(own: [7], earlier: [[1]]), at: start + .seconds(1))
@@ -141,7 +141,7 @@ import Testing
                 == ["fence 4", "write"])
     }
 
-    @Test mutating func whatWasSaidOfACopyIsTakenBackWhenItStaysAway() throws {
+    @Test mutating func theCloneWarningIsClearedOnceTheCloneStaysAway() throws {
         _ = try register(1, original, at: start)
         _ = try register(2, copy, at: start + .seconds(1))
         beat(1, at: start + .seconds(5))

@@ -51,7 +51,7 @@ import Testing
 
     private func count(_ state: NodeState) -> Int { tables.nodes.sorted.count { $0.status.state == state } }
 
-    @Test mutating func r40ANodeThatIsSlowIsNotDownBeforeItsTime() throws {
+    @Test mutating func r40ASlowNodeIsDownOnlyAfterThreeHeartbeatPeriods() throws {
         let nodes = try makeNodes(1, heartbeat: .seconds(25))
         try register(nodes, sessions: 1)
         for _ in 0..<5 {

@@ -14,7 +14,7 @@ import Testing
     }
 
     /// Updates count from the time of the last change; users see how long the task has been running.
-    @Test func itIsKnownSinceWhenATaskRunsWhateverItsReadiness() {
+    @Test func readinessChangesKeepTheTimeSinceWhichATaskRuns() {
         let now = time(1_000)
         var stored = running(isReady: false, at: 100)
         for (isReady, seconds) in [(true, 160), (false, 300), (true, 301)] as [(Bool, Int64)] {
@@ -27,7 +27,7 @@ import Testing
         #expect(ended.timed(behind: stored, now: now) == ended && ended.stateSince == time(400))
     }
 
-    @Test func aNodesClockThatIsAheadMakesNoTaskYounger() {
+    @Test func clockSkewOnANodeDoesNotResetATasksUptime() {
         let stored = running(isReady: false, at: 100)
         let ready = running(isReady: true, at: 5_000).timed(behind: stored, now: time(200))
         #expect(ready.timestamp == time(200) && ready.stateSince == time(100))

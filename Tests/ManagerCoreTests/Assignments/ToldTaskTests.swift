@@ -44,7 +44,7 @@ import Testing
     }
 
     /// A node gets the accounts that its tasks' images need, and no other.
-    @Test mutating func accountsGoWithTheImagesThatNeedThem() throws {
+    @Test mutating func aTaskGetsOnlyTheRegistryLoginsThatItsImagesNeed() throws {
         var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
         for registry in ["docker.io", "one:5000", "two:5000"] { cluster.keep(login(registry)) }
         _ = try apply([.create(.cluster(cluster)), .create(.node(Node(id: node, spec: NodeSpec(role: .worker))))])
@@ -73,7 +73,7 @@ import Testing
         #expect(tables.cluster?.logins.map(\.registry) == ["docker.io", "one:5000", "two:5000"])
     }
 
-    @Test mutating func agentsTellWhatTasksUseWhereSomebodyWantsToKnow() throws {
+    @Test mutating func tasksReportUsageOnceTheirServiceIsAutoscaled() throws {
         let task = try run("web")
         #expect(told(task)?.reportsUsage == false)
         var service = try #require(tables.services[task.serviceID])
@@ -88,7 +88,7 @@ import Testing
         ("index.docker.io/web", "docker.io"), ("localhost/web", "localhost"), ("reg:5000/a/b@sha256:0", "reg:5000"),
         ("registry.example/a", "registry.example"),
     ])
-    func anImageIsAtItsRegistry(image: String, registry: String) {
+    func theRegistryIsParsedFromAnImageOrServerName(image: String, registry: String) {
         #expect(RegistryLogin.registry(ofImage: image) == registry)
         #expect(RegistryLogin.registry(ofServer: "https://\(registry)/v1/") == registry)
     }

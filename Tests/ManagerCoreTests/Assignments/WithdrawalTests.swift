@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    @Test mutating func aTaskStopsOnceNobodyIsLedThere() throws {
+    @Test mutating func aTaskStopsOnceAllNodesAcknowledgeItsWithdrawal() throws {
         try begin(nodes: 3)
         for number in nodes.indices { answerAll(register(number)) }
         answerAll(dispatcher.flush(tables: tables))
@@ -103,7 +103,7 @@ import Testing
 
     /// The news that the task's node is down needed no acknowledgement. Nodes are asked for one when the task is to
     /// stop.
-    @Test mutating func whoWasToldBeforeIsAskedAllTheSame() throws {
+    @Test mutating func anAlreadyWithdrawnTaskStillWaitsForAcknowledgements() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         try apply([.observeNode(nodes[0], NodeStatus(state: .down), nil)])
@@ -116,7 +116,7 @@ import Testing
     }
 
     /// With hundreds of tasks to stop, as in a drain, the node needs seconds to reroute its own ports.
-    @Test mutating func itsOwnNodeIsWaitedFor() throws {
+    @Test mutating func aStopWaitsForTheTasksOwnNode() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         _ = dispatcher.flush(tables: tables)
@@ -139,7 +139,7 @@ import Testing
     }
 
     /// Its clients have no other task to go to, so the stop does not wait for one.
-    @Test(arguments: [true, false]) mutating func theLastOneKeepsItsClientsAndStopsAtOnce(isAlone: Bool) throws {
+    @Test(arguments: [true, false]) mutating func theLastServingTaskStaysRoutedAndStopsAtOnce(isAlone: Bool) throws {
         try begin(nodes: isAlone ? 1 : 2)
         if !isAlone {
             let other = try #require(tables.tasks(on: nodes[1]).first)
@@ -159,7 +159,7 @@ import Testing
     }
 
     /// An agent may register between a change and the next broadcast.
-    @Test mutating func whoRegistersMeanwhileHearsThatOthersServe() throws {
+    @Test mutating func anAgentThatRegistersBeforeTheBroadcastSeesTheTaskWithdrawn() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         var task = try #require(tables.tasks[served])
@@ -171,7 +171,7 @@ import Testing
         #expect(stops(complete) && leads(complete, to: served) == false)
     }
 
-    @Test mutating func agentsOfBeforeAreToldAndNotWaitedFor() throws {
+    @Test mutating func agentsWithoutAcknowledgementsAreNotWaitedFor() throws {
         try begin(nodes: 2)
         for number in nodes.indices { register(number, answers: false) }
         _ = dispatcher.flush(tables: tables)
@@ -195,7 +195,7 @@ import Testing
     }
 
     /// Neither a permanently lost node nor one that never answers delays an update for long.
-    @Test(arguments: [true, false]) mutating func nobodyWaitsForLong(isConnected: Bool) throws {
+    @Test(arguments: [true, false]) mutating func theWaitForAcknowledgementsTimesOut(isConnected: Bool) throws {
         try begin(nodes: 2)
         // With this heartbeat period, the node is not marked down for half an hour.
         let spec = ClusterSpec(heartbeatPeriod: .seconds(600))
@@ -228,7 +228,7 @@ import Testing
     }
 
     /// No other task takes its place, so clients need no rerouting.
-    @Test(arguments: [true, false]) mutating func whoEndsAServiceDoesNotWait(isRemoved: Bool) throws {
+    @Test(arguments: [true, false]) mutating func removalOrScalingToZeroStopsTasksAtOnce(isRemoved: Bool) throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         dispatcher.onDisconnect(SessionID(value: 1))
@@ -246,7 +246,7 @@ import Testing
     }
 
     /// Only the previous leader knew which tables each node has.
-    @Test mutating func aNewLeaderWaitsUntilAllHaveFoundIt() throws {
+    @Test mutating func aNewLeaderStopsATaskOnlyAfterAllNodesHaveRegistered() throws {
         try begin(nodes: 3)
         try desire(.shutdown)
         dispatcher = Dispatcher()
@@ -262,7 +262,7 @@ import Testing
     }
 
     /// A stop order is final: the agent has withdrawn the task, and reports that.
-    @Test mutating func aWithdrawnTaskIsNotCalledBack() throws {
+    @Test mutating func aStopOrderIsNotRevokedWhenANodeDisconnects() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         try desire(.shutdown)
