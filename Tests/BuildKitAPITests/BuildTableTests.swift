@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    @Test func callsOfOneBuildMeet() async throws {
+    @Test func callsWithTheSameReferenceShareOneBuild() async throws {
         var table = BuildTable()
         let early = try table.build("b1")
         let build = try table.begin(Self.request)
@@ -36,7 +36,7 @@ import Testing
     }
 
     /// The client continues the calls that it has started, even after another call has failed.
-    @Test func lateCallsHearWhyItHasEnded() async throws {
+    @Test func lateCallsGetTheErrorThatEndedTheBuild() async throws {
         var table = BuildTable()
         let reason = Failure(.unimplemented, "the output type \"x\" is not supported")
         try table.begin(Self.request).end(reason)
@@ -52,7 +52,7 @@ import Testing
     }
 
     /// A client passes the result of one build to its next build.
-    @Test func whatWasMadeIsKnownAfterTheEnd() async throws {
+    @Test func builtImagesStayResolvableAfterTheBuildEnds() async throws {
         var table = BuildTable()
         let now = Clock.now
         let build = try table.begin(Self.request, at: now)
@@ -104,7 +104,7 @@ import Testing
     }
 
     /// A command may write faster than its client reads.
-    @Test func allOutputIsToldInFewMessages() async throws {
+    @Test func outputIsBatchedAndOverflowIsDroppedWithAWarning() async throws {
         var table = BuildTable()
         let build = try table.begin(Self.request)
         let line = String(repeating: "x", count: 50)
@@ -127,7 +127,7 @@ import Testing
         #expect(await build.nextMessages() == nil)
     }
 
-    @Test func whatNobodyComesBackToIsForgotten() throws {
+    @Test func buildsThatNeverBeginExpire() throws {
         var table = BuildTable()
         let now = Clock.now
         let running = try table.begin(Self.request, at: now)

@@ -10,7 +10,7 @@ import Testing
         CheckReport(text, name: "Dockerfile", BuildOptions(), BuildPlatform(os: "linux", architecture: "amd64"))
     }
 
-    @Test func warningsHaveTheirPlaces() throws {
+    @Test func warningsHaveTheirRuleAndLine() throws {
         let report = Self.report("FROM scratch\nMAINTAINER ann\n")
         #expect(report.warnings.map(\.ruleName) == ["MaintainerDeprecated"])
         #expect(report.warnings.first?.location.ranges.first?.start.line == 2)
@@ -21,7 +21,7 @@ import Testing
         #expect(Self.report("FROM scratch\nLABEL version=$VERSOIN\n").warnings.map(\.ruleName) == ["UndefinedVar"])
     }
 
-    @Test func whatCannotBeBuiltIsAnError() throws {
+    @Test func anUnknownInstructionIsABuildError() throws {
         let error = try #require(Self.report("FROM scratch\nRUNN make\n").buildError)
         #expect(error.message.contains("RUNN") && error.location.ranges.first?.start.line == 2)
     }

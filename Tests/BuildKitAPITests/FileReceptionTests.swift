@@ -126,7 +126,7 @@ import Testing
         #expect(requests.filter { !$0.isEmpty }.count < 12)
     }
 
-    @Test func whatCannotBeReadIsLeftOut() throws {
+    @Test func unreadableFilesAreOmitted() throws {
         // Clients send no data for an unreadable file, as if it were empty.
         let size = BuildKitLimits.smallFileBytes + 1
         var reception = FileReception("a folder")
@@ -156,7 +156,7 @@ import Testing
     }
 
     /// The receiver applies the ignore rules itself when they are too long to send to the client in a header.
-    @Test func whatIsIgnoredIsNotAskedFor() throws {
+    @Test func ignoredFilesAreNotRequested() throws {
         let rules = try IgnoreRules("*.log\nbig\n!big/kept")
         var reception = FileReception("a folder", ignoring: rules)
         let folder = BuildKitFileStatus.with { ($0.path, $0.mode) = ("big", FileReception.Mode.folder | 0o755) }

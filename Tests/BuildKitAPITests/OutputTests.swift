@@ -29,7 +29,7 @@ import Testing
         }
     }
 
-    @Test func whoSendsFilesDoesNotWaitForEver() async throws {
+    @Test func waitingForAFileRequestEndsOnTimeoutOrClose() async throws {
         let asked = AskedFiles()
         async let isAsked = asked.wait(for: 7)
         asked.add(3)
@@ -46,7 +46,7 @@ import Testing
         func run(_ report: @escaping @Sendable (BuildEvent) -> Void) -> (id: String, names: [String]) { (id, []) }
     }
 
-    @Test func imagesThatNobodyWantedAreRemoved() async throws {
+    @Test func temporaryImagesAreRemovedAfterTheBuilds() async throws {
         let removed = Mutex<[String]>([])
         let images = TemporaryImages(wait: .milliseconds(20)) {
             ["before"]

@@ -56,7 +56,7 @@ private struct DefinitionMaker {
         return [try #require(file.instructions.last).text]
     }
 
-    @Test func repositoriesAreNamedAsInContexts() throws {
+    @Test func gitSourcesBecomeContextURLsAndAddInstructions() throws {
         let attributes = ["git.fullurl": "https://github.com/team/web", "git.authtokensecret": "GIT_AUTH_TOKEN"]
         let plain = try Self.request { try $0.source("git://github.com/team/web", attributes) }
         #expect(plain.address == "https://github.com/team/web.git")

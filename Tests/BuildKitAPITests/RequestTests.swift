@@ -39,7 +39,7 @@ import Testing
         #expect(request.context == .folder("context") && request.dockerfileFolder == "dockerfile")
     }
 
-    @Test func limitsAreThoseOfTheCommandsContainers() throws {
+    @Test func resourceLimitAttributesBecomeHostConfig() throws {
         let request = try Self.read([
             "memory": "2147483648", "memswap": "-1", "cpushares": "512", "cpuperiod": "0", "cpuquota": "50000",
             "cpusetcpus": "0-1", "cpusetmems": "0", "context:more": "local:more", "sharedkey:localdir:more": "more:n1",
@@ -62,11 +62,11 @@ import Testing
         ["no-cache": "base"], ["cgroup-parent": "x"], ["context:a": "oci-layout://b"], ["requestid": "frontend.lint"],
         ["attest:sbom": ""], ["ulimit": "nofile"], ["memory": "2g"],
     ])
-    func whatIsNotSupportedIsRefused(_ attributes: [String: String]) {
+    func unsupportedOrMalformedAttributesAreRejected(_ attributes: [String: String]) {
         #expect(throws: Failure.self) { try Self.read(attributes) }
     }
 
-    @Test func aCacheThatIsNamedTwiceIsOne() throws {
+    @Test func duplicateCacheImportsAreMerged() throws {
         let cache = BuildKitCacheOptions.with { options in
             options.imports = [.with { ($0.type, $0.attributes) = ("registry", ["ref": "r:5000/web:cache"]) }]
         }
@@ -90,7 +90,7 @@ import Testing
         }
     }
 
-    @Test func outputOptionsThatChangeNothingAreTaken() throws {
+    @Test func exporterOptionsSetNamesAndPush() throws {
         let pushed = try BuildExport(
             "moby", ["push": "true", "name": "r:5000/a:1,b", "unpack": "false", "tar": "true"])
         #expect(pushed.isPushed && pushed.names == ["r:5000/a:1", "b"])
@@ -106,7 +106,7 @@ import Testing
     }
 
     /// Options that buildx 0.36 sends by default, that its documentation lists, or that a later version may send.
-    @Test func outputOptionsWithoutEffectEndNoBuild() throws {
+    @Test func exporterOptionsWithoutEffectDoNotFailTheBuild() throws {
         let quiet = try BuildExport(
             "moby",
             [
@@ -131,7 +131,7 @@ import Testing
         for (type, options) in output { #expect(throws: Failure.self) { try BuildExport(type, options) } }
     }
 
-    @Test func filesAreListedAsClientsWantThem() {
+    @Test func theListingIsSortedAndResolvesHardLinks() {
         func file(_ path: String, _ kind: TarEntry.Kind = .file, _ size: Int64 = 0) -> TarEntry {
             TarEntry(path: path, kind: kind, mode: 0o4755, sizeBytes: size, modified: 1)
         }

@@ -6,7 +6,7 @@ import Testing
 
 /// Results that one build of a client passes on to another.
 @Suite struct ResultReferenceTests {
-    @Test func aResultIsKnownAgain() throws {
+    @Test func aResultReferenceRoundTripsThroughItsDefinition() throws {
         let result = ResultReference(build: "abc", id: "2")
         let definition = try result.definition()
         #expect(ResultReference(definition) == result)

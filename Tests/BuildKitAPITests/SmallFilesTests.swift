@@ -38,7 +38,7 @@ import Testing
     }
 
     /// If a requested name is a directory, clients list all its contents.
-    @Test func nothingElseIsAskedFor() throws {
+    @Test func onlyTheWantedFilesAreRequested() throws {
         let (files, asked) = try Self.read(
             ["Dockerfile", "dockerfile"],
             of: [

@@ -29,7 +29,7 @@ import Testing
 
     /// Ignoring an invalid filter would prune more than the user intended.
     @Test(arguments: ["color==red", "id~=(", "id~=", "type=regular"])
-    func refusesWhatItDoesNotKnow(_ filter: String) {
+    func rejectsInvalidFilters(_ filter: String) {
         #expect(throws: Failure.self) { try UsageFilter.taking([filter]) }
     }
 }

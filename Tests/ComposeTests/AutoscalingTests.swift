@@ -6,7 +6,7 @@ import Testing
 @Suite struct AutoscalingTests {
     private static let limit = "deploy: {resources: {limits: {cpus: \"0.5\"}}}"
 
-    @Test func itBecomesLabelsAndTheServiceBeginsWithTheFewest() throws {
+    @Test func autoscalingBecomesLabelsAndStartsAtTheMinimum() throws {
         let spec = try web(Self.limit + "\nx-autoscale: {min: 2, max: 9, cpu: 70%, memory: 256M, down-after: 10m}").spec
         #expect(
             spec.labels.filter { $0.key.hasPrefix(AutoscaleRule.labelPrefix) } == [
@@ -23,7 +23,7 @@ import Testing
         #expect(try web("x-autoscale:").spec.autoscaling == nil)
     }
 
-    @Test func faultsAreNamedWithTheirPlace() {
+    @Test func invalidRulesAreRejectedWithTheirPosition() {
         func message(_ text: String) -> String { fault(webFile(text)) }
         #expect(
             message("x-autoscale: {max: 3, cpu: 70%}")

@@ -8,7 +8,7 @@ import Testing
         return try #require(try loader.load(composeFiles(texts)).services.first?.build)
     }
 
-    @Test func `The longer form completes the shorter one`() throws {
+    @Test func `Short and long build syntax are merged`() throws {
         let build = try build([
             "services: {web: {build: ./web}}", "services: {web: {build: {target: dev, args: [A=1, B=1]}}}",
             "services: {web: {build: {args: {A: 2}}}}",
@@ -20,7 +20,7 @@ import Testing
         #expect(try self.build(["services: {web: {build: ~/web}}"]).context == "/root/web")
     }
 
-    @Test func `An included project has its own folders`() throws {
+    @Test func `Build contexts of an included project are relative to its directory`() throws {
         let included =
             "services: {web: {build: {target: dev, additional_contexts: [more=../more, base=docker-image://a]}}}"
         let build = try build(["include: [sub/compose.yml]"], files: ["/srv/stack/sub/compose.yml": included])

@@ -56,7 +56,7 @@ import Testing
         #expect(reversed.dependencies.map(\.condition) == [.started, .started])
     }
 
-    @Test func whatCannotBeWaitedForIsNamedAndLeftOut() throws {
+    @Test func unknownAndCircularDependenciesAreIgnoredWithAWarning() throws {
         let plan = try load(
             """
             services:

@@ -10,7 +10,7 @@ import Testing
         return plan.logFaults["app_web"]?.description
     }
 
-    @Test func aLogDriverIsNamedWithItsPlace() throws {
+    @Test func unsupportedLogDriversAndOptionsAreReportedWithTheirPosition() throws {
         let known = "json-file, local, journald, syslog, gelf, fluentd and none are"
         #expect(
             try logFault("logging: {driver: splunk, options: {max-size: 1m}}")
@@ -54,7 +54,7 @@ import Testing
                 == "compose.yml:6:10: volumes.data.driver_opts: missing required option: \"device\", beside \"type\"")
     }
 
-    @Test func whereAFolderWasTheWayThereAndTheWayBackAreNamed() throws {
+    @Test func theMessageForAConvertedVolumeExplainsHowToMigrateOrKeepIt() throws {
         let move = try #require(
             try volume("{driver_opts: {type: nfs, o: \"addr=10.0.0.5,rw\", device: \":/export/data\"}}").move)
         let folder = "/var/lib/swarm/volumes/app_data/_data"
@@ -72,7 +72,7 @@ import Testing
                 """)
     }
 
-    @Test func eachKindHasItsOwnWay() throws {
+    @Test func migrationStepsDependOnTheVolumeType() throws {
         func message(_ lines: String) throws -> String {
             try #require(try volume(lines).move).message(folder: "/v/app_data/_data", nodes: [], services: ["app_db"])
         }

@@ -15,7 +15,7 @@ import Testing
         ("\u{feff}" + text).utf16.flatMap(bytes)
     }
 
-    @Test func byteOrderMarksSayWhatAFileIsWrittenIn() throws {
+    @Test func aByteOrderMarkSelectsTheEncoding() throws {
         let little = utf16(text) { [UInt8($0 & 0xff), UInt8($0 >> 8)] }
         #expect(try image([0xef, 0xbb, 0xbf] + Array(text.utf8)) == "wéb")
         #expect(try image(little) == "wéb")
@@ -43,7 +43,7 @@ import Testing
     private func place(_ line: Int, _ column: Int) -> Place { Place(file: ".env", line: line, column: column) }
 
     /// Password hashes contain dollar signs.
-    @Test func valuesStandAsTheyAreWhereNoVariableBegins() throws {
+    @Test func dollarSignsThatStartNoVariableAreKept() throws {
         let found = try variables("A=$2y$05$oZcj\nB=\"$2y\\$05\"\nC=\"\\$2y\"\nD=${A}")
         #expect(found == ["A": "$2y$05$oZcj", "B": "$2y$05", "C": "$2y", "D": "$2y$05$oZcj"])
     }

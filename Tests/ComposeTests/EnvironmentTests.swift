@@ -36,7 +36,7 @@ import Testing
         #expect(open == "a.env:2:6: the quote is not closed")
     }
 
-    @Test func aMapSaysHowAFileIsRead() throws {
+    @Test func theLongEnvFileSyntaxSetsFormatAndRequired() throws {
         let files = ["/srv/stack/a.env": "A='a b'\nB=$A-$HOME # c\nHOME\n", "/srv/stack/raw.env": "C='c'\nD=$A\n"]
         let text = webFile(
             "env_file:\n- {path: a.env}\n- {path: raw.env, format: raw}\n- {path: none.env, required: false}")
@@ -68,7 +68,7 @@ import Testing
         return result
     }
 
-    @Test func theFileBesideTheFirstOneIsRead() throws {
+    @Test func theDotEnvNextToTheFirstFileIsRead() throws {
         let loader = try withDotEnvironment("TAG=7\nHOST=file\nCOMPOSE_PROFILES=more\n", ["HOST": "own"])
         let text = "services: {web: {image: \"web:$TAG\", hostname: $HOST, profiles: [more]}}"
         let container = try #require(try loader.load(composeFiles([text])).services.first).spec.task.container
@@ -77,7 +77,7 @@ import Testing
     }
 
     /// The `.env` file may have been written for another program.
-    @Test func aFaultInItIsAWarning() throws {
+    @Test func anErrorInDotEnvIsOnlyAWarning() throws {
         let loader = try withDotEnvironment("A=1\nnot a name=2\nB=$NONE\nC='open\n")
         #expect(loader.environment == ["A": "1", "B": ""])
         #expect(
@@ -88,7 +88,7 @@ import Testing
             ])
     }
 
-    @Test func aFolderOfThatNameIsNone() throws {
+    @Test func aDirectoryNamedDotEnvIsIgnored() throws {
         var loader = ComposeLoader(stack: "app", environment: [:], folder: "/srv") { _ in throw UnreadableFile.isFolder
         }
         try loader.addEnvironment(beside: "compose.yml")

@@ -8,7 +8,7 @@ import Testing
         try #require(plan.services.first { $0.key == key })
     }
 
-    @Test func aServiceIsLaidOverTheOneThatItExtends() throws {
+    @Test func aServiceIsMergedOverTheOneThatItExtends() throws {
         let plan = try load(
             """
             services:
@@ -92,7 +92,7 @@ import Testing
         ),
         ("services:\n  a: {extends: {file: other.yml}}", "compose.yml:2:16: services.a.extends has no service"),
     ])
-    func whatCannotBeExtendedIsRefusedWithItsPlace(text: String, message: String) {
+    func invalidExtendsAreRejectedWithTheirPosition(text: String, message: String) {
         let files = [
             "/srv/stack/other.yml": "services: {b: {extends: {file: compose.yml, service: a}}}",
             "/srv/stack/compose.yml": text,

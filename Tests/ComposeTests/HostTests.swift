@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    @Test func aSeccompProfileIsAFileBesideTheOthers() throws {
+    @Test func aSeccompProfileIsReadRelativeToTheComposeFile() throws {
         let profile = #"{"defaultAction": "SCMP_ACT_ERRNO"}"#
         let read = try host("security_opt: ['seccomp:./p.json']", files: ["/srv/stack/p.json": profile])
         #expect(read.systemCalls == .profile(profile))
@@ -89,7 +89,7 @@ import Testing
             ])
     }
 
-    @Test func whatIsSoInAnyCaseNeedsNoWord() throws {
+    @Test func valuesThatMatchTheDefaultsCauseNoWarning() throws {
         try expect(
             """
             pid: private
@@ -105,7 +105,7 @@ import Testing
         ) { _ in }
     }
 
-    @Test func swapIsWhatIsLeftBesideMemory() throws {
+    @Test func swapIsMemswapLimitMinusTheMemoryLimit() throws {
         let limit = "\ndeploy: {resources: {limits: {memory: 1g}}}"
         for (value, swap) in [("3g", 2 << 30), ("-1", -1), ("1g", 0)] as [(String, Int64)] {
             let limits = try web("memswap_limit: \(value)" + limit).spec.task.limits
@@ -122,7 +122,7 @@ import Testing
             ])
     }
 
-    @Test func aNetworkModeIsANetwork() throws {
+    @Test func aNetworkModeAttachesThePredefinedNetwork() throws {
         for mode in ["host", "bridge", "none"] {
             let plan = try load(webFile("network_mode: \(mode)"))
             #expect(plan.services.first?.networks == [NetworkUse(network: mode, aliases: [])])
@@ -153,7 +153,7 @@ import Testing
         ("pre_start: [{command: ./migrate}]", "pre_start", "write x-pre-deploy"),
         ("volumes_from: [db]", "volumes_from", "declare the volumes under volumes"),
     ])
-    func whatCannotBeHadIsNamed(line: String, key: String, part: String) throws {
+    func unsupportedHostKeysAreIgnoredWithAWarning(line: String, key: String, part: String) throws {
         let plan = try load(webFile(line))
         #expect(plan.services.first?.spec.task.container.hasHostSettings == false)
         let found = plan.warnings.map(\.description)
@@ -166,7 +166,7 @@ import Testing
         ("network_mode: service:vpn", "4:19: services.web.network_mode service:vpn is not possible in a stack"),
         ("network_mode: \"container:vpn\"", "4:19: services.web.network_mode container:vpn is not possible in a stack"),
     ])
-    func noServiceStartsWithoutWhatItDependsOn(line: String, message: String) throws {
+    func sharingAnotherContainersNetworkIsRejected(line: String, message: String) throws {
         #expect(fault(webFile(line)).hasPrefix("compose.yml:\(message)"), "\(fault(webFile(line)))")
         #expect(throws: ComposeError.self) { try loader().merge(composeFiles([webFile(line)])) }
         let empty = String(line.prefix { $0 != ":" }) + ":"
@@ -201,7 +201,7 @@ import Testing
         #expect(found.hasPrefix("compose.yml:" + message), "\(found)")
     }
 
-    @Test func partsOfVolumesAndImagesAreMounted() throws {
+    @Test func subpathsOfVolumesAndImagesAreMounted() throws {
         let mounts = try web(
             """
             volumes:

@@ -92,7 +92,7 @@ import Testing
         ("include: a.yml", "compose.yml:1:10: include must be a list, not text"),
         ("include: [c.yml]", "c.yml:1:21: services.c.tty must be true or false, not \"maybe\""),
     ])
-    func whatCannotBeIncludedIsRefusedWithItsPlace(text: String, message: String) {
+    func invalidIncludesAreRejectedWithTheirPosition(text: String, message: String) {
         let all = [
             "/srv/stack/a.yml": "include: [b.yml]", "/srv/stack/b.yml": "include: [a.yml]",
             "/srv/stack/c.yml": "services: {c: {tty: maybe, image: c}}",

@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func variablesWithoutValueAreTold() throws {
+    @Test func unsetVariablesAreReported() throws {
         let outcome = try Interpolation(variables: [:]).apply(to: "$A-${B}-${C:-c}")
         #expect(outcome == Interpolation.Outcome(text: "--c", unset: ["A", "B"]))
         let hash = try Interpolation(variables: [:]).apply(to: "$2y$a ${B} $C")

@@ -49,7 +49,7 @@ import Testing
             "compose.yml:4:32: services.web.deploy.update_config: not supported for jobs"
         ),
     ])
-    func whatAJobCannotBeIsRefusedWithItsPlace(lines: String, message: String) {
+    func invalidJobSettingsAreRejectedWithTheirPosition(lines: String, message: String) {
         #expect(fault(webFile(lines)).hasPrefix(message), "\(fault(webFile(lines)))")
     }
 }

@@ -3,7 +3,7 @@ import Compose
 import Testing
 
 @Suite struct MergingTests {
-    @Test func aLaterFileIsLaidOverAnEarlierOne() throws {
+    @Test func aLaterFileIsMergedOverAnEarlierOne() throws {
         let plan = try load(
             webFile(
                 """
@@ -75,7 +75,7 @@ import Testing
         #expect(plan.services.first?.spec.task.container.healthcheck == Healthcheck(test: ["NONE"]))
     }
 
-    @Test func faultsNameTheFileTheyStandIn() {
+    @Test func errorsNameTheFileThatContainsThem() {
         let second = "services:\n  web:\n    tty: maybe\n"
         #expect(fault(webFile(""), second).hasPrefix("second.yml:3:10: services.web.tty must be"))
     }

@@ -10,7 +10,7 @@ import Testing
         return (service.spec.task.reservations.generic, plan.warnings.map(\.description))
     }
 
-    @Test func gpusAreResourcesOfTheKind() throws {
+    @Test func gpusAreReservedAsGenericResources() throws {
         let two = [GenericResource(kind: "gpu", amount: .count(2))]
         for lines in [
             "gpus: 2", "gpus: [{driver: nvidia, count: 2}]",
@@ -31,7 +31,7 @@ import Testing
         #expect(said.reserved == [GenericResource(kind: "gpu", amount: .count(1))])
     }
 
-    @Test func allGPUsAreOne() throws {
+    @Test func requestingAllGPUsReservesOneWithAWarning() throws {
         for lines in [
             "gpus: all", "gpus: [{count: -1}]",
             "deploy: {resources: {reservations: {devices: [{capabilities: [gpu], driver: nvidia}]}}}",
@@ -44,7 +44,7 @@ import Testing
         #expect(other.reserved.isEmpty && other.warnings.first?.contains("devices[0] is not supported") == true)
     }
 
-    @Test func processorTimeIsRead() throws {
+    @Test func cpuQuotasAndPeriodsAreRead() throws {
         let host = try web("cpu_period: 50000\ncpu_quota: 25ms\ncpu_rt_runtime: '95ms'\ncpu_rt_period: 1000000")
             .spec.task.container.host
         #expect(host.cpuPeriod == 50_000 && host.cpuQuota == 25_000)
@@ -62,7 +62,7 @@ import Testing
         ("links: [db]\nnetworks: [default]\nuse_api_socket: false", ""),
         ("links: ['db:store']", "links[0] is ignored: db is not a service in the files"),
     ])
-    func whatCannotBeHadIsNamed(lines: String, message: String) throws {
+    func unusableValuesAreIgnoredWithAWarning(lines: String, message: String) throws {
         let found = try warnings(webFile(lines))
         #expect(found.count == (message.isEmpty ? 0 : 1) && found.first?.contains(message) ?? true, "\(found)")
     }
@@ -78,7 +78,7 @@ import Testing
         #expect(try web("platform: linux").spec.task.placement.constraints.isEmpty)
     }
 
-    @Test func otherKeysOfTheNodeAreRead() throws {
+    @Test func cgroupParentHostGatewayAndAPISocketAreRead() throws {
         let container = try web(
             """
             cgroup_parent: work-batch.slice

@@ -50,11 +50,11 @@ import Testing
         ),
         ("scale: 2\ndeploy: {replicas: 2}", ""), ("pull_policy: missing", ""),
     ])
-    func whatDeploySaysCounts(lines: String, warning: String) throws {
+    func overriddenOrUnsupportedServiceKeysCauseAWarning(lines: String, warning: String) throws {
         #expect(try warnings(webFile(lines)) == (warning.isEmpty ? [] : [warning]))
     }
 
-    @Test func theLimitsOfDeployStay() throws {
+    @Test func deploySettingsWinOverScaleAndCpus() throws {
         let spec = try web("scale: 3\ncpus: 1\ndeploy: {replicas: 2, resources: {limits: {cpus: \"2\"}}}").spec
         #expect(spec.mode == .replicated(2) && spec.task.limits.nanoCPUs == 2_000_000_000)
     }
@@ -97,7 +97,7 @@ import Testing
         #expect(fault(webFile("volumes: [\(mount)]")) == message)
     }
 
-    @Test func aSecretsFolderIsNamed() {
+    @Test func aSecretFileThatIsADirectoryIsRejected() {
         let loader = ComposeLoader(stack: "app", environment: [:], folder: "/srv") { _ in throw UnreadableFile.isFolder
         }
         #expect(

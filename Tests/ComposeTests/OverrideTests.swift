@@ -19,7 +19,7 @@ import Testing
         return try #require(try load(base, over).services.first)
     }
 
-    @Test func resetRemovesWhatAnEarlierFileSays() throws {
+    @Test func resetRemovesValuesOfEarlierFiles() throws {
         let service = try web(
             "ports: !reset []\nenvironment: !reset null\ncommand: !reset\ndeploy: {replicas: !reset null}")
         #expect(service.spec.ports.isEmpty && service.spec.mode == .replicated(1) && service.spec.labels["x"] == "1")
@@ -28,7 +28,7 @@ import Testing
         #expect(plan.services.map(\.key) == ["db"])
     }
 
-    @Test func overrideReplacesIt() throws {
+    @Test func overrideReplacesValuesInsteadOfMerging() throws {
         let service = try web(
             "ports: !override [\"8443:443\"]\nenvironment: !override {C: 1}\ndeploy: !override {replicas: 2}")
         #expect(service.spec.ports == [PortConfig(targetPort: 443, publishedPort: 8443)])
@@ -41,7 +41,7 @@ import Testing
     }
 
     /// In an extending service, `!reset` and `!override` apply to the extended service and to earlier files.
-    @Test func theyActThroughExtends() throws {
+    @Test func resetAndOverrideApplyThroughExtends() throws {
         let over = """
             services:
               base: {image: base, ports: ["81:81"], environment: {D: 1}}
@@ -64,7 +64,7 @@ import Testing
             ])
     }
 
-    @Test func `Names without a value`() throws {
+    @Test func `An override without a value takes the variable from the environment or keeps the earlier one`() throws {
         let first = webFile(
             """
             environment: [TOKEN=dev, OTHER=dev]
@@ -82,7 +82,7 @@ import Testing
         #expect(extended.services.map(\.spec.task.container.environment) == [["TOKEN=dev"], ["TOKEN=live"]])
     }
 
-    @Test func `What is for one path is there once`() throws {
+    @Test func `Tmpfs mounts, devices, block limits and hooks are merged without duplicates`() throws {
         let plan = try load(
             webFile(
                 """
@@ -110,7 +110,7 @@ import Testing
         #expect(container.startHooks.map(\.command) == [["a"], ["b"]])
     }
 
-    @Test func listsAreAppendedAndPlacesTakenOver() throws {
+    @Test func listsAreAppendedAndEntriesWithTheSameKeyAreMerged() throws {
         let first = webFile(
             """
             env_file: [a.env, b.env]

@@ -39,7 +39,7 @@ import Testing
         return String(try #require(plan.configs.first).name.suffix(8))
     }
 
-    @Test func aTemplateIsAnotherContent() throws {
+    @Test func aTemplateDriverChangesTheVersionedName() throws {
         func config(_ rest: String) throws -> PayloadPlan {
             try #require(try load("configs: {c: {content: abc\(rest)}}").configs.first)
         }
@@ -49,7 +49,7 @@ import Testing
             fault("configs: {c: {content: a, template_driver: x}}").contains("template_driver must be one of golang"))
     }
 
-    @Test func servicesUseThemAsFiles() throws {
+    @Test func secretsAndConfigsAreMountedWithTargetOwnerAndMode() throws {
         let service = try #require(try plan().services.first)
         #expect(
             service.secrets == [
@@ -61,7 +61,7 @@ import Testing
     }
 
     /// moby issue 35803: a changed file creates a new object, so that the service is updated.
-    @Test func aChangedContentIsAnotherName() throws {
+    @Test func changedContentGetsANewName() throws {
         let (first, second) = (try plan(), try plan(key: "other"))
         #expect(first.services != second.services)
         #expect(first.secrets.map(\.name) != second.secrets.map(\.name))

@@ -3,7 +3,7 @@ import Compose
 import Testing
 
 @Suite struct PreDeployTests {
-    @Test func whatRunsBeforeADeploymentIsRead() throws {
+    @Test func preDeployHooksAreReadInBothForms() throws {
         #expect(
             try web("x-pre-deploy: ./manage migrate 'a b'").preDeploy
                 == PreDeploy(command: ["./manage", "migrate", "a b"]))
@@ -27,7 +27,7 @@ import Testing
         ),
         ("x-pre-deploy: [./migrate, up]", "./migrate up"),
     ])
-    func itsTitleHasNoVariablesValues(lines: String, title: String) throws {
+    func theHookTitleHidesVariableValues(lines: String, title: String) throws {
         let hook = try #require(try web(lines, environment: ["PASSWORD": "s3cret"]).preDeploy)
         #expect(hook.title == title)
         #expect((hook.entrypoint + hook.command).joined().contains("s3cret") == lines.contains("PASSWORD"))
@@ -47,7 +47,7 @@ import Testing
             "compose.yml:4:20: services.web.x-pre-deploy.run is not one of command, entrypoint, image, environment, timeout"
         ),
     ])
-    func whatIsNotRightIsRefusedWithItsPlace(lines: String, message: String) {
+    func invalidHooksAreRejectedWithTheirPosition(lines: String, message: String) {
         #expect(fault(webFile(lines)).hasPrefix(message), "\(fault(webFile(lines)))")
     }
 }

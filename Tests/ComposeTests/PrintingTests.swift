@@ -42,7 +42,7 @@ import Testing
     }
 
     /// The output means the same on another machine, and Docker's client can read it.
-    @Test func whatThisMachineAndComposeAloneKnowIsWrittenOut() throws {
+    @Test func inheritedVariablesAndComposeOnlySyntaxAreExpanded() throws {
         let text = """
             services:
               web:
@@ -66,7 +66,7 @@ import Testing
     }
 
     /// An override file that is incomplete on its own is printed, with warnings about the missing parts.
-    @Test func filesNeedNotBeWhole() throws {
+    @Test func anIncompleteFileIsPrintedWithWarnings() throws {
         let text = """
             services:
               web:
@@ -90,7 +90,7 @@ import Testing
         #expect(fault(text).hasPrefix("compose.yml:7:21: configs.c.file names none.conf"))
     }
 
-    @Test func aDeploymentSaysTheSame() throws {
+    @Test func configReportsTheSameWarningsAndErrorsAsADeployment() throws {
         let text = webFile("enviroment: {A: 1}\nhostname: $NONE\nlogging: {driver: splunk}")
         let warnings = try printed(text).warnings
         #expect(try warnings.starts(with: load(text).warnings.map(\.description)))

@@ -33,7 +33,7 @@ import Testing
         #expect(try plan(["debug"], "other").warnings.isEmpty)
     }
 
-    @Test func whatIsPrintedMeansTheSameWithoutProfiles() throws {
+    @Test func printedConfigKeepsTheSelectedServicesWithoutProfiles() throws {
         var loader = loader()
         loader.profiles = ["debug"]
         let printed = try loader.merge(composeFiles([text])).text

@@ -47,7 +47,7 @@ import Testing
             "compose.yml:4:18: services.web.x-readiness: one of the labels swarm.readiness.http, swarm.readiness.tcp, "
         ),
     ])
-    func whatIsNotRightIsRefusedWithItsPlace(lines: String, message: String) {
+    func invalidProbesAreRejectedWithTheirPosition(lines: String, message: String) {
         #expect(fault(webFile(lines)).hasPrefix(message), "\(fault(webFile(lines)))")
     }
 

@@ -36,7 +36,7 @@ import Testing
         arguments: [
             ("0.5", 500_000_000), ("2", 2_000_000_000), ("0.0001", 100_000), ("1.1", 1_100_000_000),
         ] as [(String, Int64)])
-    func processorsAreExact(text: String, expected: Int64) {
+    func cpuCountsConvertExactlyToNanoCPUs(text: String, expected: Int64) {
         #expect(Scalars.nanoCPUs(text) == expected)
         #expect(Scalars.nanoCPUs("0.0000000001") == nil)
     }
@@ -75,7 +75,7 @@ import Testing
             "248d6a61d20638b8e5c026930c3e6039a33ce45964ff2167f6ecedd419db06c1"
         ),
     ])
-    func theHashIsTheStandards(message: String, expected: String) {
+    func sha256MatchesTheFIPSVectors(message: String, expected: String) {
         let digits = SHA256.hash(Array(message.utf8)).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
         #expect(digits.joined() == expected)
         #expect(ContentVersion.of(Array(message.utf8)) == expected.prefix(8))

@@ -31,7 +31,7 @@ import Testing
             ("endpoint_mode: dnsrr, labels: {swarm.names: stable}", .dnsrr, true, true),
             ("labels: {swarm.names: stable}", .dnsrr, true, true), ("mode: replicated-job", .dnsrr, false, false),
         ] as [(String, EndpointMode, Bool, Bool)])
-    func aNameLeadsWhereTheFileSays(deploy: String, mode: EndpointMode, isStable: Bool, isChosen: Bool) throws {
+    func theEndpointModeFollowsTheFile(deploy: String, mode: EndpointMode, isStable: Bool, isChosen: Bool) throws {
         let service = try #require(try load(webFile("deploy: {\(deploy)}")).services.first)
         #expect(service.spec.endpointMode == mode && service.spec.hasStableNames == isStable)
         #expect(service.choosesEndpointMode == isChosen)
@@ -142,7 +142,7 @@ import Testing
     }
 
     /// Docker's own clients preserve labels.
-    @Test func whatDockerHasNoKeyForBecomesALabel() throws {
+    @Test func extensionKeysBecomeLabels() throws {
         let labels = try web(
             "x-affinity: {with: db, prefer-without: [batch, search]}\nx-rebalance: 10m\n"
                 + "x-sticky: true\nx-disconnect: {replace-after: 5m, stop-after: 90s}\ndeploy: {labels: {a: b}}"
@@ -223,7 +223,7 @@ import Testing
     }
 
     /// Images that run s6 from /run need these options.
-    @Test func aTmpfsMayHaveAnOwnerAndPrograms() throws {
+    @Test func aTmpfsAcceptsOwnerAndExecOptions() throws {
         let plan = try load(
             webFile("tmpfs: [\"/own:mode=700,uid=1000,gid=1000\", \"/run:exec,size=1M\", \"/t:noexec,nodev\"]"))
         #expect(plan.warnings.isEmpty)
@@ -307,7 +307,7 @@ import Testing
         #expect(plan.warnings.isEmpty)
     }
 
-    @Test func aNetworksAddressesAreReadOrNamed() throws {
+    @Test func ipamRangesAndAuxiliaryAddressesAreReadAndValidated() throws {
         func text(_ config: String) -> String {
             webFile("networks: [n]") + "networks: {n: {ipam: {config: [{\(config)}]}}}"
         }
@@ -336,7 +336,7 @@ import Testing
     }
 
     /// Earlier versions ignored addresses, so such files must stay deployable.
-    @Test func anAddressThatCannotBeHadIsNamedAndIgnored() throws {
+    @Test func anUnusableStaticAddressIsIgnoredWithAWarning() throws {
         let rest = "networks:\n  n: {ipam: {config: [{subnet: 10.7.0.0/24}]}}\n  bare:\n"
         for (network, setting, more, part) in [
             (
@@ -360,7 +360,7 @@ import Testing
         }
     }
 
-    @Test func dockersOwnNetworksAreTakenAsTheyAre() throws {
+    @Test func predefinedNetworksAreUsableAsExternalWithTheirRestrictions() throws {
         let rest =
             "networks:\n  hostnet: {external: true, name: host}\n  outside: {external: {name: bridge}}\n  back:\n"
         #expect(try web("networks: [hostnet]", rest: rest).networks == [NetworkUse(network: "host", aliases: [])])

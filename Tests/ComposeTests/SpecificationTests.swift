@@ -16,7 +16,7 @@ import Testing
         }
     }
 
-    @Test func `Documents of one file are laid over each other`() throws {
+    @Test func `YAML documents of one file are merged in order`() throws {
         let plan = try load(
             "---\nservices: {web: {image: a, ports: [80]}}\n---\nservices: {web: {ports: !reset [], tty: true}}\n---\n")
         let spec = try #require(plan.services.first).spec
@@ -24,7 +24,7 @@ import Testing
     }
 
     /// Docker and Compose also deploy a service whose name begins with `x-`.
-    @Test func `A service can have a name as sections of the user's own`() throws {
+    @Test func `A service whose name begins with x- is deployed`() throws {
         let text = """
             services:
               x-ui: {image: ui}
@@ -45,7 +45,7 @@ import Testing
         ),
         ("labels: [\"a.${B}=c\"]", ""),
     ])
-    func `What is done otherwise is named`(lines: String, warning: String) throws {
+    func `An empty command and variables in keys cause warnings`(lines: String, warning: String) throws {
         let found = try warnings(webFile(lines), environment: ["B": "b"])
         #expect(found == (warning.isEmpty ? [] : ["compose.yml:4: " + warning]))
     }

@@ -7,7 +7,7 @@ import Testing
         WarningSummary.lines(try load(text, files: files).warnings)
     }
 
-    @Test func oneLineTellsAllPlacesOfAKind() throws {
+    @Test func warningsOfOneKindAreGroupedIntoOneLine() throws {
         let text = """
             services:
               a: {image: "a:${TAG:-1}", container_name: a, hostname: "$HOST$NAME", environment: [KEY, OTHER]}
@@ -27,7 +27,7 @@ import Testing
     }
 
     /// The values in env files are often passwords.
-    @Test func `Files of variables say how a dollar sign stays`() throws {
+    @Test func `Warnings for env files explain how to keep a dollar sign`() throws {
         let file = "A=pa$word\nB='pa$word'\nC=\"x$other\"\n"
         #expect(
             try lines("services: {a: {image: a, hostname: $HOST, env_file: a.env}}", files: ["/srv/stack/a.env": file])

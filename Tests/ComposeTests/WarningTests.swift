@@ -70,7 +70,7 @@ import Testing
         #expect(plan.warnings.map(\.description) == ["compose.yml:4: services.web.label_file: \(advice)"])
     }
 
-    @Test func quotesOfWebPagesAreNamed() throws {
+    @Test func typographicQuotesCauseAWarning() throws {
         #expect(
             try warnings(webFile("hostname: “a”\ncommand: [\"“a”\"]")) == [
                 "compose.yml:4: services.web.hostname: “ is part of the value: write \" for quotes"
@@ -87,7 +87,7 @@ import Testing
         #expect(try warnings(text, environment: ["NONE": "", "KEY": "1"]).isEmpty)
     }
 
-    @Test func sectionsOfTheUsersOwnAreNotRead() throws {
+    @Test func extensionSectionsAreNotInterpolated() throws {
         #expect(try warnings("x-a: $NONE ${\n" + webFile("")).isEmpty)
     }
 }

@@ -48,7 +48,7 @@ import Testing
         try DockerJSON.decode(Docker.ServiceSpec.self, from: json.utf8)
     }
 
-    @Test func ofAFieldThatOccursAgainTheLastValueCounts() throws {
+    @Test func theLastValueOfARepeatedFieldWins() throws {
         #expect(try spec(#"{"Name":"a","name":"b"}"#).Name == "b")
         #expect(try spec(#"{"name":"a","Name":"b"}"#).Name == "b")
         #expect(try spec(#"{"Name":"a","Name":"b"}"#).Name == "b")
@@ -57,7 +57,7 @@ import Testing
     }
 
     /// As in Go. A second mode cannot hide the first one.
-    @Test func anObjectIsReadIntoTheOneBeforeIt() throws {
+    @Test func repeatedObjectsAreMerged() throws {
         #expect(try spec(#"{"Labels":{"a":"1","b":"1"},"labels":{"b":"2"}}"#).Labels == ["a": "1", "b": "2"])
         let mode = try spec(#"{"Mode":{"Replicated":{"Replicas":4}},"mode":{"global":{}}}"#).Mode
         #expect(mode?.Replicated?.Replicas == 4 && mode?.Global != nil)
@@ -77,7 +77,7 @@ import Testing
         #expect(try DockerJSON.decode(Pair.self, from: #"{"ID":1}"#.utf8) == Pair(small: nil, large: 1))
     }
 
-    @Test func whatIsUnknownIsNamedAsItIsSpelled() throws {
+    @Test func unknownFieldsAreReportedInTheirOriginalSpelling() throws {
         let json = """
             {"taskTemplate":{"containerSpec":{"image":"a","privileges":{"seLinuxContext":{"user":"u"},"Off":false}}},
             "endpointSpec":{"ports":[{"targetPort":80},{"TARGETPORT":81,"nam":"x"}]},"labels":{"Any":"thing"},

@@ -9,7 +9,7 @@ import Testing
     private var meta: Meta { Meta(version: 40, specVersion: 12, createdAt: time, updatedAt: time) }
     private let stamp = "2026-09-21T14:13:20.123456789Z"
 
-    @Test func aService() throws {
+    @Test func aServiceMatchesDockersJSON() throws {
         var service = Service(
             id: ServiceID(value: 9), meta: meta,
             spec: ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "nginx"))))
@@ -35,7 +35,7 @@ import Testing
         "MaxAttempts":0},"Runtime":"container"}
         """
 
-    @Test func aTask() throws {
+    @Test func aTaskMatchesDockersJSON() throws {
         let network = Network(
             id: NetworkID(value: 3), spec: NetworkSpec(name: "back"),
             allocation: IPv4Network("10.0.1.0/24").map {
@@ -62,7 +62,7 @@ import Testing
         #expect(try DockerJSON.text(Docker.Task(task) { $0 == network.id ? network : nil }) == expected)
     }
 
-    @Test func aNode() throws {
+    @Test func aNodeMatchesDockersJSON() throws {
         let node = Node(
             id: NodeID(value: 7), meta: meta,
             spec: NodeSpec(labels: ["zone": "eu"], role: .manager, availability: .drain),
@@ -98,7 +98,7 @@ import Testing
         #expect(try DockerJSON.text(Docker.Payload(config)).contains(#""Data":"YQ==""#))
     }
 
-    @Test func aNetwork() throws {
+    @Test func aNetworkMatchesDockersJSON() throws {
         let network = Network(
             id: NetworkID(value: 3), meta: meta,
             spec: NetworkSpec(name: "back", labels: ["a": "b"], subnet: IPv4Network("10.9.0.0/24"), isInternal: true))

@@ -59,7 +59,7 @@ import Testing
     }
 
     /// A client may talk to older daemons.
-    @Test func whatAnAnswerLacksIsEmpty() throws {
+    @Test func missingResponseFieldsDecodeAsEmpty() throws {
         let text = #"[{"Id":"a","Names":null,"State":"running","Labels":{"x":"y"}}]"#
         let summary = try #require(try DockerJSON.decode([Docker.ContainerSummary].self, answer: text.utf8).first)
         #expect(summary.Id == "a" && summary.Labels == ["x": "y"])

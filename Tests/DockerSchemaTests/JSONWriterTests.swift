@@ -45,7 +45,7 @@ import Testing
         #expect(try DockerJSON.text(value) == expected, sourceLocation: sourceLocation)
     }
 
-    @Test func itWritesWhatFoundationWrites() throws {
+    @Test func outputMatchesFoundationsEncoder() throws {
         try check(Everything())
         try check([Everything?]([nil, Everything()]))
         try check(Twice())

@@ -10,7 +10,7 @@ import Testing
         (#"{"Name":"a","Data":"YWJj"}"#, true), (#" { "Data" : "YWJjZA==" , "Name" : "b" } "#, true),
         (#"{"Name":"a","Labels":{"x":"y"},"Data":"YWJj"}"#, false), (#"{"Name":"a\u0062","Data":"YWJj"}"#, false),
         (#"{"Name":"a","Data":"YWJj","Other":1}"#, false), (#"{"Name":"a","Name":"b","Data":"YWJj"}"#, false),
-    ]) func bothWaysReadTheSame(_ text: String, isPlain: Bool) throws {
+    ]) func theFastParserMatchesTheGeneralDecoder(_ text: String, isPlain: Bool) throws {
         let json = Array(text.utf8)
         let spec = try DockerJSON.decode(Docker.PayloadSpec.self, from: json)
         let payload = try NewPayload(json: json)
@@ -22,11 +22,11 @@ import Testing
     @Test(arguments: [
         "", "{", "{}x", #"{"Name":"a","Data":"YWJj"},"#, #"{"Name":"a","Data":"YWJj""#, #"{"Name":"a","Data":"?"}"#,
         #"{"Name":1,"Data":"YWJj"}"#, "{\"Name\":\"a\nb\",\"Data\":\"YWJj\"}", #"["Name"]"#,
-    ]) func whatIsWrongIsRefused(_ text: String) {
+    ]) func malformedPayloadsAreRejected(_ text: String) {
         #expect(throws: Failure.self) { try NewPayload(json: Array(text.utf8)) }
     }
 
-    @Test func aTemplateIsOfOneDriver() throws {
+    @Test func onlyTheGolangTemplateDriverIsAccepted() throws {
         func payload(_ driver: String) throws -> NewPayload {
             try NewPayload(json: Array(#"{"Name":"a","Data":"YWJj","Templating":{"Name":"\#(driver)"}}"#.utf8))
         }
@@ -34,7 +34,7 @@ import Testing
         #expect(throws: Failure.self) { try payload("jinja") }
     }
 
-    @Test func base64OfAnyLengthComesBack() {
+    @Test func base64OfAnyLengthRoundTrips() {
         for count in 0...70 {
             let bytes = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 151 &+ count) }
             let text = Data(bytes).base64EncodedString()
@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test(arguments: ["A", "=", "==", "AAAA=", "AAAA==", "AAA?", "AA?A", "A A=", "AAAAA", "AB=C", "Ä==="])
-    func whatIsNotBase64IsNothing(_ text: String) {
+    func invalidBase64DecodesToNil(_ text: String) {
         #expect(DockerJSON.bytes(base64: text) == nil)
     }
 }

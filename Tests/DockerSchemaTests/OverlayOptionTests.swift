@@ -11,7 +11,7 @@ import Testing
         return try NetworkSpec(request)
     }
 
-    @Test func whatHasAnEffectIsTaken() throws {
+    @Test func mtuAndGatewayOptionsAreAccepted() throws {
         let options = #""Options":{"encrypted":"","com.docker.network.driver.mtu":"1300"}"#
         #expect(try spec(options).mtu == 1_300)
         let plan =
@@ -41,7 +41,7 @@ import Testing
         #expect(shown.Options.keys.sorted() == ["com.docker.network.driver.overlay.vxlanid_list"])
     }
 
-    @Test func addressesAreTakenAndToldAsTheyWere() throws {
+    @Test func ipamAddressesRoundTrip() throws {
         let config = """
             {"AuxiliaryAddresses":{"router":"10.7.0.3"},"Gateway":"10.7.0.9","IPRange":"10.7.0.64/26","Subnet":"10.7.0.0/24"}
             """
@@ -58,7 +58,7 @@ import Testing
     }
 
     /// `docker network create -d macvlan --scope swarm --config-from office lan`
-    @Test func aMacvlanNetworkHasWhatItsConfigurationSays() throws {
+    @Test func aMacvlanNetworkTakesItsAddressesFromItsConfigNetwork() throws {
         var office = Docker.Network(Name: "office", Id: "1", Created: "", Scope: "local", Driver: "null")
         office.IPAM.Config = [.init(Subnet: "192.0.2.0/24", IPRange: "192.0.2.128/25", Gateway: "192.0.2.1")]
         var request = Docker.NetworkCreate(Name: "lan")
@@ -105,7 +105,7 @@ import Testing
         (#""IPAM":{"Options":{"a":"b"}}"#, "IPAM.Options: a"),
         (#""ConfigOnly":true"#, "ConfigOnly"),
     ])
-    func theRestIsNamed(fields: String, part: String) throws {
+    func invalidOrUnsupportedOptionsAreRejectedByName(fields: String, part: String) throws {
         let failure = #expect(throws: Failure.self) { try spec(fields) }
         #expect(failure?.message.contains(part) == true)
     }

@@ -30,7 +30,7 @@ import Testing
     }
 
     /// A backup container with the database's image reads the database's volume, not a new, empty one.
-    @Test func anothersMountsAreHiddenByThisContainersOwnOnly() throws {
+    @Test func inheritedMountsYieldToExplicitMountsButNotToAnonymousVolumes() throws {
         func volume(_ name: String, _ target: String) -> Docker.Mount {
             Docker.Mount(mountType: "volume", Source: name, Target: target)
         }
@@ -42,7 +42,7 @@ import Testing
         #expect(mounts.map(\.Source) == ["db", "own", nil, nil])
     }
 
-    @Test func whatIsBelowABindsFolderIsMountedAsAskedFor() throws {
+    @Test func recursiveBindOptionsAreConvertedAndConflictsRejected() throws {
         func mount(_ isReadOnly: Bool, _ options: String) throws -> ClusterModel.Mount? {
             let text =
                 #"{"Type":"bind","Source":"/a","Target":"/b","ReadOnly":\#(isReadOnly),"BindOptions":{\#(options)}}"#
@@ -115,7 +115,7 @@ import Testing
         (#""HostConfig":{"MaskedPaths":["etc"]}"#, "MaskedPaths: \"etc\" is not an absolute path"),
         (#""HostConfig":{"NetworkMode":"container:"}"#, "invalid network mode: use container:NAME or container:ID"),
     ])
-    func whatContradictsItselfIsRefused(fields: String, message: String) throws {
+    func invalidOrConflictingSettingsAreRejected(fields: String, message: String) throws {
         let container = try read("{\(fields)}")
         let failure = #expect(throws: Failure.self) { try container.check() }
         #expect(failure?.message == message)
@@ -135,7 +135,7 @@ import Testing
     }
 
     /// The ways in which Docker's clients write "all addresses".
-    @Test func aPortOfAllAddressesIsPublishedOnThoseThatThereAre() throws {
+    @Test func hostIPsMapToBindingsAndTheIPv6WildcardFallsBackToIPv4() throws {
         func container(_ address: String) throws -> Docker.ContainerCreate {
             try read(
                 #"{"HostConfig":{"PortBindings":{"80/tcp":[{"HostIp":"\#(address)","HostPort":"8080"}]}}}"#)
@@ -159,7 +159,7 @@ import Testing
         #expect(LogDriver(try read(#"{"HostConfig":{"LogConfig":{"Type":"","Config":{}}}}"#)) == nil)
     }
 
-    @Test func whatClientsSendWithoutAnyOptionIsFine() throws {
+    @Test func aRequestWithClientDefaultsIsAccepted() throws {
         let json = """
             {"Image":"a","Hostname":"","Env":null,"WorkingDir":"","Healthcheck":{"Test":["NONE"]},"HostConfig":{
             "NetworkMode":"default","Dns":[],"Links":null,"UTSMode":"","OomScoreAdj":0,"CpuPeriod":0,"CpuQuota":0,"MemorySwappiness":-1}}
@@ -170,7 +170,7 @@ import Testing
     }
 
     @Test(arguments: [(10, 10_000_000_000), (10_000_000_000, Int64.max), (Int.max, Int64.max)])
-    func aLongTimeToStopIsNoOverflow(seconds: Int, nanoseconds: Int64) throws {
+    func aHugeStopTimeoutDoesNotOverflow(seconds: Int, nanoseconds: Int64) throws {
         let container = try read(#"{"Image":"a","StopTimeout":\#(seconds)}"#)
         let spec = try TaskSpec(container, mounts: [])
         #expect(spec.container.stopGracePeriod == .nanoseconds(nanoseconds))

@@ -18,7 +18,7 @@ import Testing
         #expect(spec == ServiceSpec(name: "web", task: task, endpointMode: .vip))
     }
 
-    @Test func virtualIPsAreToldWithTheirNetworks() throws {
+    @Test func virtualIPsAreReportedWithTheirNetworks() throws {
         let id = NetworkID(value: 7)
         let subnet = try #require(IPv4Network("10.0.1.0/24"))
         var network = Network(
@@ -64,7 +64,7 @@ import Testing
         (#"{"Options":{"type":"tmpfs","device":"tmpfs","size":"much"}}"#, nil),
         (#"{"Options":{"type":"cifs","device":"//nas:445/a"}}"#, nil),
     ])
-    func aVolumesDriverAndOptionsAreReadOrNamed(driver: String, expected: VolumeDefinition?) throws {
+    func aVolumesDriverAndOptionsAreReadOrRejected(driver: String, expected: VolumeDefinition?) throws {
         let mount = #"{"Type":"volume","Source":"v","Target":"/v","VolumeOptions":{"DriverConfig":\#(driver)}}"#
         let json = #"{"TaskTemplate":{"ContainerSpec":{"Image":"a","Mounts":[\#(mount)]}}}"#
         do {
@@ -77,7 +77,7 @@ import Testing
         }
     }
 
-    @Test func whatTheDockerClientSendsIsReadWithoutWarning() throws {
+    @Test func aSpecFromDockersClientIsReadWithoutWarnings() throws {
         let json = """
             {"Name":"web","Labels":{},"TaskTemplate":{"ContainerSpec":{"Image":"nginx:1@sha256:aa","Init":false,
             "StopGracePeriod":10000000000,"DNSConfig":{},"Isolation":"default"},
@@ -97,7 +97,7 @@ import Testing
         #expect(spec.task.placement.platforms == [Platform(architecture: "amd64", os: "linux")])
     }
 
-    @Test func aSettingThatCannotBeHeldIsNamedInAWarning() throws {
+    @Test func anUnsupportedSettingIsNamedInAWarning() throws {
         let json = """
             {"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"nginx","Privileges":
             {"SELinuxContext":{"Disable":false,"User":"u"},"CredentialSpec":{"File":"f"},"NoNewPrivileges":true}},
@@ -110,7 +110,7 @@ import Testing
             ])
     }
 
-    @Test func aLimitOfSwapStandsBesideThatOfMemory() throws {
+    @Test func aSwapLimitRoundTripsAndRequiresAMemoryLimit() throws {
         func resources(_ text: String) -> String {
             #"{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"a"},"Resources":{\#(text)}}}"#
         }
@@ -194,7 +194,7 @@ import Testing
     }
 
     /// Docker's client counts a job's slots from 0, and waits forever if one is missing.
-    @Test func aJobsTasksAreToldAsDockerTellsThem() {
+    @Test func jobTasksUseDockersSlotsAndDesiredStates() {
         func told(_ slot: UInt64, _ desired: TaskState, _ state: TaskState) -> Docker.Task {
             let task = ClusterTask(
                 id: TaskID(value: 1), serviceID: ServiceID(value: 2), slot: slot, name: "job.0.1", serviceName: "job",

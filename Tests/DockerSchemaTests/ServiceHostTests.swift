@@ -87,7 +87,7 @@ import Testing
         ),
         (#""Mounts":[{"Type":"image","Target":"/a"}]"#, "Mounts[0].Source: no image is named"),
     ])
-    func whatWouldHaveNoEffectIsRefusedByName(json: String, message: String) {
+    func invalidOrUnsupportedHostSettingsAreRejectedByName(json: String, message: String) {
         let failure = #expect(throws: Failure.self) { try container(json) }
         #expect(failure?.code == .invalidArgument)
         #expect(failure?.message.hasPrefix("TaskTemplate.ContainerSpec") == true)
@@ -95,7 +95,7 @@ import Testing
     }
 
     /// Users copy such default values from `docker inspect`.
-    @Test func whatSaysNothingIsTaken() throws {
+    @Test func defaultValuedHostSettingsAreAccepted() throws {
         let json = """
             "HostConfig":{"Binds":null,"NetworkMode":"","ConsoleSize":[],"CgroupParent":"","Privileged":false,"Devices":[],
             "UsernsMode":"host","CgroupnsMode":"private","IpcMode":"shareable","ShmSize":0},
@@ -112,7 +112,7 @@ import Testing
     }
 
     /// Docker's clients drop fields that are not in their schema.
-    @Test func anUpdateThatLeavesItOutKeepsIt() throws {
+    @Test func anUpdateKeepsOmittedHostSettingsAndHooks() throws {
         let current = try Samples.fullSpec().task
         var (spec, asked) = try task(#","Privileges":{"Seccomp":{"Mode":"unconfined"}}"#)
         try spec.keepHost(of: current, asked: asked, client: nil)
@@ -130,7 +130,7 @@ import Testing
 
     /// Otherwise a client of API 1.41 would replace a subpath mount with the whole volume, and remove security
     /// restrictions.
-    @Test func whatIsNewerThanAClientStays() throws {
+    @Test func anUpdateKeepsFieldsNewerThanTheClientsAPIVersion() throws {
         var current = TaskSpec(container: ContainerSpec(image: "a"))
         let volume = ClusterModel.Mount.Source.volume(name: "v", copiesImageContent: true)
         current.container.mounts = [
@@ -152,7 +152,7 @@ import Testing
         }
     }
 
-    @Test func whatIsKeptMustGoWithWhatIsSent() throws {
+    @Test func anUpdateThatConflictsWithKeptSettingsIsRejected() throws {
         var current = TaskSpec(container: ContainerSpec(image: "a"))
         current.container.host.sharesHostname = true
         var (spec, asked) = try task(#","Hostname":"h""#)

@@ -12,7 +12,7 @@ private let none = "not a mode of services; use Replicated, Global, ReplicatedJo
         (#"{"Global":{},"ReplicatedJob":{}}"#, "Mode: Global and ReplicatedJob are set; give one of them"),
         (#"{"replicated":{"replicas":-4}}"#, "Mode.replicated.replicas: the number is out of range"),
     ])
-    func aModeThatIsNoneIsRefused(mode: String, message: String) {
+    func anInvalidModeIsRejected(mode: String, message: String) {
         let failure = #expect(throws: Failure.self) {
             try Samples.read(#"{"TaskTemplate":{"ContainerSpec":{"Image":"a"}},"Mode":\#(mode)}"#)
         }

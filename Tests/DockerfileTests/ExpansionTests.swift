@@ -33,7 +33,7 @@ import Testing
         ("${empty:?}", "fault: empty: is not allowed to be empty"),
         ("${empty?}", ""),
     ])
-    func whatStandsForAVariableThatIsNotSet(text: String, result: String) { #expect(expanded(text) == result) }
+    func modifiersHandleUnsetAndEmptyVariables(text: String, result: String) { #expect(expanded(text) == result) }
 
     @Test(arguments: [
         ("${path#*/}", "usr/local/lib"), ("${path##*/}", "lib"), ("${path%/*}", "/usr/local"), ("${path%%/*}", ""),
@@ -42,10 +42,10 @@ import Testing
         ("${file/.*/}", "app"), ("${star#a\\*}", "b"), ("${none#x}", ""), ("${path/$none/x}", "/usr/local/lib"),
         ("${file#\\q}", "fault: invalid pattern (\\q) in substitution: \\ stands before none of * ? \\ } /"),
     ])
-    func patternsTakeSomethingOff(text: String, result: String) { #expect(expanded(text) == result) }
+    func patternsStripOrReplaceMatches(text: String, result: String) { #expect(expanded(text) == result) }
 
     @Test(arguments: ["${", "${}", "${set", "${set:}", "${set:=x}", "${set!}", "'a", "\"a", "${set/a", "${set/a/b"])
-    func whatHasNoEndIsAFault(text: String) { #expect(expanded(text).hasPrefix("fault: "), "\(expanded(text))") }
+    func malformedExpressionsFail(text: String) { #expect(expanded(text).hasPrefix("fault: "), "\(expanded(text))") }
 
     @Test func nestingHasABound() {
         let deep = String(repeating: "${none:-", count: 40) + "x" + String(repeating: "}", count: 40)
@@ -60,7 +60,7 @@ import Testing
         #expect(expanded("'$set' \"x\" \\$set", readsQuotes: false) == "'value' \"x\" $set")
     }
 
-    @Test func wordsAreTakenApartOutsideOfQuotes() throws {
+    @Test func wordsAreSplitOutsideOfQuotes() throws {
         var expansion = Expansion(escape: "\\") { Self.variables[$0] }
         #expect(try expansion.expand("$spaced \"$spaced\" x\\ y").words == ["a", "b", "c", "a  b c", "x y"])
         #expect(try expansion.expand("$none $other").words == [])

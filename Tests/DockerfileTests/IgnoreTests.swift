@@ -26,14 +26,14 @@ import Testing
         #expect(try IgnoreRules(rules).excludes(path) == isExcluded, "\(rules) on \(path)")
     }
 
-    @Test func aFolderIsLookedIntoForWhatIsKept() throws {
+    @Test func anExcludedDirectoryIsTraversedIfAnExceptionMayMatch() throws {
         let rules = try IgnoreRules("*\n!src/app\n!**/keep.txt")
         #expect(rules.excludes("src") && rules.mayKeep(below: "src") && rules.mayKeep(below: "other"))
         let plain = try IgnoreRules("*\n!src/app")
         #expect(plain.mayKeep(below: "src") && !plain.mayKeep(below: "other") && !plain.mayKeep(below: "sr"))
     }
 
-    @Test func whatIsNoPatternHasItsPlace() {
+    @Test func anInvalidPatternIsRejectedWithItsPosition() {
         #expect(
             throws: DockerfileError(
                 "\"[a\" is not a pattern: it has an unclosed bracket or ends with \\",

@@ -7,7 +7,7 @@ import Testing
 @Suite struct ParsingTests {
     private func run(_ text: String) throws -> RunStep? { try steps("FROM a\n" + text).first?.run }
 
-    @Test func linesGoOnBehindABackslash() throws {
+    @Test func linesContinueAfterABackslash() throws {
         #expect(
             try run("RUN a \\\n  # a comment\n\n  && b \\  \n && c")?.arguments == ["/bin/sh", "-c", "a   && b  && c"])
     }
@@ -17,7 +17,7 @@ import Testing
         #expect(found.map { $0.run?.arguments.last } == ["echo a\\\\", "b  c"])
     }
 
-    @Test func theEscapeDirectiveChangesThat() throws {
+    @Test func theEscapeDirectiveChangesTheEscapeCharacter() throws {
         let file = "# escape=`\nFROM a\nRUN dir c:\\ `\n  x\nENV A=`$B"
         let found = try steps(file)
         #expect(found.first?.run?.arguments.last == "dir c:\\   x")
@@ -26,12 +26,12 @@ import Testing
         #expect(fault("# escape=`\n# escape=`\nFROM a").contains("2:1: only one escape parser directive"))
     }
 
-    @Test func aSyntaxIsTakenAndNotFetched() throws {
+    @Test func theSyntaxDirectiveIsParsed() throws {
         let file = try ParsedDockerfile("#syntax=docker/dockerfile:1\n# escape=\\\nFROM a")
         #expect(file.directives.syntax == "docker/dockerfile:1")
     }
 
-    @Test func commandsAreListsOrLines() throws {
+    @Test func commandsUseExecOrShellForm() throws {
         #expect(try run("RUN [\"a\", \"b\\u00fc\\n\"] # c")?.arguments == ["a", "bü\n"])
         #expect(try run("RUN [ -e x ] && y")?.arguments.last == "[ -e x ] && y")
         #expect(try steps("FROM a\nCMD [\"a\", \"b\"],")[0].changes == [.command(["a", "b"])])
@@ -53,7 +53,7 @@ import Testing
         #expect(fault("FROM a\nRUN <<EOF\nx") == "Dockerfile:2:1: unterminated heredoc: no line says EOF")
     }
 
-    @Test func aFileMayStandInTheDockerfile() throws {
+    @Test func copyAcceptsHeredocs() throws {
         let found = try steps("FROM a\nARG X=1\nCOPY <<EOF <<\"RAW\" /etc/\nx=$X \"\\$X\"\nEOF\n$X\nRAW")
         #expect(
             found.last?.copy?.sources == [
@@ -100,7 +100,7 @@ import Testing
         #expect(run.network == .none && run.arguments.last == "make")
     }
 
-    @Test func eachAgentHasItsPlace() throws {
+    @Test func eachSSHMountGetsItsOwnSocketPath() throws {
         let mounts = try run("RUN --mount=type=ssh,id=a --mount=type=ssh,id=b --mount=type=ssh,target=/c x")?.mounts
         #expect(mounts?.map(\.target) == ["/run/buildkit/ssh_agent.0", "/run/buildkit/ssh_agent.1", "/c"])
     }
@@ -141,11 +141,11 @@ import Testing
         ("", "1:1: the Dockerfile cannot be empty"), ("# FROM a", "1:1: the file has no instructions"),
         ("ARG a=1", "1:1: the file has no FROM"),
     ])
-    func whatIsWrongHasItsPlace(text: String, message: String) {
+    func errorsHaveTheirLineAndColumn(text: String, message: String) {
         #expect(fault(text).hasPrefix("Dockerfile:" + message) || fault(text).hasPrefix(message), "\(fault(text))")
     }
 
-    @Test func whatIsLikelyToBeMeantOtherwiseIsToldUnlessItIsSkipped() throws {
+    @Test func lintWarningsAreReportedUnlessSkipped() throws {
         let text = "from a as Web\nMAINTAINER me\nWORKDIR x\nENV key v\nCMD a\nCMD b"
         let found = Set(try ParsedDockerfile(text).warnings.map(\.check))
         #expect(

@@ -14,7 +14,7 @@ import Testing
         RUN --mount=from=tools,target=/t x
         """
 
-    @Test func onlyWhatIsNeededIsBuilt() throws {
+    @Test func onlyStagesNeededByTheTargetAreBuilt() throws {
         let whole = try plan(Self.stages)
         #expect(whole.needed == [0, 3] && whole.target == 3)
         #expect(whole.stages[0].base == .image("base:1") && whole.stages[3].base == .scratch)
@@ -30,13 +30,13 @@ import Testing
         #expect(fault(text).hasPrefix("Dockerfile:2:1: circular dependency detected on stage: "), "\(fault(text))")
     }
 
-    @Test func aNumberIsAStagesAndNoImages() throws {
+    @Test func aNumericFromIsAStageIndexAndNotAnImage() throws {
         let text = "FROM a\nFROM b\nCOPY --from=2 /x /"
         #expect(fault(text) == "Dockerfile:3:6: invalid stage index 2: the file's stages are 0 to 1")
         #expect(try plan(text) { $0.contextNames = ["2"] }.needed == [1])
     }
 
-    @Test func whatIsNotToBeCheckedIsNotTold() throws {
+    @Test func theCheckDirectiveSkipsOrEscalatesUndefinedVariables() throws {
         func warnings(_ text: String) throws -> [String] {
             let plan = try plan(text)
             var scope = StageScope(
@@ -89,7 +89,7 @@ import Testing
         #expect(fault("FROM $none").contains("1:6: base name ($none) should not be blank"))
     }
 
-    @Test func variablesAreReplacedByWhatWasThereBefore() throws {
+    @Test func envExpandsValuesFromBeforeTheInstruction() throws {
         let found = try steps("FROM a\nENV a=hello\nENV a=bye b=$a\nENV c=$a", on: ["PATH=/bin"])
         #expect(found[1].changes == [.environment(name: "a", value: "bye"), .environment(name: "b", value: "hello")])
         #expect(found[2].changes == [.environment(name: "c", value: "bye")])
@@ -98,7 +98,7 @@ import Testing
                 == [.environment(name: "PATH", value: "/x:/bin")])
     }
 
-    @Test func instructionsSayWhatTheImageSays() throws {
+    @Test func metadataInstructionsChangeTheImageConfig() throws {
         let found = try steps(
             """
             FROM a
@@ -138,12 +138,12 @@ import Testing
         #expect(try steps("FROM a\nWORKDIR /a\nWORKDIR $none")[1].changes == [.workingDirectory("/a")])
     }
 
-    @Test func aCheckMayBeTakenAwayWithOptionsBeforeIt() throws {
+    @Test func healthcheckNoneAcceptsOptions() throws {
         let found = try steps("FROM a\nHEALTHCHECK --interval=5s NONE")
         #expect(found[0].changes == [.healthcheck(HealthcheckInstruction(test: ["NONE"]))])
     }
 
-    @Test func theNodesOwnPlatformIsAllThatThereIs() throws {
+    @Test func neededStagesMustMatchTheNodesPlatform() throws {
         #expect(try plan("FROM --platform=$BUILDPLATFORM a").stages.count == 1)
         #expect(fault("FROM --platform=linux/s390x a").contains("1:6: --platform=linux/s390x: images are built for"))
         #expect(platform.isMeant(by: "linux/x86_64") && !platform.isMeant(by: "windows/amd64"))
@@ -152,14 +152,14 @@ import Testing
         #expect(try plan(several).needed == [1, 2])
     }
 
-    @Test func aContextStandsInThePlaceOfAStage() throws {
+    @Test func aNamedContextReplacesAStage() throws {
         let text = "FROM a AS build\nRUN x\nFROM scratch\nCOPY --from=build /a /"
         #expect(try plan(text).needed == [0, 1])
         let replaced = try plan(text) { $0.contextNames = ["build"] }
         #expect(replaced.needed == [1] && replaced.stage(named: "build") == nil)
     }
 
-    @Test func whoeverBuildsTellsTheBuilderSomething() throws {
+    @Test func specialBuildArgumentsConfigureTheBuilder() throws {
         let text = "ARG SOURCE_DATE_EPOCH=5\nFROM a AS last\nARG TARGETSTAGE\nRUN --mount=type=cache,target=/c x"
         #expect(try plan(text).sourceDateEpoch == "5")
         let run = try steps(text) {
@@ -203,11 +203,11 @@ import Testing
             ("a+x", 0o644, false, 0o755), ("go-rwx", 0o777, false, 0o700), ("u+s,+t", 0o755, false, 0o5755),
             ("g=u", 0o640, false, 0o660), ("=r", 0o777, false, 0o444),
         ] as [(String, UInt32, Bool, UInt32)])
-    func modesChange(text: String, mode: UInt32, isFolder: Bool, result: UInt32) {
+    func octalAndSymbolicModesAreApplied(text: String, mode: UInt32, isFolder: Bool, result: UInt32) {
         #expect(ModeChange(text)?.applied(to: mode, isFolder: isFolder) == result)
     }
 
-    @Test func repositoriesAreToldFromFolders() {
+    @Test func gitURLsAreRecognizedAndParsed() {
         #expect(GitAddress("https://x.org/a.git#v1:d") != nil && GitAddress("https://x.org/a.tar.gz") == nil)
         #expect(GitAddress("git@x.org:a.git#:d")?.folder == "d" && GitAddress("git@x.org:a.git#:d")?.reference == nil)
         #expect(GitAddress("github.com/a/b") == nil && GitAddress("github.com/a/b", allowsShort: true) != nil)

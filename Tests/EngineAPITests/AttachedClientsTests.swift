@@ -9,7 +9,7 @@ import Testing
         let counts = Mutex([0, 0])
     }
 
-    @Test func allAreWaitedForAtOnce() async {
+    @Test func attachedClientsAreAwaitedConcurrently() async {
         let (clients, looks) = (AttachedClients(), Looks())
         for number in 0...1 {
             // Each client finishes only after the other one has been polled.

@@ -8,7 +8,7 @@ import Testing
 
 /// Root certificate rotation and membership renewal through the API.
 @Suite struct AuthorityTests {
-    @Test func aNewForceRotateMakesANewRootAndAnOldOneNone() async throws {
+    @Test func onlyAnIncreasedForceRotateStartsARootRotation() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var swarm: Docker.Swarm = try await client.get("/swarm").decoded()
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func onlyAMemberComesBackAndItKeepsItsAddresses() async throws {
+    @Test func renewalRequiresMembershipAndRejectsANewAddress() async throws {
         let expired = SwarmMembership(
             nodeID: NodeID(value: 77), address: "10.1.0.1", state: .error, isManager: false, error: "expired")
         var member = expired

@@ -15,7 +15,7 @@ import Testing
         return spec
     }
 
-    @Test func onlyANumberThatIsNewIsMeant() async throws {
+    @Test func onlyAChangedOrExplicitReplicaCountOverridesTheAutoscaler() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             #expect(try await client.send("POST", "/services/create", spec(replicas: nil)).status == 201)

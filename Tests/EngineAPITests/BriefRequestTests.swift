@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    @Test func answersComeInTheOrderOfTheRequestsWhoeverAnswers() async throws {
+    @Test func pipelinedResponsesKeepRequestOrderAcrossFastAndGeneralPaths() async throws {
         let requests = [
             Self.get("/_ping"), Self.create("a"), Self.get("/configs"), Self.create("a"), Self.get("/nonsense"),
             Self.get("/_ping"), "this is no request\r\n\r\n",
@@ -34,7 +34,7 @@ import Testing
     }
 
     /// No further input arrives that would wake the server.
-    @Test func whatFollowsABriefRequestIsAnsweredWhileTheClientWaits() async throws {
+    @Test func requestsPipelinedAfterAFastPathRequestAreAnsweredWithoutMoreInput() async throws {
         let requests = Self.create("a") + Self.get("/configs") + Self.get("/_ping") + Self.get("/configs")
         #expect(try await statuses(of: [requests], 4) == ["201", "200", "200", "200"])
     }
@@ -43,14 +43,14 @@ import Testing
         #expect(try await statuses(of: [String(Self.create("a").dropLast(3))]) == ["400"])
     }
 
-    @Test func aRequestIsTakenHoweverItIsCut() async throws {
+    @Test func aRequestSentByteByByteIsAnswered() async throws {
         let request = Self.create("a") + Self.get("/_ping")
         let pieces = request.map { String($0) }
         #expect(try await statuses(of: pieces) == ["201", "200"])
     }
 
     /// Requests that close their connection or have no known length take the general path.
-    @Test func otherFormsOfTheSameAreAnsweredToo() async throws {
+    @Test func chunkedClosingAndLargeRequestsAreAnswered() async throws {
         let body = "8\r\n{\"Name\":\r\n14\r\n\"c\", \"Data\":\"YWJj\"} \r\n0\r\n\r\n"
         let chunked = "POST /configs/create HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n\(body)"
         #expect(try await statuses(of: [chunked, Self.get("/_ping")]) == ["201", "200"])
@@ -60,7 +60,7 @@ import Testing
         #expect(try await statuses(of: [Self.create(long), Self.get("/_ping")]) == ["400", "200"])
     }
 
-    @Test func anAnswerSaysWhatAllAnswersSay() async throws {
+    @Test func fastPathResponsesHaveTheSameHeadersAsOthers() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let (brief, general) = (try await client.get("/_ping"), try await client.get("/configs"))

@@ -17,7 +17,7 @@ import Testing
         (BuildCacheRetention(reserved: 40, free: 1_000), 4),
         (BuildCacheRetention(reserved: 10, maximum: 20, free: 101), 2),
     ])
-    func keepsWhatWasUsedLast(_ room: BuildCacheRetention, _ count: Int) {
+    func keepsTheMostRecentlyUsedRecordsWithinTheLimits(_ room: BuildCacheRetention, _ count: Int) {
         let kept = room.kept(of: Self.records, diskFree: 100)
         #expect(kept == Set(Self.records.suffix(count).map(\.id)))
     }

@@ -12,7 +12,7 @@ import Testing
         }
     }
 
-    @Test func aBuildIsToldInDockersWords() async throws {
+    @Test func aBuildTakesDockersParametersAndStreamsDockersOutput() async throws {
         let builds = FakeBuilds()
         try await FakeEngine.serve(builds: builds) { engine in
             let arguments = TestClient.escaped(#"{"A":"1","B":null}"#)
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func aFailureHasItsExitCodeAndWhatIsNotSpokenItsRemedy() async throws {
+    @Test func failedQuietAndUnsupportedBuildsAreReportedAndTheCacheIsPruned() async throws {
         try await FakeEngine.serve(builds: FakeBuilds()) { engine in
             let client = TestClient(engine: engine)
             let failed = try lines(try await client.send("POST", "/build?target=fail", raw: []))
@@ -107,7 +107,7 @@ import Testing
         }
     }
 
-    @Test func theCommandSendsWhatIsNotIgnored() async throws {
+    @Test func swarmctlBuildSendsItsOptionsAndTheContextWithoutIgnoredFiles() async throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("build-\(UUID().uuidString)")
         defer { try? FileManager.default.removeItem(at: folder) }
         for (name, text) in [

@@ -65,7 +65,7 @@ import Testing
                 """)
     }
 
-    @Test func whatWaitsIsShownAfterAFailure() {
+    @Test func bufferedStepOutputIsFlushedAfterAFailure() {
         var output = ClassicBuildOutput(nil, maximumBytes: 10)
         var text = output.text(of: .begun(step: 1, title: "[1/2] RUN one"))
         text += output.text(of: .begun(step: 2, title: "[2/2] RUN two"))

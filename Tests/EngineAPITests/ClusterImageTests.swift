@@ -12,7 +12,7 @@ import Testing
     private let digest = "sha256:" + String(repeating: "d", count: 64)
 
     /// No registry has `lost:1`.
-    @Test func whatIsPushedIsKnownByItsName() async throws {
+    @Test func aPushedImageResolvesByNameInTheCluster() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             try await engine.images.tag("web:1", as: "lost:1")
@@ -27,7 +27,7 @@ import Testing
     }
 
     /// Docker Hub accepts a push of `team/web` only from a user with an account.
-    @Test func anAccountLeadsToDockerHub() async throws {
+    @Test func aPushGoesToDockerHubOnlyWithCredentialsOrAnExplicitHost() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             try await engine.images.tag("web:1", as: "team/web:1")
@@ -51,7 +51,7 @@ import Testing
     }
 
     /// The image is built on the manager where the service is created, and is not pushed.
-    @Test func whatOnlyOneNodeHasIsGivenToTheClusterWithItsService() async throws {
+    @Test func creatingAServicePushesItsLocallyBuiltImageToTheCluster() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let first = "sha256:" + String(repeating: "1", count: 64)
@@ -75,7 +75,7 @@ import Testing
         }
     }
 
-    @Test func workersTakeNone() async throws {
+    @Test func workersRejectAPushToTheCluster() async throws {
         try await FakeEngine.serve(member: SwarmMembership(state: .active, isManager: false)) { engine in
             let push = try await TestClient(engine: engine).send("POST", "/images/web/push?tag=1")
             #expect(push.text.contains("which only works on a manager"), "\(push.text)")

@@ -26,7 +26,7 @@ struct ContainerCLITests {
         }
     }
 
-    @Test func whatRunsIsShown() async throws {
+    @Test func aRunningContainerIsListedInspectedPausedRenamedAndRemoved() async throws {
         try await FakeEngine.serve { engine in
             let run = try await docker.run(
                 ["run", "-d", "--name", "web", "-p", "8080:80", "--label", "a=b", "web:1", "sleep", "1000"], on: engine)
@@ -53,7 +53,7 @@ struct ContainerCLITests {
         }
     }
 
-    @Test func aProgramRunsBesideTheContainersOwn() async throws {
+    @Test func execReturnsTheStreamsAndExitCodeOfItsCommand() async throws {
         try await FakeEngine.serve { engine in
             _ = try await docker.run(["run", "-d", "--name", "web", "web:1", "sleep", "1000"], on: engine)
             let exec = try await docker.run(
@@ -67,7 +67,7 @@ struct ContainerCLITests {
         }
     }
 
-    @Test func logsAndEndAreTold() async throws {
+    @Test func logsAndExitCodeAreReported() async throws {
         try await FakeEngine.serve { engine in
             _ = try await docker.run(
                 ["run", "-d", "--name", "web", "web:1", "sh", "-c", "echo out; echo err >&2; sleep 0.3; exit 5"],
@@ -85,7 +85,7 @@ struct ContainerCLITests {
         }
     }
 
-    @Test func figuresAreShown() async throws {
+    @Test func statsShowResourceUsage() async throws {
         try await FakeEngine.serve { engine in
             _ = try await docker.run(["run", "-d", "--name", "web", "web:1", "sleep", "1000"], on: engine)
             let format = "{{.Name}} {{.CPUPerc}} {{.MemUsage}} {{.NetIO}} {{.BlockIO}} {{.PIDs}}"
@@ -96,7 +96,7 @@ struct ContainerCLITests {
         }
     }
 
-    @Test func aTerminalIsUsedAndLeft() async throws {
+    @Test func aTerminalSessionDetachesAndReattaches() async throws {
         try await FakeEngine.serve { engine in
             let run = try TerminalSession(docker, ["run", "-it", "--name", "web", "web:1", "sh"], on: engine)
             #expect(await eventually { run.text.contains("fake# ") }, "\(run.text)")
@@ -125,7 +125,7 @@ struct ContainerCLITests {
         }
     }
 
-    @Test func eventsAndRoomAreShown() async throws {
+    @Test func eventsContainerCountsAndDiskUsageAreShown() async throws {
         try await FakeEngine.serve { engine in
             _ = try await docker.run(["run", "--name", "web", "web:1", "true"], on: engine)
             let events = try await docker.run(

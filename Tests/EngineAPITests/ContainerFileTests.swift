@@ -59,7 +59,7 @@ struct ContainerFileTests {
         }
     }
 
-    @Test func aContainerBecomesAnImage() async throws {
+    @Test func aContainerIsCommittedAndItsChangesAreListed() async throws {
         let files = FakeFiles()
         try await FakeEngine.serve(files: files) { engine in
             let client = TestClient(engine: engine)

@@ -12,7 +12,7 @@ import Testing
         return try await client.get(path).decoded([Docker.ContainerSummary].self).flatMap(\.Names).sorted()
     }
 
-    @Test func portsAreFoundWhereTheyAre() async throws {
+    @Test func publishAndExposeFiltersMatchPortsOfRunningContainers() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var config = Docker.ContainerConfig()
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test func oneThatDoesNotRunIsShownOnlyToWhoAsksForAll() async throws {
+    @Test func containersThatDoNotRunAreListedOnlyWithAllOrAStatusFilter() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             for name in ["one", "two"] {
@@ -107,7 +107,7 @@ import Testing
     }
 
     /// `docker rm -f $(docker ps -aq --filter id=$UNSET)` removes nothing.
-    @Test func anIDFindsOneContainer() async throws {
+    @Test func anEmptyOrAmbiguousIDFilterMatchesNoContainer() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var ids: [String] = []
@@ -129,7 +129,7 @@ import Testing
     }
 
     /// Clients read these fields without checking that they exist.
-    @Test func aNetworkIsInspectedWithAllMembers() async throws {
+    @Test func containerInspectionIncludesUnsetNetworkFieldsAsNull() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var create = Docker.ContainerCreate(config: Docker.ContainerConfig())

@@ -17,7 +17,7 @@ struct DockerCLITests {
         }
     }
 
-    @Test func aServiceLives() async throws {
+    @Test func aServiceIsCreatedScaledUpdatedRolledBackAndRemoved() async throws {
         try await FakeEngine.serve { engine in
             let created = try await CommandLineTool.docker.run(
                 [
@@ -83,7 +83,7 @@ struct DockerCLITests {
     }
 
     /// Otherwise Docker's client would wait for the run scheduled at night.
-    @Test func aJobWithAScheduleIsLeftToIt() async throws {
+    @Test func creatingAScheduledJobDoesNotWaitForItsFirstRun() async throws {
         try await FakeEngine.serve { engine in
             let label = "swarm.job.schedule=0 3 * * *"
             let created = try await CommandLineTool.docker.run(
@@ -147,7 +147,7 @@ struct DockerCLITests {
         }
     }
 
-    @Test func networksSecretsConfigsAndVolumesLive() async throws {
+    @Test func networksSecretsConfigsAndVolumesAreCreatedAndListed() async throws {
         try await FakeEngine.serve { engine in
             for command in [
                 ["network", "create", "-d", "overlay", "--subnet", "10.9.0.0/24", "back"],

@@ -38,7 +38,7 @@ import Testing
         for node in nodes { try await check("/nodes/\(node.ID)", node) }
     }
 
-    @Test func `Answers tell what is so now, whatever has changed`() async throws {
+    @Test func `Cached responses reflect every change of the cluster state`() async throws {
         try await FakeEngine.serve { engine in
             let (cluster, client) = (engine.cluster, TestClient(engine: engine))
             func apply(_ what: String, _ changes: (ClusterTables) throws -> [Change]) async throws {
@@ -87,7 +87,7 @@ import Testing
     }
 
     /// A restored backup continues from its own version, so the same version numbers then mean different content.
-    @Test func `After a recovery no answer is of the state before`() async throws {
+    @Test func `No response cached before a recovery is served after it`() async throws {
         try await FakeEngine.serve { engine in
             let cluster = engine.cluster
             _ = try await TestClient(engine: engine).send("POST", "/services/create", serviceSpec("web"))
@@ -108,7 +108,7 @@ import Testing
         }
     }
 
-    @Test func `What is kept has a limit, and what is used stays`() throws {
+    @Test func `The cache is bounded and keeps recently used entries`() throws {
         let kept = EncodedObjects()
         var made = 0
         func ask(_ id: UInt128) throws -> Int {

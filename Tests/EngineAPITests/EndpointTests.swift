@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func theLastLinesAreThoseOfEachTask() async throws {
+    @Test func tailAppliesToEachTaskAndNewestToAllTogether() async throws {
         try await FakeEngine.serve(lines: [.stdout: "first\n", .stderr: "last\n"]) { engine in
             let client = TestClient(engine: engine)
             _ = try await client.send("POST", "/services/create", serviceSpec("web", replicas: 3))
@@ -61,7 +61,7 @@ import Testing
         }
     }
 
-    @Test func volumesGoWithoutLabelsWhileANodeDoesNotReadThem() async throws {
+    @Test func volumeLabelsAreDroppedWithAWarningWhileANodeIsTooOld() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let old = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.1.0")
@@ -81,7 +81,7 @@ import Testing
         }
     }
 
-    @Test func aServiceIsToldWhenItsVirtualIPsComeLater() async throws {
+    @Test func aVirtualIPWarnsOfAnOldNodeAndUpdatesKeepTheEndpointMode() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let old = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.1.0")
@@ -148,7 +148,7 @@ import Testing
         }
     }
 
-    @Test func whatNoRegistryHasIsNotFound() async throws {
+    @Test func pullingAMissingOrPrivateImageReturns404() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let missing = try await client.send("POST", "/images/create?fromImage=missing&tag=1")
@@ -188,7 +188,7 @@ import Testing
         }
     }
 
-    @Test func aSecretInUseStays() async throws {
+    @Test func aSecretInUseCannotBeRemoved() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let secret = Docker.PayloadSpec(Name: "key", Data: DockerJSON.base64([1, 2, 3]))
@@ -245,7 +245,7 @@ import Testing
         }
     }
 
-    @Test func theLastManagerStays() async throws {
+    @Test func theLastManagerCannotBeDemotedOrRemoved() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let node: Docker.Node = try await client.get("/nodes/n1").decoded()
@@ -261,7 +261,7 @@ import Testing
         }
     }
 
-    @Test func aSwarmBeginsAndEnds() async throws {
+    @Test func aSwarmIsInitializedRotatesATokenAndIsLeft() async throws {
         try await FakeEngine.serve(member: SwarmMembership(state: .inactive)) { engine in
             let client = TestClient(engine: engine)
             var request = Docker.SwarmInit()

@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test func answersHaveDockersMembers() async throws {
+    @Test func responsesHaveDockersFields() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let info = try await client.get("/info")
@@ -181,7 +181,7 @@ import Testing
         }
     }
 
-    @Test func aServiceThatHasNeverChangedHasNothingToReturnTo() async throws {
+    @Test func rollbackWithoutAPreviousSpecIsRejected() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             _ = try await client.send("POST", "/services/create", serviceSpec("web"))
@@ -194,7 +194,7 @@ import Testing
     }
 
     /// Otherwise working tasks would be replaced by tasks that can never start.
-    @Test func aServiceDoesNotReturnToASecretThatIsGone() async throws {
+    @Test func rollbackToASpecWithARemovedSecretIsRejected() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let secret = Secret(id: SecretID(value: 7), name: "key", data: [1])
@@ -259,7 +259,7 @@ import Testing
         }
     }
 
-    @Test func theHookRefusesAndWarns() async throws {
+    @Test func theServiceCheckCanRejectOrWarn() async throws {
         let check: ServiceCheck = { spec, _ in
             if spec.name == "bad" { throw Failure(.invalidArgument, "bad is bad") }
             return ["careful"]

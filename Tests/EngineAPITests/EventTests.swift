@@ -19,7 +19,7 @@ import Testing
 
     private let past = "/events?since=1&until=1790000000"
 
-    @Test func whatHappenedIsToldInDockersShape() async throws {
+    @Test func eventsHaveDockersFormat() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             _ = try await client.send("POST", "/services/create", serviceSpec("web"))
@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test(arguments: ["until=1790000000", "since=0&until=1790000000"])
-    func whoNamesNoBeginningGetsAllThatIsRemembered(query: String) async throws {
+    func untilWithoutAStartTimeReturnsAllRetainedEvents(query: String) async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             _ = try await client.send("POST", "/services/create", serviceSpec("web"))
@@ -146,7 +146,7 @@ import Testing
         }
     }
 
-    @Test func aWorkerTellsOfItselfAlone() async throws {
+    @Test func aWorkerReportsOnlyLocalEvents() async throws {
         try await FakeEngine.serve(member: SwarmMembership(state: .active, isManager: false)) { engine in
             let client = TestClient(engine: engine)
             #expect(

@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func theTagOfTheQueryCounts() {
+    @Test func theTagParameterOverridesTheTagInTheName() {
         let digest = "sha256:" + String(repeating: "a", count: 64)
         for (name, tag, reference) in [
             ("web", "2", "web:2"), ("web:1", "2", "web:2"), ("reg:5000/web", "2", "reg:5000/web:2"),
@@ -34,7 +34,7 @@ import Testing
         }
     }
 
-    @Test func whatAnImageHasForOthersIsShown() async throws {
+    @Test func inspectionShowsOnBuildTriggersAndTheLastTagTime() async throws {
         try await FakeEngine.serve { engine in
             let image = try await TestClient(engine: engine).get("/images/web:1/json").decoded(Docker.Image.self)
             #expect(image.Config.OnBuild == ["COPY . /src"] && image.Config.Shell == nil)
@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test func whatPruningFreesIsTold() async throws {
+    @Test func pruningReportsTheReclaimedSpace() async throws {
         try await FakeEngine.serve { engine in
             await engine.images.addNameless("db")
             let pruned = try await TestClient(engine: engine).send("POST", "/images/prune")
@@ -100,7 +100,7 @@ import Testing
     }
 
     /// `system prune` adds up the space freed by images and by the build cache.
-    @Test func whatTheBuildCacheHasIsNotFreedWithItsImage() async throws {
+    @Test func layersHeldByTheBuildCacheDoNotCountAsReclaimed() async throws {
         try await FakeEngine.serve { engine in
             await engine.images.addHalfCached()
             let pruned = try await TestClient(engine: engine).send("POST", "/images/prune")
@@ -109,7 +109,7 @@ import Testing
         }
     }
 
-    @Test func aWordThatIsNeitherTrueNorFalsePrunesNothing() async throws {
+    @Test func anInvalidDanglingFilterIsRejectedAndPrunesNothing() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let filters = escaped(#"{"dangling":["flase"]}"#)
@@ -120,7 +120,7 @@ import Testing
         }
     }
 
-    @Test func whatIsInAnImageIsListed() async throws {
+    @Test func filesAndManifestsAreServedAndSearchIsUnsupported() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let files = try await client.get("/images/web:1/files")
@@ -136,7 +136,7 @@ import Testing
 
     /// Runs each image command of the real client.
     @Test(.enabled(if: CommandLineTool.docker.isInstalled, "no docker client"))
-    func dockersClientHasItsWay() async throws {
+    func imageCommandsOfTheDockerClientWork() async throws {
         try await FakeEngine.serve { engine in
             await engine.images.addNameless("db")
             func docker(_ arguments: String..., input: String = "") async throws -> String {

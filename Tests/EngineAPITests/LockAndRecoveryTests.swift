@@ -52,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func aRecoveryIsPlannedBeforeItIsDone() async throws {
+    @Test func aRecoveryDryRunReturnsThePlanWithoutRecovering() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var request = Docker.RecoveryRequest()
@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func aBackupComesWithItsKeyAndIsRestoredWithIt() async throws {
+    @Test func aBackupComesWithItsKeyAndARestoreRequiresOne() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let backup = try await client.send("POST", "/swarm/backup")

@@ -3,7 +3,7 @@ import Synchronization
 import Testing
 
 @Suite struct MachineEndTests {
-    @Test func containersAreStoppedForWhoeverShutsTheMachineDown() async throws {
+    @Test func systemStopStopsTheContainers() async throws {
         let calls = Calls()
         try await FakeEngine.serve(endContainers: { calls.count.withLock { $0 += 1 } }) { engine in
             let answer = try await TestClient(engine: engine).send("POST", "/v1.47/system/stop")

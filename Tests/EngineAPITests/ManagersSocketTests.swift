@@ -12,14 +12,14 @@ import Testing
         ("POST", "/v1.47/images/create?fromImage=x"), ("POST", "/commit?container=box"), ("POST", "/secrets/create"),
         ("GET", "/_ping"), ("GET", "/containers/box/attach/wss"), ("POST", "/swarm/leave"),
     ])
-    func nothingElseIsAnswered(method: String, path: String) async throws {
+    func routesOutsideTheTunnelScopeAreForbidden(method: String, path: String) async throws {
         try await FakeEngine.serve(scope: .containers) { engine in
             let answer = try await TestClient(engine: engine).send(method, path)
             #expect(answer.status == 403, "\(answer.text)")
         }
     }
 
-    @Test(arguments: ["stats?one-shot=1", "network/check"]) func whatANodeAloneKnowsIsAnswered(path: String)
+    @Test(arguments: ["stats?one-shot=1", "network/check"]) func nodeRoutesAnswerOnlyForThisNode(path: String)
         async throws
     {
         try await FakeEngine.serve(scope: .containers) { engine in

@@ -84,7 +84,7 @@ private final class Complaints: Sendable {
         return answer.text.split(separator: "\n")
     }
 
-    @Test func `The cluster is told by state, and its services and nodes by name`() async throws {
+    @Test func `Cluster metrics count nodes and tasks by state and label services by name`() async throws {
         try await FakeEngine.serve(metrics: FakeMetrics()) { engine in
             let lines = try await lines(engine)
             let labels = #"service="web",stack="shop",mode="replicated""#
@@ -122,7 +122,7 @@ private final class Complaints: Sendable {
         return [true, false].map { EngineAPI.status(of: service, tables, expectsFinished: $0).DesiredTasks }
     }
 
-    @Test func `No task is missing that has done its work and does not start again`() {
+    @Test func `Completed tasks that do not restart are not counted as desired`() {
         #expect(wanted(.replicated(3), .none, [.complete, .failed, .running]) == [3, 2])
         #expect(wanted(.replicated(3), .onFailure, [.complete, .complete, .complete]) == [3, 0])
         #expect(wanted(.replicated(3), .any, [.complete, .complete, .running]) == [3, 3])
@@ -132,7 +132,7 @@ private final class Complaints: Sendable {
         #expect(wanted(.global, .any, [.complete, .running]) == [2, 2])
     }
 
-    @Test func `Containers are told as cAdvisor tells them`() async throws {
+    @Test func `Container metrics use the names and labels of cAdvisor`() async throws {
         try await FakeEngine.serve(metrics: FakeMetrics()) { engine in
             var config = Docker.ContainerConfig()
             config.Image = "web:1"
@@ -166,7 +166,7 @@ private final class Complaints: Sendable {
         }
     }
 
-    @Test func `Each metric stands in one place, and is one that there is`() async throws {
+    @Test func `Each metric is declared and its samples form one group`() async throws {
         try await FakeEngine.serve(metrics: FakeMetrics()) { engine in
             let lines = try await lines(engine)
             let types = lines.filter { $0.hasPrefix("# TYPE ") }.map { $0.split(separator: " ")[2] }
@@ -181,7 +181,7 @@ private final class Complaints: Sendable {
         }
     }
 
-    @Test func `Requests are told by route, whatever names they have`() async throws {
+    @Test func `Requests are counted by route pattern, not by path`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             for path in [
@@ -198,7 +198,7 @@ private final class Complaints: Sendable {
         }
     }
 
-    @Test func `A node tells of its machine where it is asked to`() async throws {
+    @Test func `Node stats include the machine only on request`() async throws {
         try await FakeEngine.serve(metrics: FakeMetrics()) { engine in
             let path = "/nodes/\(NodeID(value: 77))/stats?one-shot=1"
             let client = TestClient(engine: engine)
@@ -208,7 +208,7 @@ private final class Complaints: Sendable {
         }
     }
 
-    @Test func `Who asks for OpenMetrics is told so`() async throws {
+    @Test func `The Accept header selects the OpenMetrics format`() async throws {
         try await FakeEngine.serve { engine in
             let answer = try await TestClient(engine: engine).send(
                 "GET", "/metrics", headers: ["Accept": "application/openmetrics-text;version=1.0.0"])
@@ -252,7 +252,7 @@ private final class Complaints: Sendable {
     }
 
     @Test(.timeLimit(.minutes(1)))
-    func `Where another program has the port, it is named once, and the metrics come when it has gone`() async throws {
+    func `A metrics port in use is logged once and retried until it is free`() async throws {
         let (other, port) = try listen()
         let listener = try MetricsListener("127.0.0.1:\(port)")
         let pause = Duration.milliseconds(10)
@@ -285,7 +285,7 @@ private final class Complaints: Sendable {
     }
 
     @Test(.timeLimit(.minutes(1)))
-    func `At their own address so many are served at a time, and the next one once one has gone`() async throws {
+    func `The metrics listener serves a connection over its limit after another closes`() async throws {
         let port = try freePort()
         var listener = try MetricsListener("127.0.0.1:\(port)")
         listener.connections = 1

@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    @Test func `Lists tell Docker's own, this node's and the cluster's apart`() async throws {
+    @Test func `Network lists distinguish predefined, local and swarm networks`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let overlay = try await create(client, "back", driver: "overlay")
@@ -64,7 +64,7 @@ import Testing
         }
     }
 
-    @Test func `An overlay is not made where a node is`() async throws {
+    @Test func `An overlay whose subnet contains a node address is rejected`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var request = Docker.NetworkCreate(Name: "back")
@@ -137,7 +137,7 @@ import Testing
     }
 
     /// Docker's clients drop fields that are not in their schema.
-    @Test func `A service's own address stays where an update leaves it out`() async throws {
+    @Test func `A service keeps its static address when an update omits it`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             try await create(client, "back", driver: "overlay")
@@ -243,7 +243,7 @@ import Testing
         }
     }
 
-    @Test func `Containers come and go, and what nobody uses is pruned`() async throws {
+    @Test func `Containers connect and disconnect, and unused networks are pruned`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             for name in ["used", "idle"] { try await create(client, name) }
@@ -275,7 +275,7 @@ import Testing
         }
     }
 
-    @Test func `Filters spare what they name, and refuse what they do not know`() async throws {
+    @Test func `Pruning spares excluded labels, and malformed filters are rejected`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             for (name, labels) in [("kept", ["keep": "1"]), ("held", ["hold": "1"]), ("idle", [:])] {

@@ -6,7 +6,7 @@ import Testing
 
 /// Responses to clients that request an older API version.
 @Suite struct OlderClientTests {
-    @Test func whatAClientDoesNotKnowIsNotTakenFromIt() async throws {
+    @Test func fieldsNewerThanTheRequestedAPIVersionAreIgnored() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             var config = Docker.ContainerConfig()
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test func imagesAreListedAsTheClientReadsThem() async throws {
+    @Test func imageListsFollowTheRequestedAPIVersion() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             _ = try await client.send("POST", "/images/create?fromSrc=-", raw: [1])

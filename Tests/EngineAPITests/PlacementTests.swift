@@ -24,7 +24,7 @@ import Testing
         return spec
     }
 
-    @Test func theSchedulerSaysWhatItWouldDoAndNothingIsStored() async throws {
+    @Test func aTrialReportsPlacementWithoutStoringAnything() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             _ = try await client.send("POST", "/services/create", serviceSpec("web", replicas: 2))
@@ -56,7 +56,7 @@ import Testing
     }
 
     /// Services are checked in deployment order, after the removals.
-    @Test func whatWouldBeRefusedIsToldWithItsReason() async throws {
+    @Test func aTrialReportsWhyAServiceWouldBeRejected() async throws {
         let check: ServiceCheck = { spec, tables in
             let others = tables.services.sorted.filter { $0.spec.name != spec.name }
             if others.contains(where: { $0.spec.labels == spec.labels && !spec.labels.isEmpty }) {

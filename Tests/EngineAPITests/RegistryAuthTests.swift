@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func accountsAreChecked() async throws {
+    @Test func loginVerifiesCredentials() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             func login(_ password: String) async throws -> TestClient.Answer {
@@ -57,7 +57,7 @@ import Testing
     }
 
     /// `docker run` begins to pull after a 404.
-    @Test func whatIsNotOfferedIsNotTakenForMissing() async throws {
+    @Test func anUnsupportedRouteReturns501InsteadOf404() async throws {
         try await FakeEngine.serve { engine in
             let answer = try await TestClient(engine: engine).send("POST", "/session", raw: [])
             #expect(answer.status == 501)

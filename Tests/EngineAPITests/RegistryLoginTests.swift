@@ -40,7 +40,7 @@ import Testing
     }
 
     /// The cluster's credentials apply as after `docker login`, unless the client sends its own.
-    @Test func managersPullWithIt() async throws {
+    @Test func pullsUseTheClusterCredentialsUnlessTheClientSendsItsOwn() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             _ = try await login(client, "right")
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test func nodesThatDoNotKnowOfItComeFirst() async throws {
+    @Test func loginIsRejectedWhileANodeIsTooOld() async throws {
         try await FakeEngine.serve { engine in
             let old = Node(
                 id: NodeID(value: 9), spec: NodeSpec(role: .worker),

@@ -56,7 +56,7 @@ import Testing
             "PUT", "/v2/\(name)/manifests/\(reference)", raw: manifest, headers: ["Content-Type": type])
     }
 
-    @Test func clientsFindARegistry() async throws {
+    @Test func theBaseEndpointAnnouncesTheDistributionAPI() async throws {
         try await FakeEngine.serve { engine in
             let answer = try await TestClient(engine: engine).get("/v2/")
             #expect(answer.status == 200)
@@ -64,7 +64,7 @@ import Testing
         }
     }
 
-    @Test func whatIsPushedIsAnImageOfTheCluster() async throws {
+    @Test func aPushedManifestBecomesAClusterImage() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let layer = Array("layer".utf8)
@@ -116,7 +116,7 @@ import Testing
         }
     }
 
-    @Test func aBlobComesInParts() async throws {
+    @Test func aBlobIsUploadedInChunksOrMounted() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let begun = try await client.send("POST", "/v2/web/blobs/uploads/")
@@ -186,7 +186,7 @@ import Testing
     }
 
     /// Clients remove tags first, then manifests from the list down, then blobs.
-    @Test func aListIsRemovedFromTheTopDown() async throws {
+    @Test func anIndexMustBeDeletedBeforeItsManifestsAndBlobs() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             try await upload(Self.config, to: "web", client)
@@ -209,7 +209,7 @@ import Testing
         }
     }
 
-    @Test func whatIsWrongIsRefused() async throws {
+    @Test func invalidDigestsManifestsTagsAndNamesAreRejected() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let digest = FakeRegistry.digest([1])
@@ -255,7 +255,7 @@ import Testing
         }
     }
 
-    @Test func signaturesAreFoundByWhatTheyAreAbout() async throws {
+    @Test func referrersAreListedBySubjectAndArtifactType() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             try await upload(Self.config, to: "web", client)
@@ -317,7 +317,7 @@ import Testing
         }
     }
 
-    @Test func workersNameTheManagers() async throws {
+    @Test func workersRejectUploadsAndNameTheManagers() async throws {
         try await FakeEngine.serve(member: SwarmMembership(state: .active, isManager: false)) { engine in
             let client = TestClient(engine: engine)
             #expect(try await client.get("/v2/").status == 200)
@@ -328,7 +328,7 @@ import Testing
         }
     }
 
-    @Test func whoIsAloneIsToldSo() async throws {
+    @Test func aPushWarnsIfNoOtherManagerHasACopy() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             await engine.registry.loseManagers()

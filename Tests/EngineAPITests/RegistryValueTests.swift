@@ -7,7 +7,7 @@ import Testing
 /// The cluster registry's handling of paths, ranges and uploads, without a server.
 @Suite struct RegistryValueTests {
     /// Repository names may contain the same words that end the API's paths.
-    @Test(arguments: 0..<8) func eachPathIsReadAsWhatItWasWrittenFor(seed: UInt64) throws {
+    @Test(arguments: 0..<8) func registryCallsRoundTripThroughTheirPaths(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let words = ["blobs", "uploads", "manifests", "tags", "list", "referrers", "v2", "web", "a.b", "a__b-c", "0"]
         let digest = try BlobDigest("sha256:" + String(repeating: "ab", count: 32))
@@ -36,12 +36,12 @@ import Testing
         "Web", "web/", "/web", "-web", "web..app", "web___app", "one.example/web", "localhost/web", "a//b", "",
         String(repeating: "a", count: 238), String(repeating: "0", count: 64),
     ])
-    func whatNodesWouldNotTakeForANameIsRefused(_ name: String) {
+    func invalidRepositoryNamesAreRejected(_ name: String) {
         let error = #expect(throws: RegistryErrorResponse.self) { _ = try RepositoryName(name) }
         #expect(error?.code == .nameInvalid && error?.status == .badRequest)
     }
 
-    @Test func dockersLibraryIsLeftOut() throws {
+    @Test func theLibraryPrefixOfOfficialImagesIsDropped() throws {
         #expect(try RepositoryName("library/web").description == "web")
         #expect(try RepositoryName("library/team/web").description == "library/team/web")
     }
@@ -52,17 +52,17 @@ import Testing
             ("bytes=8-99", 8..<10),
             ("bytes=0-1,3-4", nil), ("lines=1-2", nil), ("bytes=-", nil), (nil, nil),
         ] as [(String?, Range<Int64>?)])
-    func aPartOfABlob(_ header: String?, _ range: Range<Int64>?) throws {
+    func rangeHeadersAreParsed(_ header: String?, _ range: Range<Int64>?) throws {
         #expect(try ByteRange.wanted(header, ofBytes: 10) == range)
     }
 
     @Test(arguments: ["bytes=10-", "bytes=5-4", "bytes=-0", "bytes=99999999999999999999-"])
-    func aPartThatThereIsNot(_ header: String) {
+    func unsatisfiableRangesAreRejected(_ header: String) {
         let error = #expect(throws: RegistryErrorResponse.self) { _ = try ByteRange.wanted(header, ofBytes: 10) }
         #expect(error?.status == .rangeNotSatisfiable && error?.headers[.contentRange] == "bytes */10")
     }
 
-    @Test func partsComeInOrderAndOneAtATime() throws {
+    @Test func uploadChunksAreAcceptedInOrderAndOneAtATime() throws {
         var table = UploadTable()
         let (name, other) = (try RepositoryName("web"), try RepositoryName("db"))
         let start = Instant(nanoseconds: 0)
@@ -78,7 +78,7 @@ import Testing
         try table.claim("a", in: name, 5...9, at: start)
     }
 
-    @Test func uploadsEndWhenNobodyGoesOnWithThem() throws {
+    @Test func idleUploadsExpireAndOpenUploadsAreLimited() throws {
         var table = UploadTable()
         let name = try RepositoryName("web")
         let start = Instant(nanoseconds: 0)
@@ -94,7 +94,7 @@ import Testing
         #expect(error?.status == .tooManyRequests)
     }
 
-    @Test func pagesLeadToEachOther() throws {
+    @Test func aPageLinksToTheNextOne() throws {
         let first = try RegistryPage(of: ["c", "a", "b"], Query("n=2"))
         #expect(first.items == ["a", "b"] && first.link("/x") == "</x?n=2&last=b>; rel=\"next\"")
         let second = try RegistryPage(of: ["c", "a", "b"], Query("n=2&last=b"))

@@ -34,7 +34,7 @@ import Testing
             .map { "\($0.spec.name) \($0.spec.task.container.image)" }
     }
 
-    @Test func aStackIsRememberedAndGoesBackAsAWhole() async throws {
+    @Test func aStackRecordsRevisionsAndRollsBackAsAWhole() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             func send(_ method: String, _ path: String) async throws -> TestClient.Answer {
@@ -67,7 +67,7 @@ import Testing
         }
     }
 
-    @Test func aStackThatWasNotThereIsNothingAgain() async throws {
+    @Test func rollbackToRevisionZeroRemovesTheStack() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             try await deploy("a", image: "v1", client)
@@ -125,7 +125,7 @@ import Testing
     }
 
     /// An old manager could not read revisions.
-    @Test func aClusterWithAnOldNodeKeepsNoneAndSaysSo() async throws {
+    @Test func revisionsAreUnavailableWhileANodeIsTooOld() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let old = Node(

@@ -4,7 +4,7 @@ import Testing
 
 /// Host settings of services, which Docker's clients do not know.
 @Suite struct ServiceHostTests {
-    @Test func itStaysWhereAnUpdateLeavesItOut() async throws {
+    @Test func hostConfigAndPreStopAreKeptWhenAnUpdateOmitsThem() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             func send(_ path: String, _ container: String) async throws -> Int {

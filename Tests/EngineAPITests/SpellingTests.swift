@@ -14,7 +14,7 @@ import Testing
         return try await TestClient(engine: engine).send("POST", path, raw: Array(json.utf8), headers: header)
     }
 
-    @Test func aServiceIsScaledToWhatWasAskedFor() async throws {
+    @Test func theServiceModeIsReadInAnyCaseAndKeptWhenOmitted() async throws {
         try await FakeEngine.serve { engine in
             func service() async throws -> Service {
                 try #require(try await engine.cluster.tables().service(named: "web"))
@@ -44,7 +44,7 @@ import Testing
     }
 
     /// These bodies have a hand-written parser for the spelling of Docker's client; other spellings must work too.
-    @Test func secretsAndConfigsAreMade() async throws {
+    @Test func secretsAndConfigsAcceptLowercaseFieldNames() async throws {
         try await FakeEngine.serve { engine in
             for kind in ["secrets", "configs"] {
                 let answer = try await post("/\(kind)/create", #"{"name":"a","data":"YWJj"}"#, to: engine)

@@ -10,7 +10,7 @@ import Testing
         ["HTTP/1.1 101 X\r\nA: b\r\n\r\n", "one"], ["HTTP/1.1 101 X\r\nA: b\r\n\r\none"],
         ["HTTP/1.1 1", "01 X\r\n\r\none"],
     ])
-    func whatComesBehindAHeadIsSentByItself(pieces: [String]) throws {
+    func dataAfterTheResponseHeadIsWrittenSeparately(pieces: [String]) throws {
         let channel = EmbeddedChannel(handler: SplitResponseHead())
         try channel.connect(to: try SocketAddress(unixDomainSocketPath: "/x")).wait()
         for piece in pieces { try channel.writeOutbound(ByteBuffer(string: piece)) }

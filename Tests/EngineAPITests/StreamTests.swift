@@ -38,7 +38,7 @@ import Testing
         ("/v1.47", upgrade, "101 UPGRADED", "multiplexed-stream"), ("/v1.41", upgrade, "101 UPGRADED", "raw-stream"),
         ("", "", "200 OK", "raw-stream"),
     ])
-    func theAnswerIsWhatTheClientKnows(version: String, headers: String, status: String, type: String) async throws {
+    func theResponseHeadFitsTheAPIVersion(version: String, headers: String, status: String, type: String) async throws {
         try await serve { engine in
             let id = try await exec(["echo", "hi"], engine)
             let connection = try RawConnection(engine.socketPath)
@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func whoLeavesByItsKeysIsToldOf() async throws {
+    @Test func detachKeysEndTheStreamAndReportTheDetach() async throws {
         try await serve { engine in
             let id = try await exec(["sleep", "1000"], engine, takesInput: true, hasTerminal: true)
             let connection = try RawConnection(engine.socketPath)
@@ -80,7 +80,7 @@ import Testing
     }
 
     /// `docker exec` half-closes as soon as it has read the head, while a short program's output is still queued.
-    @Test func whoHasNoInputGetsAllOutput() async throws {
+    @Test func aClientThatHalfClosesGetsAllOutput() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
             let id = try await exec(["echo", "hi"], engine)
@@ -97,7 +97,7 @@ import Testing
     }
 
     /// Like `nginx` when it daemonizes, the background process inherits the shell's output.
-    @Test func nobodyWaitsForWhatAProgramLeavesBehind() async throws {
+    @Test func anExecStreamEndsWithoutWaitingForBackgroundProcesses() async throws {
         try await serve { engine in
             let id = try await exec(["sh", "-c", "sleep 30 & echo $!; head -c 300000 /dev/zero"], engine)
             let connection = try RawConnection(engine.socketPath)
@@ -112,7 +112,7 @@ import Testing
     }
 
     /// Data sent before a half-close arrives, even if the half-close does not close the program's input.
-    @Test func whoSendsAndLeavesLosesNothing() async throws {
+    @Test func inputSentBeforeAHalfCloseIsDelivered() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
             var config = Docker.ContainerConfig()
@@ -131,7 +131,7 @@ import Testing
     }
 
     /// docker-py drops data that it reads together with the head.
-    @Test func theHeadIsReadAlone() async throws {
+    @Test func theResponseHeadArrivesSeparatelyFromTheOutput() async throws {
         try await serve { engine in
             let id = try await exec(["echo", "hi"], engine)
             let connection = try RawConnection(engine.socketPath)
@@ -143,7 +143,7 @@ import Testing
         }
     }
 
-    @Test func whatCannotBecomeAStreamIsANormalAnswer() async throws {
+    @Test func anUpgradeForAnUnknownExecOrContainerReturns404() async throws {
         try await serve { engine in
             for (path, text) in [
                 ("/exec/none/start", "No such exec instance: none"),
@@ -178,7 +178,7 @@ import Testing
     }
 
     /// The program's output continues after the end of its input.
-    @Test func muchGoesBothWays() async throws {
+    @Test func largeInputAndOutputAreStreamedConcurrently() async throws {
         try await serve { engine in
             let id = try await exec(["cat"], engine, takesInput: true)
             let connection = try RawConnection(engine.socketPath)
@@ -256,7 +256,7 @@ import Testing
     }
 
     /// Compose stops reading once it sees the `die` event.
-    @Test func whoIsAttachedHasAllWhenOthersHearOfTheEnd() async throws {
+    @Test func theDieEventWaitsUntilAttachedClientsHaveReadTheOutput() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
             var config = Docker.ContainerConfig()
@@ -283,7 +283,7 @@ import Testing
     }
 
     /// A client that does not read must not withhold the `die` event from others.
-    @Test func whoReadsNothingIsNotWaitedFor() async throws {
+    @Test func aClientThatDoesNotReadDoesNotBlockTheDieEvent() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
             var config = Docker.ContainerConfig()
@@ -300,7 +300,7 @@ import Testing
         }
     }
 
-    @Test func aWebSocketHasNoFramesOfDockers() async throws {
+    @Test func aWebSocketAttachIsNotMultiplexed() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
             var config = Docker.ContainerConfig()
@@ -330,7 +330,7 @@ import Testing
         }
     }
 
-    @Test func whoAttachesGetsWhatWasWrittenBefore() async throws {
+    @Test func attachWithLogsReplaysEarlierOutput() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
             var config = Docker.ContainerConfig()

@@ -41,7 +41,7 @@ import Testing
         return stats
     }
 
-    @Test func whatIsWrittenByHandIsWhatTheSchemaSays() throws {
+    @Test func theCustomStatsEncoderMatchesTheSchema() throws {
         let stats = try stats(.running(Self.usage(100)), after: .running(Self.usage(50)))
         #expect(stats.id == "ab" && stats.name == "/a\"b")
         #expect(stats.read == "2026-09-21T14:15:00.000000000Z" && stats.preread == "2026-09-21T14:14:10.000000000Z")
@@ -69,7 +69,7 @@ import Testing
         #expect(stats.networks?["eth1"] == Docker.InterfaceStats())
     }
 
-    @Test func whatIsNotKnownIsLeftOut() throws {
+    @Test func unknownValuesAreOmitted() throws {
         #expect(try stats(.resting, after: .running(Self.usage(1))) == Docker.ContainerStats(id: "ab", name: "/a\"b"))
         let first = try stats(.running(ContainerUsage()), after: .resting)
         #expect(first.networks == nil && first.pids_stats.limit == nil && first.precpu_stats == Docker.CPUStats())
@@ -77,7 +77,7 @@ import Testing
         #expect(text.json(.gone, after: nil) == nil)
     }
 
-    @Test(.timeLimit(.minutes(1))) func whoFollowsTheSameContainerGetsTheSameLines() async throws {
+    @Test(.timeLimit(.minutes(1))) func followersOfOneContainerGetTheSameSamples() async throws {
         let meter = ScriptedMeter()
         let feed = UsageFeed(pause: .milliseconds(1)) { meter }
         meter.next.yield(.running(Self.usage(50)))

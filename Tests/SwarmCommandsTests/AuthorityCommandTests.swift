@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test func infoPassesOnWhatTheNodeWarnsOf() async throws {
+    @Test func infoShowsTheNodesWarnings() async throws {
         var member = SwarmMembership(nodeID: NodeID(value: 77), state: .active, isManager: true)
         member.warnings = ["the cluster's root certificate ends soon"]
         try await FakeEngine.serve(member: member) { engine in

@@ -23,7 +23,7 @@ import Testing
         try await engine.cluster.tables().service(named: name)?.spec.mode
     }
 
-    @Test func anUnchangedFileLeavesTheNumber() async throws {
+    @Test func redeployingAnUnchangedFileKeepsTheAutoscaledReplicaCount() async throws {
         try await FakeEngine.serve { engine in
             let file = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent()
                 .appendingPathComponent("compose.yml").path
@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test func itIsSetUpShownAndEnded() async throws {
+    @Test func autoscalingIsEnabledShownAndDisabled() async throws {
         try await FakeEngine.serve { engine in
             let created = try await swarmctl(
                 "service", "create", "--name", "api", "--autoscale-min", "2", "--autoscale-max", "9", "--autoscale-cpu",

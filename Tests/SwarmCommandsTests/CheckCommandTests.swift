@@ -14,7 +14,7 @@ import Testing
         #expect(host.settings["kernel.pid_max"] != nil)
     }
 
-    @Test func findingsAreLinesOrFields() throws {
+    @Test func findingsArePrintedAsTextTemplateOrJSON() throws {
         var host = HostReadings()
         host.interfaces = [.init(name: "eth0", addresses: [])]
         host.nameservers = 0
@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test(arguments: [("br-0123456789ab", true), ("br-lan", false), ("br0", false), ("veth12", true), ("eth0", false)])
-    func linksOfContainersAreTold(link: String, isInner: Bool) { #expect(HostReader.isInner(link) == isInner) }
+    func containerLinksAreRecognized(link: String, isInner: Bool) { #expect(HostReader.isInner(link) == isInner) }
 
     @Test func modulesAreReadByTheirNames() {
         let text = """
@@ -41,7 +41,7 @@ import Testing
         #expect(HostReader.modules(text) == ["overlay", "nft_chain_nat", "a_b"])
     }
 
-    @Test func listenersAreToldFromConnections() {
+    @Test func listeningSocketsAreDistinguishedFromConnections() {
         let table = """
               sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
                0: 00000000:0949 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 812 1 0 100 0 0 10 0

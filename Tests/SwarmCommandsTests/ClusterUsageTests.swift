@@ -55,7 +55,7 @@ import Testing
         #expect(table(usage, .name) == ["web.1 n1 (id-back-agai) 0.00%"])
     }
 
-    @Test func nobodyWaitsForANodeThatIsSilent() throws {
+    @Test func anUnresponsiveNodeDoesNotBlockPollingTheOthers() throws {
         var usage = ClusterUsage()
         let all = try nodes([("n1", "ready"), ("n2", "ready"), ("n3", "down"), ("n4", "ready")])
         usage.update(all, only: nil)

@@ -30,13 +30,13 @@ import Testing
         ("scale web=2", "unknown command `swarmctl scale`: did you mean `swarmctl service scale`?"),
         ("compose up", "unknown command `swarmctl compose`: `swarmctl --help` lists all commands"),
     ])
-    func whatWasMeantIsNamed(given: String, fault: String) {
+    func anUnknownCommandGetsASuggestion(given: String, fault: String) {
         let arguments = given.split(separator: " ").map(String.init)
         let error = #expect(throws: ValidationError.self) { try Swarmctl.placed(arguments) }
         #expect(error?.message == fault)
     }
 
-    @Test func anOptionOfCreateIsNamedAsUpdateHasIt() async throws {
+    @Test func updateSuggestsItsOwnSpellingOfACreateOption() async throws {
         try await FakeEngine.serve { engine in
             let output = try await swarmctl("service", "update", "--env", "V=1", "web", on: engine)
             #expect(output.status == 64 && output.stderr.contains("use --env-add"), "\(output)")
@@ -88,12 +88,12 @@ import Testing
             "--publish-rm 81: the service does not publish this port; its ports: *:30000->80/tcp, *:8443->443/tcp"
         ),
     ])
-    func whatIsNotThereCannotBeTakenAway(option: String, value: String, fault: String) {
+    func removingAnEntryTheServiceLacksIsAnError(option: String, value: String, fault: String) {
         let failure = #expect(throws: CommandFailure.self) { try changed(option, value) }
         #expect(failure?.message == fault)
     }
 
-    @Test func aPortIsTakenAwayByEitherNumber() throws {
+    @Test func aPortIsRemovedByItsTargetOrPublishedNumber() throws {
         func left(_ port: String) throws -> [UInt16?]? {
             try changed("--publish-rm", port).EndpointSpec?.Ports?.map(\.TargetPort)
         }
@@ -101,7 +101,7 @@ import Testing
         for port in ["443/tcp", "8443"] { #expect(try left(port) == [80]) }
     }
 
-    @Test func onlyThePortThatIsNamedIsTakenAway() throws {
+    @Test func onlyMatchingPortsAreRemovedOrReplaced() throws {
         func left(_ arguments: String...) throws -> [UInt16?]? {
             var spec = Docker.ServiceSpec(Name: "web")
             let ports = ["8331:80", "8332:80", "53:53/udp", "127.0.0.1:90:90", "127.0.0.2:90:90"]
@@ -123,7 +123,7 @@ import Testing
         #expect(try left("--publish-add", "90:91") == [8331, 8332, 53, 90])
     }
 
-    @Test func aNodeIsWhatItIsAlready() async throws {
+    @Test func promotingAManagerReportsThatItAlreadyIsOne() async throws {
         try await FakeEngine.serve { engine in
             let promoted = try await swarmctl("node", "promote", "n1", on: engine)
             #expect(promoted.stdout == "Node n1 is already a manager.\n")
@@ -133,7 +133,7 @@ import Testing
     // MARK: Concurrent writers
 
     /// R36: the command reapplies its change to the current service, and other clients' changes are kept.
-    @Test func r36AChangeIsMadeAnewWhereAnotherOneCameBetween() async throws {
+    @Test func r36AnUpdateIsRetriedAfterAVersionConflict() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl("service", "create", "-d", "--name", "web", "web:1", on: engine)
             await engine.cluster.contend(times: 3)
@@ -155,7 +155,7 @@ import Testing
     // MARK: Tables
 
     /// Names and states matter most to users.
-    @Test func narrowTablesKeepWhatMatters() throws {
+    @Test func narrowTablesKeepNameAndState() throws {
         let image = "registry.example/shop/nginx:1.29"
         let listing = Listing(
             columns: [

@@ -60,7 +60,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(5))) func whoeverWaitsForARegistryIsTold() async throws {
+    @Test(.timeLimit(.minutes(5))) func aSlowDigestLookupPrintsANotice() async throws {
         try await FakeEngine.serve { engine in
             await engine.images.hold(true)
             let session = try TerminalSession(
@@ -104,7 +104,7 @@ import Testing
         }
     }
 
-    @Test func hostsAreChosenInOrder() async throws {
+    @Test func theHostOptionOverridesSwarmHostWhichOverridesDockerHost() async throws {
         try await FakeEngine.serve { engine in
             let other = ["SWARM_HOST": "unix:///nowhere.sock"]
             #expect(try await swarmctl("node", "ls", "-q", on: engine).status == 0)
@@ -215,7 +215,7 @@ import Testing
         }
     }
 
-    @Test func whatNobodyUsesIsRemoved() async throws {
+    @Test func systemPruneRemovesUnusedObjectsAfterConfirmation() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl("run", "--name", "old", "web:1", "true", on: engine)
             _ = try await swarmctl("network", "create", "--driver", "bridge", "idle", on: engine)
@@ -241,7 +241,7 @@ import Testing
     }
 
     /// The output matches what Docker's client shows for the same response.
-    @Test func whatEachThingTakesIsShown() async throws {
+    @Test func verboseDiskUsageShowsTheSizeOfEachObject() async throws {
         try await FakeEngine.serve(files: FakeFiles(), builds: FakeBuilds()) { engine in
             _ = try await swarmctl("run", "--name", "old", "web:1", "true", on: engine)
             _ = try await swarmctl("volume", "create", "data", on: engine)
@@ -261,7 +261,7 @@ import Testing
         }
     }
 
-    @Test func networksSecretsConfigsAndVolumesLive() async throws {
+    @Test func networksSecretsConfigsAndVolumesAreCreatedAndUsed() async throws {
         try await FakeEngine.serve { engine in
             #expect(try await swarmctl("network", "create", "--subnet", "10.9.0.0/24", "back", on: engine).status == 0)
             #expect(try await swarmctl("secret", "create", "key", on: engine, input: "s3cret").status == 0)
@@ -285,7 +285,7 @@ import Testing
         }
     }
 
-    @Test func whereTasksMayBeIsSetAndChanged() async throws {
+    @Test func constraintsAndGenericResourcesAreSetAndUpdated() async throws {
         try await FakeEngine.serve { engine in
             func task() async throws -> TaskSpec? {
                 try await engine.cluster.tables().service(named: "web")?.spec.task
@@ -311,7 +311,7 @@ import Testing
         }
     }
 
-    @Test func aRebalanceSaysWhatItDoes() async throws {
+    @Test func aRebalanceReportsItsMovesOrWhyThereAreNone() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl("service", "create", "-d", "--name", "web", "--replicas", "2", "web:1", on: engine)
             _ = try await swarmctl(
@@ -350,7 +350,7 @@ import Testing
         }
     }
 
-    @Test func theLastLinesAreThoseOfAllTasksTogether() async throws {
+    @Test func logsTailAppliesToAllTasksTogether() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl("service", "create", "-d", "--name", "web", "--replicas", "3", "web:1", on: engine)
             let logs = try await swarmctl("service", "logs", "--raw", "--tail", "2", "web", on: engine)

@@ -28,7 +28,7 @@ import Testing
         }
     }
 
-    @Test func servicesAreDeployedOnceWhatTheyWaitForHasCome() async throws {
+    @Test func servicesAreDeployedAfterTheirDependenciesAreMet() async throws {
         try await FakeEngine.serve { engine in
             await engine.cluster.completeTasks(of: "migrate:1")
             let folder = try ComposeFolder()
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test func whoseConditionIsNotMetIsNotDeployed() async throws {
+    @Test func aServiceWithAnUnmetDependencyIsNotDeployed() async throws {
         try await FakeEngine.serve { engine in
             await engine.cluster.failTasks(with: "no such image", of: "migrate:1")
             let folder = try ComposeFolder()
@@ -72,7 +72,7 @@ import Testing
         }
     }
 
-    @Test func `Progress and time are those of the whole stack`() async throws {
+    @Test func `Progress and elapsed time cover the whole stack`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             // The migration keeps running and never completes.
@@ -95,7 +95,7 @@ import Testing
     }
 
     /// Docker's `stack deploy` never waits for such dependencies, and these stacks converge on their own.
-    @Test func whatOnlyHasToStartHoldsNobodyUpForLong() async throws {
+    @Test func aServiceStartedDependencyTimesOutWithOnlyAWarning() async throws {
         try await FakeEngine.serve { engine in
             await engine.cluster.failTasks(with: "no such image", of: "store:1")
             let folder = try ComposeFolder()
@@ -110,7 +110,7 @@ import Testing
         }
     }
 
-    @Test func whoDoesNotWaitIsToldForWhat() async throws {
+    @Test func detachListsTheDependenciesThatItDoesNotWaitFor() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let deployed = try await folder.stack("deploy", Self.file, "-d", on: engine)
@@ -144,7 +144,7 @@ import Testing
             ("{}", 59, "s_web waits for s_db to start: 0 of 1", nil),
             ("{}", 60, nil, "s_db has not started: after 60 s 0 of 1; s_web is deployed anyway"),
         ] as [(String, Int, String?, String?)])
-    func eachConditionHasItsTime(condition: String, seconds: Int, progress: String?, end: String?) throws {
+    func eachConditionHasItsTimeout(condition: String, seconds: Int, progress: String?, end: String?) throws {
         let text = "services:\n  web: {image: a, depends_on: {db: \(condition)}}\n  db: {image: a}\n"
         let loader = ComposeLoader(stack: "s", environment: [:], folder: "/", readFile: { _ in [] })
         let plan = try loader.load([ComposeFile(name: "c.yml", bytes: Array(text.utf8))])

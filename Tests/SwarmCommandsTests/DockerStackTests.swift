@@ -20,7 +20,7 @@ import Testing
         return names.filter { $0.hasSuffix(".yml") }.sorted().map { folder.appendingPathComponent($0) }
     }
 
-    @Test func bothClientsAskForTheSame() async throws {
+    @Test func stackRequestsMatchThoseOfDockersClient() async throws {
         let own = Self.files(in: "Tests/docker-stacks/files")
         let others = Self.files(in: "../shared/compose-corpus")
         if others.isEmpty { print("SKIPPED: there are no other people's compose files in ../shared") }

@@ -39,7 +39,7 @@ import Testing
         #expect(DrainNotice.text([], services) == nil)
     }
 
-    @Test func `Services that stay with their volumes are said to stop, whatever their order`() throws {
+    @Test func `Sticky services are reported as stopped, even with start-first`() throws {
         let services = try [
             service("files", #"{"Replicated":{"Replicas":3}}"#, order: "start-first", isSticky: true)
         ]
@@ -62,7 +62,7 @@ import Testing
         #expect(RemovalNotice.text("n", tasks, services) == nil)
     }
 
-    @Test func `So are services whose only task has a volume of the node`() throws {
+    @Test func `A single-replica service with a local volume is reported as stopped`() throws {
         func service(_ mount: String, replicas: Int = 1, labels: String = "") throws -> Docker.Service {
             let text = """
                 {"ID":"id-db","Version":{"Index":1},"CreatedAt":"","UpdatedAt":"","Endpoint":{"Spec":{}},"Spec":{"Name":"db",

@@ -11,7 +11,7 @@ import Testing
         return try loader.load([ComposeFile(name: "c.yml", bytes: Array("services: {web: \(service)}\n".utf8))])
     }
 
-    @Test func theCommandTakesItsPlace() throws {
+    @Test func theCommandReplacesAnEmptyEntrypoint() throws {
         var plan = try plan("{image: a, entrypoint: '', command: [serve, -v], x-pre-deploy: [migrate, up]}")
         #expect(plan.services[0].spec.task.container.command == [""])
         #expect(plan.fillEntrypoints().isEmpty)
@@ -21,7 +21,7 @@ import Testing
         #expect(job.task.container.command == ["migrate", "up"] && job.task.container.arguments.isEmpty)
     }
 
-    @Test func theImagesOwnStaysWithoutACommand() throws {
+    @Test func theImagesEntrypointIsKeptWithoutACommand() throws {
         var plan = try plan("{image: a, entrypoint: []}")
         #expect(plan.fillEntrypoints() == ["s_web"])
         #expect(plan.services[0].spec.task.container.command.isEmpty)

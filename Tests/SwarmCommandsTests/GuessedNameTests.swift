@@ -10,7 +10,7 @@ import Testing
 @Suite struct GuessedNameTests {
     private let swarmctl = CommandLineTool.swarmctl
 
-    @Test func theFileOfThisFolderIsRead() async throws {
+    @Test func theComposeFileDefaultsToTheOneInTheWorkingDirectory() async throws {
         try await FakeEngine.serve { engine in
             let folder = FileManager.default.temporaryDirectory.appendingPathComponent("here-\(UUID().uuidString)")
             try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    @Test func aServiceStandsForItsTasks() async throws {
+    @Test func execAndLogsAcceptAServiceName() async throws {
         try await FakeEngine.serve(lines: [.stdout: "out\n"]) { engine in
             _ = try await swarmctl("service", "create", "-d", "--name", "web", "--replicas", "2", "web:1", on: engine)
             let several = try await swarmctl("exec", "web", "true", on: engine)
@@ -53,7 +53,7 @@ import Testing
         }
     }
 
-    @Test func inspectionsCanBeRead() async throws {
+    @Test func prettyInspectionSummarizesServicesAndNodes() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl(
                 "service", "create", "-d", "--name", "web", "--replicas", "2", "-e", "A=1", "--limit-memory", "64M",
@@ -71,7 +71,7 @@ import Testing
     }
 
     /// A reinstalled machine leaves its old node entry behind.
-    @Test func nodesOfOneNameAreTold() async throws {
+    @Test func anAmbiguousNodeNameListsTheMatches() async throws {
         try await FakeEngine.serve { engine in
             var twin = try #require(try await engine.cluster.tables().nodes.sorted.first)
             twin.id = NodeID(value: 78)

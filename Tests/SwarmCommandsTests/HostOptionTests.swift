@@ -18,7 +18,7 @@ import Testing
         return try #require(spec.TaskTemplate)
     }
 
-    @Test func aServiceIsCreatedWithThem() throws {
+    @Test func serviceCreateAcceptsHostOptions() throws {
         let task = try created(
             "--privileged", "--pid", "host", "--ipc", "none", "--uts", "host", "--shm-size", "1g", "--device",
             "/dev/dri:r", "--device-cgroup-rule", "c 13:* rwm", "--cpu-shares", "512", "--cpuset-cpus", "0-1",
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func anUpdateChangesWhatItNames() throws {
+    @Test func anUpdateChangesOnlyTheGivenHostOptions() throws {
         let old = try created(
             "--privileged", "--device", "/dev/a", "--device", "/dev/b", "--security-opt", "seccomp=unconfined")
         let changed = try updated(
@@ -61,7 +61,7 @@ import Testing
     }
 
     /// The API keeps omitted settings for the sake of Docker's clients, so a stack must clear them explicitly.
-    @Test func whatAStackGivesUpIsSaid() throws {
+    @Test func hostSettingsDroppedFromAStackAreClearedExplicitly() throws {
         var (old, new) = (Docker.ServiceSpec(Name: "web"), Docker.ServiceSpec(Name: "web"))
         old.TaskTemplate = try created("--privileged", "--memory-swappiness", "7")
         old.TaskTemplate?.ContainerSpec?.PreStop = [Docker.Hook(Command: ["a"])]

@@ -36,7 +36,7 @@ struct ImageCommandTests {
         }
     }
 
-    @Test func whatIsAskedOfSeveralImagesIsDoneForThoseThatAreThere() async throws {
+    @Test func imageCommandsContinuePastMissingImagesAndCheckTheirOptions() async throws {
         try await FakeEngine.serve { engine in
             let inspected = try await swarmctl("image", "inspect", "-f", "{{.Os}}", "web:1", "lost:1", on: engine)
             #expect(inspected.status == 1 && inspected.stdout == "linux\n", "\(inspected)")
@@ -107,7 +107,7 @@ struct ImageCommandTests {
     }
 
     /// An OCI layout of two platforms, its layers compressed.
-    @Test func aLayoutIsRead() throws {
+    @Test func anOCILayoutIsRead() throws {
         var (archive, list): ([UInt8], [String]) = ([], [])
         for (number, architecture) in ["amd64", "arm64"].enumerated() {
             let names = ["c", "l", "m"].map { "\($0)\(number)" }
@@ -128,7 +128,7 @@ struct ImageCommandTests {
         #expect(failure?.message.contains("(linux/arm64)") == true)
     }
 
-    @Test func whiteoutsAreWhatTheySay() {
+    @Test func whiteoutEntriesAreClassified() {
         func kind(_ path: String) -> LayerFile? { LayerFile(TarEntry(path: path, kind: .file)) }
         #expect(kind("./a/.wh.b")?.kind == .removal && kind("./a/.wh.b")?.path == "a/b")
         #expect(kind("a/.wh..wh..opq")?.kind == .emptying && kind("a/.wh..wh..opq")?.path == "a")

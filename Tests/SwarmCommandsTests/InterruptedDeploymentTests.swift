@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct InterruptedDeploymentTests {
     /// CI sends SIGTERM when a job is cancelled. Ctrl-C takes the same code path.
-    @Test(.timeLimit(.minutes(5))) func `Who interrupts a deployment is told how far it is, and nothing is undone`()
+    @Test(.timeLimit(.minutes(5))) func `An interrupted deployment reports its progress and undoes nothing`()
         async throws
     {
         try await FakeEngine.serve { engine in
@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func `The way back is named where there is one`() {
+    @Test func `The interruption notice names the rollback command if there is a revision`() {
         let notes = DeploymentNotes(stack: "app", services: ["app_web"])
         #expect(notes.text == "interrupted: nothing was changed in stack app")
         notes.begin("service app_web")
@@ -61,7 +61,7 @@ import Testing
                 "interrupted while stack app was being rolled back: run `swarmctl stack rollback --to 3"))
     }
 
-    @Test(.timeLimit(.minutes(5))) func `Who interrupts an update is told that the cluster goes on with it`()
+    @Test(.timeLimit(.minutes(5))) func `An interrupted update reports that the cluster continues it`()
         async throws
     {
         try await FakeEngine.serve { engine in

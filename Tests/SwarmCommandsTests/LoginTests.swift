@@ -13,7 +13,7 @@ import Testing
 @Suite struct LoginTests {
     private let swarmctl = CommandLineTool.swarmctl
 
-    @Test func theClusterKeepsAnAccount() async throws {
+    @Test func loginStoresCredentialsInTheCluster() async throws {
         try await FakeEngine.serve { engine in
             let command = ["login", "registry:5000", "--username", "ann", "--password-stdin"]
             let wrong = try await swarmctl.run(command, on: engine, input: "wrong")
@@ -31,7 +31,7 @@ import Testing
         }
     }
 
-    @Test func withoutAClusterDockersFileKeepsIt() async throws {
+    @Test func loginWithoutAClusterStoresCredentialsInDockersConfigFile() async throws {
         try await FakeEngine.serve(member: SwarmMembership(state: .inactive)) { engine in
             let folder = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent()
             let file = folder.appendingPathComponent(".docker/config.json")
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func workersSendPeopleToManagers() async throws {
+    @Test func loginIsRejectedOnAWorker() async throws {
         let worker = SwarmMembership(nodeID: NodeID(value: 77), address: "10.1.0.1", state: .active, isManager: false)
         try await FakeEngine.serve(member: worker) { engine in
             let output = try await swarmctl.run(

@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func `Services keep their images while nobody knows what the tags mean`() async throws {
+    @Test func `Services keep their pinned images while tags cannot be resolved`() async throws {
         let text = """
             services:
               a: {image: "reg:5000/a:1"}
@@ -96,7 +96,7 @@ import Testing
     }
 
     /// The service may have received credentials earlier through `--with-registry-auth`.
-    @Test func `A service's own account is used`() async throws {
+    @Test func `Tags are resolved with the stored credentials of the service`() async throws {
         let text = #"services: {web: {image: "reg:5000/web:1"}}"#
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()

@@ -22,7 +22,7 @@ import Testing
         try NetworkReport(try DockerJSON.decode(JSONValue.self, from: DockerJSON.encode(check)))
     }
 
-    @Test func `Drops are told by number, repairs by time`() throws {
+    @Test func `Drops are sorted by count, repairs by time`() throws {
         let now = try #require(Timestamp(rfc3339: "2026-01-01T00:05:00Z"))
         let report = try report(Self.check())
         #expect(report.differences == ["no differences"])
@@ -36,7 +36,7 @@ import Testing
     }
 
     /// An old node reports neither drops nor repairs.
-    @Test func `A node of an earlier version tells its differences`() throws {
+    @Test func `The report of an older node has differences but no history`() throws {
         let old: JSONValue = .object([
             "NodeID": .string(""), "Hostname": .string("n2"), "Differences": .array([.string("a"), .string("b")]),
         ])
@@ -48,7 +48,7 @@ import Testing
         #expect(try NetworkReport.faults(in: [self.report(Self.check())]) == nil)
     }
 
-    @Test func `One node is checked, or all with what they have lost and repaired`() async throws {
+    @Test func `The check covers one node, or all nodes with their drops and repairs`() async throws {
         let swarmctl = CommandLineTool.swarmctl
         let differences = "n1: link swarm0 is missing\n"
         try await FakeEngine.serve(node: FakeNode(check: Self.check("link swarm0 is missing"))) { engine in

@@ -19,7 +19,7 @@ import Testing
         output.stdout.split(separator: "\n").map(String.init).filter { $0.contains("service app_web") }
     }
 
-    @Test func itRunsBeforeAServiceIsMadeOrChangedAndNotOtherwise() async throws {
+    @Test func theJobRunsOnlyBeforeAServiceIsCreatedOrUpdated() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let running = "Running x-pre-deploy of service app_web: migrate:1 ./migrate up"
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test func whereItFailsNothingIsReplaced() async throws {
+    @Test func aFailedJobLeavesTheServiceUnchanged() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", Self.file, on: engine)
@@ -58,7 +58,7 @@ import Testing
     }
 
     /// With two concurrent pipelines, a running migration must not be aborted.
-    @Test func anotherDeploymentWaitsForOneThatRuns() async throws {
+    @Test func aSecondDeploymentWaitsForARunningJob() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             func job() async throws -> ServiceID? {
@@ -87,7 +87,7 @@ import Testing
         }
     }
 
-    @Test func whatAKilledDeploymentLeftIsRemoved() async throws {
+    @Test func aJobLeftByAKilledDeploymentIsRemoved() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let left = try await CommandLineTool.swarmctl(
@@ -100,7 +100,7 @@ import Testing
         }
     }
 
-    @Test func itIsWhatTheServiceWillBeAndStandsInNobodysWay() throws {
+    @Test func theJobInheritsTheNewSpecWithoutPortsAliasesOrReservations() throws {
         var container = ContainerSpec(image: "web:2")
         container.command = ["/entry"]
         container.arguments = ["serve"]

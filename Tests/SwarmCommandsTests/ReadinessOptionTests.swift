@@ -11,7 +11,7 @@ import Testing
         return try ServiceUpdate.parse(arguments + ["web"]).changed(spec, networks: [:], environment: [:]).Labels
     }
 
-    @Test func theyAreKeptInLabels() throws {
+    @Test func readinessOptionsAreStoredInLabels() throws {
         let created = try ServiceCreate.parse([
             "--readiness-http", "80/ready", "--readiness-header", "Host: a", "--readiness-header", "X: 1",
             "--readiness-interval", "2s", "--label", "a=b", "web:1",

@@ -40,7 +40,7 @@ import Testing
         #expect(try find("other:5000/web", in: json) == nil)
     }
 
-    @Test func aHelperProgramIsAsked() throws {
+    @Test func aCredentialHelperIsQueried() throws {
         let store = #"{"auths": {"registry:5000": {}}, "credsStore": "test"}"#
         let answer = #"read name; echo "{\"ServerURL\":\"$name\",\"Username\":\"$name\",\"Secret\":\"s\"}""#
         #expect(
@@ -109,7 +109,7 @@ import Testing
     }
 
     /// With a credential store already configured, `docker login` leaves no entry in `config.json`.
-    @Test func aStoreIsAskedForWhatNobodyElseHas() throws {
+    @Test func theCredentialStoreIsQueriedForRegistriesMissingFromTheFile() throws {
         let store = #"{"credsStore": "test"}"#
         let answer = #"read name; echo "{\"Username\":\"$name\",\"Secret\":\"s\"}""#
         #expect(try find("registry:5000/web", in: store, helper: answer)?.username == "registry:5000")
@@ -118,7 +118,7 @@ import Testing
         #expect(try find("web", in: store, helper: "echo locked; exit 1") == nil)
     }
 
-    @Test func buildsGetAllAccountsWhoeverKeepsThem() throws {
+    @Test func buildsGetCredentialsFromTheFileHelpersAndStore() throws {
         let auth = Data("ann:a".utf8).base64EncodedString()
         let json = """
             {"auths": {"https://index.docker.io/v1/": {"auth": "\(auth)"}, "token:5000": {"identitytoken": "T"}, "gone:5000": {}},
@@ -144,14 +144,14 @@ import Testing
         #expect(try inFolder("[", nil) { try RegistryAccount.headersForBuilds(environment: $0).isEmpty })
     }
 
-    @Test func aTokenStandsForAnAccount() throws {
+    @Test func anIdentityTokenIsSentInsteadOfAPassword() throws {
         let json = #"{"auths": {"registry:5000": {"auth": "PHRva2VuPjo=", "identitytoken": "T"}}}"#
         let account = try #require(try find("registry:5000/web", in: json))
         let header = try #require(Data(base64Encoded: try account.header().1))
         #expect(String(decoding: header, as: UTF8.self) == #"{"identitytoken":"T"}"#)
     }
 
-    @Test func aHelperProgramIsNamed() throws {
+    @Test func aMissingCredentialHelperIsNamedInTheError() throws {
         let json = #"{"auths": {"registry:5000": {}}, "credsStore": "desktop"}"#
         let failure = #expect(throws: CommandFailure.self) { try find("registry:5000/web", in: json) }
         #expect(failure?.message.contains("docker-credential-desktop") == true)

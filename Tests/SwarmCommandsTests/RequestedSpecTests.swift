@@ -22,7 +22,7 @@ import Testing
         return try DockerJSON.decode(Docker.Service.self, from: json.utf8)
     }
 
-    @Test func `Another command's change is told from the managers' own`() throws {
+    @Test func `A spec change by another client is distinguished from a status change`() throws {
         let asked = RequestedSpec(try service("web:2", version: 5))
         // Only the service's status has changed.
         #expect(try asked.standing(of: service("web:2", version: 5, update: "updating")) == .requested)
@@ -33,7 +33,7 @@ import Testing
         #expect(image.replacement == "image is web:3 instead of web:2")
     }
 
-    @Test func `An update that the managers roll back was not overtaken`() throws {
+    @Test func `An automatic rollback is not mistaken for a change by another client`() throws {
         let asked = RequestedSpec(try service("web:2", version: 5))
         #expect(try asked.standing(of: service("web:1", version: 6, update: "rollback_started")) == .rolledBack)
         // A later update failed and was rolled back to this spec.
@@ -43,7 +43,7 @@ import Testing
         #expect(asked.standing(of: asks) != .rolledBack)
     }
 
-    @Test func `What the command has not changed is anybody's`() throws {
+    @Test func `Other clients may change fields that the command did not change`() throws {
         let former = try service("web:1", version: 4)
         let scaled = try service("web:1", replicas: 3, version: 5)
         let asked = RequestedSpec(scaled.Spec, version: scaled.Version, former: former.Spec)

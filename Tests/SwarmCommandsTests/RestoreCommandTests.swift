@@ -13,12 +13,12 @@ import Testing
     }
 
     /// A lost manager's containers may still run even though its `swarmd` is gone.
-    @Test func itSaysWhereContainersMayHaveASecondCopy() throws {
+    @Test func theNoticeNamesLostManagersThatMayStillRunContainers() throws {
         let text = try #require(notice(("n1", "192.0.2.1:4000"), ("n2", "192.0.2.2:2377"), ("", "[2001:db8::3]:2377")))
         #expect(text.contains(": n2 (192.0.2.2:2377), id ([2001:db8::3]:2377). "), "\(text)")
         #expect(text.contains("`systemctl stop swarm-cgroup`"))
     }
 
     /// The containers on this machine belong to the restored cluster.
-    @Test func itNamesNoOtherMachineWhereThisOneWasTheOnlyManager() { #expect(notice(("n1", "192.0.2.1:2377")) == nil) }
+    @Test func thereIsNoNoticeIfThisWasTheOnlyManager() { #expect(notice(("n1", "192.0.2.1:2377")) == nil) }
 }

@@ -17,7 +17,7 @@ import Testing
         try await engine.cluster.tables().service(named: "app_web")?.spec.task.container.image.prefix { $0 != "@" }
     }
 
-    @Test func `The same files meet and end well`() async throws {
+    @Test func `Concurrent deployments of the same files both succeed`() async throws {
         try await FakeEngine.serve { engine in
             let (own, other) = (try ComposeFolder(), try ComposeFolder())
             await engine.cluster.before(creating: "app_default") {
@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    @Test func `Other files are told of the deployment in between, and do not undo it`() async throws {
+    @Test func `A deployment fails without rollback if a concurrent one created a different service`() async throws {
         try await FakeEngine.serve { engine in
             let (own, other) = (try ComposeFolder(), try ComposeFolder())
             await engine.cluster.before(creating: "app_web") {
@@ -53,7 +53,7 @@ import Testing
         }
     }
 
-    @Test func `A deployment that may be undone prunes last, except what is in its way`() async throws {
+    @Test func `With rollback on failure, pruning comes last unless ports conflict`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let first = "services: {db: {image: \"db:1\"}, old: {image: \"web:1\", ports: [\"80:80\"]}}"
@@ -83,7 +83,7 @@ import Testing
     }
 
     /// The overtaken deployment's tasks do not start, so it keeps waiting.
-    @Test(.timeLimit(.minutes(5))) func `The deployment that another one overtakes says what is there instead`()
+    @Test(.timeLimit(.minutes(5))) func `A superseded deployment fails and names the differing fields`()
         async throws
     {
         try await FakeEngine.serve { engine in
@@ -108,7 +108,7 @@ import Testing
         }
     }
 
-    @Test func `A deployment that is overtaken before it is answered says so, too`() async throws {
+    @Test func `A deployment superseded before its update returns also fails`() async throws {
         try await FakeEngine.serve { engine in
             let (own, other) = (try ComposeFolder(), try ComposeFolder())
             #expect(try await own.stack("deploy", Self.file, on: engine).status == 0)
@@ -128,7 +128,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(5))) func `An update minds only what it has changed itself`() async throws {
+    @Test(.timeLimit(.minutes(5))) func `An update fails only if another client changes the same field`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let swarmctl = CommandLineTool.swarmctl

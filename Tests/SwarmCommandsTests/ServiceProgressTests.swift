@@ -4,7 +4,7 @@ import Testing
 @testable import SwarmCommands
 
 @Suite struct ServiceProgressTests {
-    @Test func whatIsWrongWithManyTasksIsSaidOnce() {
+    @Test func identicalTaskErrorsAreGrouped() {
         let many = (1...5).map { "web.\($0): no such image: a" } + ["db.1: full"]
         #expect(
             TaskProblems.grouped(many) == ["web.1, web.2, web.3 and 2 more: no such image: a", "db.1: full"])
@@ -32,7 +32,7 @@ import Testing
         return try DockerJSON.decode(Docker.Task.self, from: json.utf8)
     }
 
-    @Test func itConvergesWhenAllRunAndNoneIsOutdated() throws {
+    @Test func aServiceConvergesWhenAllTasksRunAndNoneIsOutdated() throws {
         let tasks = [try task("a", slot: 1, "running"), try task("b", slot: 2, "running")]
         #expect(ServiceProgress(try service(), tasks: tasks, current: ["a", "b"]).verdict == .converged)
         let outdated = ServiceProgress(try service(), tasks: tasks, current: ["a"])
@@ -63,12 +63,12 @@ import Testing
         #expect(ServiceProgress(global, tasks: all, current: current).summary == summary)
     }
 
-    @Test func aTaskTooManyIsNotThere() throws {
+    @Test func aSurplusTaskPreventsConvergence() throws {
         let tasks = try (1...3).map { try task("t\($0)", slot: UInt64($0), "running") }
         #expect(ServiceProgress(try service(), tasks: tasks, current: ["t1", "t2", "t3"]).verdict == .working)
     }
 
-    @Test func theNewestErrorOfASlotIsTold() throws {
+    @Test func theNewestErrorOfASlotIsReported() throws {
         let tasks = [
             try task("a", slot: 1, "running"), try task("b", slot: 2, "failed", desired: "shutdown", error: "old"),
             try task("c", slot: 2, "rejected", desired: "shutdown", error: "no such image"),
@@ -98,7 +98,7 @@ import Testing
 
     /// A completed task is not replaced, so its desired state stays running.
     @Test(arguments: [#"{"Replicated":{"Replicas":2}}"#, #"{"Global":{}}"#])
-    func whatIsNotStartedAgainConvergesByEnding(mode: String) throws {
+    func completedTasksThatDoNotRestartCountAsConverged(mode: String) throws {
         func progress(_ condition: String, _ states: String...) throws -> ServiceProgress {
             var service = try service(mode)
             service.Spec.TaskTemplate = try DockerJSON.decode(
@@ -197,7 +197,7 @@ import Testing
     }
 
     /// The result of the last run matters only to a command that requested a run.
-    @Test func aJobThatWaitsForItsScheduleIsAsItShouldBe() throws {
+    @Test func aScheduledJobConvergesUnlessARequestedRunFailed() throws {
         func waiting(_ state: String, expectsRun: Bool) throws -> ServiceProgress {
             try job(
                 [(0, state, 7)], mode: #"{"ReplicatedJob":{"TotalCompletions":1}}"#,
@@ -210,7 +210,7 @@ import Testing
         #expect(run.verdict == .converged && run.outcome == "1 complete; next run at three")
     }
 
-    @Test func scalingToNothingConverges() throws {
+    @Test func scalingToZeroConverges() throws {
         let empty = try service(#"{"Replicated":{"Replicas":0}}"#)
         #expect(ServiceProgress(empty, tasks: [], current: []).verdict == .converged)
     }

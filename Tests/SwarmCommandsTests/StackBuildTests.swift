@@ -7,7 +7,7 @@ import Testing
 
 /// `build` in stacks.
 @Suite struct StackBuildTests {
-    @Test func `An image that is here is not built because its registry is away`() async throws {
+    @Test func `A local image is not rebuilt when its registry is unreachable`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let file = #"services: {web: {image: "away:5000/web:1", build: .}}"#
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test func `An image without a registry is given to the other nodes`() async throws {
+    @Test func `A local image without a registry is pushed to the cluster`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let result = try await folder.stack("deploy", #"services: {app: {image: "web:1", build: .}}"#, on: engine)
@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func `A plan names images that are made first`() async throws {
+    @Test func `A diff names images that would be built or copied first`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             #expect(try await folder.stack("deploy", #"services: {app: {image: "web:1"}}"#, on: engine).status == 0)

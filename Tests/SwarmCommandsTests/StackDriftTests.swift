@@ -10,7 +10,7 @@ import Testing
         "", "service: {web: {image: web}}", "services:\n#  web: {image: web}\nsecrets: {k: {content: a}}\n",
         "services: {web: {image: web, profiles: [p]}}\nsecrets: {k: {content: a}}\n",
     ])
-    func pruneDoesNotEndAStackThatTheFilesSayNothingOf(text: String) async throws {
+    func pruneIsRejectedIfTheFilesDefineNoServicesByAccident(text: String) async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", "services: {web: {image: web}}", on: engine)
@@ -26,7 +26,7 @@ import Testing
     }
 
     /// Docker's client would keep the changed image, since the service's label still has the file's image.
-    @Test func anImageThatSomebodyGaveAServiceGivesWayToTheFiles() async throws {
+    @Test func aDeploymentRevertsAManuallyUpdatedImage() async throws {
         let text = "services: {web: {image: \"web:1\"}}"
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
@@ -59,7 +59,7 @@ import Testing
     }
 
     /// Earlier versions stored `dnsrr` if a file specified no mode.
-    @Test func aServiceKeepsItsTasksAddressesUnlessTheFileSaysOtherwise() async throws {
+    @Test func aServiceKeepsDNSRROrStableModeUnlessTheFileSetsAnother() async throws {
         @Sendable func text(_ deploy: String) -> String { "services: {web: {image: web, deploy: {\(deploy)}}}" }
         try await FakeEngine.serve { engine in
             func service() async throws -> ServiceSpec {
@@ -82,7 +82,7 @@ import Testing
     }
 
     /// Taking over a stack from Docker's client must not replace tasks because of trailing slashes or mount order.
-    @Test func `Mounts may be spelt otherwise`() async throws {
+    @Test func `Mount order and trailing slashes do not count as a change`() async throws {
         let volumes = #"volumes: ["/b/:/b/", "data:/a/", "/c:/c"]"#
         @Sendable func text(_ count: Int) -> String {
             "services: {web: {image: web, \(volumes), deploy: {replicas: \(count)}}}\nvolumes: {data: {}}\n"

@@ -47,7 +47,7 @@ import Testing
         }
     }
 
-    @Test func aPullPolicyLooksItsImageUpAlsoWhereOthersAreNot() async throws {
+    @Test func pullPolicyAlwaysResolvesTheTagUnlessResolveImageIsNever() async throws {
         let text = "services:\n  a: {image: \"web:1\", pull_policy: always}\n  b: {image: \"web:1\"}\n"
         try await FakeEngine.serve { engine in
             try await withFile(text) { file, _ in

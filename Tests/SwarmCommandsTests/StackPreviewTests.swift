@@ -25,7 +25,7 @@ import Testing
         networks: {back: {}}
         """
 
-    @Test func itNamesWhatWouldChangeInTheFilesWordsAndWhereTasksWouldRun() async throws {
+    @Test func aPreviewShowsChangesByComposeKeyAndTaskPlacement() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             #expect(try await folder.stack("deploy", Self.first, on: engine).status == 0)
@@ -60,7 +60,7 @@ import Testing
         }
     }
 
-    @Test func itIsReadByTools() async throws {
+    @Test func aDiffIsAvailableAsJSON() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", Self.first, on: engine)
@@ -86,7 +86,7 @@ import Testing
         }
     }
 
-    @Test func jobsThatAreToRunAgainAreTold() async throws {
+    @Test func aPreviewShowsJobsThatWouldRunAgain() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let text = "services: {migrate: {image: a, deploy: {mode: replicated-job}}}"
@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func `What is done and does not run on is in the summary`() async throws {
+    @Test func `The deployment summary counts completed job tasks`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             let job = "migrate: {image: a, deploy: {mode: replicated-job, replicas: 2}}"
@@ -114,7 +114,7 @@ import Testing
     }
 
     /// A real deployment would fail at that service, after applying everything before it.
-    @Test func whatWouldBeRefusedIsTold() async throws {
+    @Test func aPreviewShowsServicesThatWouldBeRejected() async throws {
         let check: ServiceCheck = { spec, _ in
             if spec.task.container.image.hasPrefix("bad:1") { throw Failure(.invalidArgument, "not this image") }
             return []

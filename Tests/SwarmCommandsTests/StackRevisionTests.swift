@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func aStackThatWasNotThereIsGoneAgain() async throws {
+    @Test func rollingBackAFailedFirstDeploymentRemovesTheStack() async throws {
         let refusal: ServiceCheck = { spec, _ in
             if spec.name == "app_web" { throw Failure(.invalidArgument, "not here") }
             return []
@@ -123,7 +123,7 @@ import Testing
     }
 
     /// The deployment proceeds without a way to roll back, unless `--on-failure rollback` requires one.
-    @Test func whereAnOldManagerKeepsNoRevisionsThatIsSaid() async throws {
+    @Test func anOldManagerCausesAWarningOrAnErrorIfRollbackIsRequired() async throws {
         try await FakeEngine.serve { engine in
             let old = Node(
                 id: NodeID(value: 78), spec: NodeSpec(role: .manager),

@@ -260,7 +260,7 @@ import Testing
         try await engine.cluster.apply(revisions.dropLast().map { .delete(.revision($0.id), version: nil) })
     }
 
-    @Test func aFixedNameCannotGetAnotherContent() async throws {
+    @Test func aSecretWithAFixedNameCannotChangeItsContent() async throws {
         try await FakeEngine.serve { engine in
             let text = "services: {web: {image: web}}\nsecrets: {k: {name: fixed, environment: K}}\n"
             try await withFile(text) { file, _ in
@@ -277,7 +277,7 @@ import Testing
         }
     }
 
-    @Test func pruneRemovesWhatIsNotAskedFor() async throws {
+    @Test func pruneRemovesObjectsThatNeitherFilesNorRevisionsNeed() async throws {
         try await FakeEngine.serve { engine in
             try await withFile { file, folder in
                 _ = try await swarmctl("stack", "deploy", "-d", "-c", file, "app", on: engine)
@@ -336,7 +336,7 @@ import Testing
         }
     }
 
-    @Test func whatARefusedServiceLeavesBehindIsNamed() async throws {
+    @Test func aRejectedServiceReportsTheObjectsAlreadyCreated() async throws {
         let refusal: ServiceCheck = { spec, _ in
             if spec.name == "app_web" { throw Failure(.invalidArgument, "not here") }
             return []
@@ -358,7 +358,7 @@ import Testing
     }
 
     /// The service was deployed by a version that accepted any log driver.
-    @Test func aLogDriverThatIsStoredIsDeployedAgainAndANewOneIsRefused() async throws {
+    @Test func anUnsupportedLogDriverIsAcceptedOnlyIfAlreadyStored() async throws {
         let old = "  web: {image: \"web:1\", logging: {driver: splunk}}\n"
         let new = "  api: {image: \"api:1\", logging: {driver: awslogs}}\nnetworks: {default: {internal: true}}\n"
         try await FakeEngine.serve { engine in
@@ -384,7 +384,7 @@ import Testing
         }
     }
 
-    @Test func aFolderThatIsToBeAShareStopsTheDeploymentAndTellsWhereTheDataIs() async throws {
+    @Test func changingALocalVolumeToNFSStopsTheDeploymentAndLocatesTheData() async throws {
         let text = "services: {db: {image: \"db:1\", volumes: [\"data:/d\"]}}\nvolumes:\n  data: "
         try await FakeEngine.serve { engine in
             try await withFile(text + "{}\n") { file, _ in

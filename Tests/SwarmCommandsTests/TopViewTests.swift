@@ -54,12 +54,12 @@ import Testing
         }
     }
 
-    @Test func `A service is told by what its tasks use together`() throws {
+    @Test func `A service row sums the usage of its tasks`() throws {
         let fields = try rows(TopView(.service), "Name", "Tasks", "CPUPerc", "Memory", "NetRate")
         #expect(fields == ["web|2|110.00%|30MiB|3kB / 0B", "db|1|80.00%|100MiB|0B / 0B"])
     }
 
-    @Test func `A node is told by its machine, and where that tells nothing by its tasks`() throws {
+    @Test func `A node row shows machine usage, or else the sum of its tasks`() throws {
         #expect(
             try rows(TopView(.node), "Name", "Tasks", "CPUPerc", "MemPerc") == [
                 "n1|2|50.00%|50.00%", "n2|1|60.00%|1.95%",
@@ -73,7 +73,7 @@ import Testing
         }
     }
 
-    @Test func `Keys choose what is shown, and what comes first`() throws {
+    @Test func `Keys select the grouping and the sort order`() throws {
         var view = TopView(.task)
         #expect(try rows(view, "Name") == ["db.1", "web.2", "web.1"])
         for (key, names) in [("n", ["web.2", "web.1", "db.1"]), ("m", ["db.1", "web.2", "web.1"])] {
@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test func `Many nodes leave room for the rest`() throws {
+    @Test func `A long node list is truncated to leave room for services`() throws {
         var usage = ClusterUsage()
         let names = (10..<60).map { "n\($0)" }
         let all = try names.flatMap { try nodes($0) }

@@ -22,7 +22,7 @@ import Testing
     }
 
     /// It may be the only manager, and could not be unlocked without the key.
-    @Test func whoLocksAManagerThatDiesMeanwhileHasTheKey() async throws {
+    @Test func theKeyIsPrintedEvenIfTheManagerDiesAfterTheWrite() async throws {
         for command in [["update", "--autolock", "true"], ["unlock-key", "--rotate"]] {
             try await FakeEngine.serve { engine in
                 if command[0] == "unlock-key" { _ = try await swarmctl("update", "--autolock", "true", on: engine) }

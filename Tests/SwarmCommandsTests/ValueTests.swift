@@ -6,7 +6,7 @@ import Testing
 @testable import SwarmCommands
 
 @Suite struct ValueTests {
-    @Test func durationsAreGos() throws {
+    @Test func durationsUseGoSyntax() throws {
         #expect(try FlagValue.duration("1h30m") == 5_400_000_000_000)
         #expect(try FlagValue.duration("1.5s") == 1_500_000_000)
         #expect(try FlagValue.duration("300ms") == 300_000_000)
@@ -22,7 +22,7 @@ import Testing
         #expect(throws: CommandFailure.self) { try FlagValue.bytes("64X") }
     }
 
-    @Test func aCapabilityIsOneInAnySpelling() throws {
+    @Test func capabilityNamesMatchInAnySpelling() throws {
         var container = Docker.ContainerSpec()
         container.CapabilityAdd = ["CAP_NET_ADMIN", "ALL"]
         container.CapabilityDrop = ["CAP_SYS_TIME"]

@@ -10,7 +10,7 @@ import Testing
 @Suite struct ContainerCommandTests {
     private let swarmctl = CommandLineTool.swarmctl
 
-    @Test func aProgramHasItsStreamsAndItsExitCodeIsOurs() async throws {
+    @Test func runForwardsTheStreamsAndTheExitCode() async throws {
         try await FakeEngine.serve { engine in
             let input = String(repeating: "0123456789abcdef", count: 20_000)
             let output = try await swarmctl(
@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    @Test func ourOwnFailuresHaveOtherCodes() async throws {
+    @Test func runExitsWith125OnItsOwnErrors() async throws {
         try await FakeEngine.serve { engine in
             #expect(try await swarmctl("run", "--memory", "5x", "web:1", on: engine).status == 125)
             #expect(try await swarmctl("run", "--colour", "web:1", on: engine).status == 125)
@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test func aContainerIsMadeListedJoinedAndRemoved() async throws {
+    @Test func aContainerIsRunListedExecedIntoAndRemoved() async throws {
         try await FakeEngine.serve { engine in
             let made = try await swarmctl("run", "-dp8080:80", "--name=web", "web:1", "sleep", "60", on: engine)
             #expect(made.status == 0 && made.stdout.count == 65, "\(made)")
@@ -72,7 +72,7 @@ import Testing
     }
 
     /// `docker -H ssh://` runs `docker system dial-stdio` on the remote host.
-    @Test func theSocketIsJoinedWithStandardStreams() async throws {
+    @Test func dialStdioConnectsTheSocketToStandardStreams() async throws {
         try await FakeEngine.serve { engine in
             let request = "GET /_ping HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n"
             let answer = try await swarmctl("system", "dial-stdio", on: engine, input: request)
@@ -112,7 +112,7 @@ import Testing
             "--network n --link a:b --network-alias q --gpus all --device /dev/zero:/dev/z:r --ulimit core=0 --health-cmd x web:1",
             "--entrypoint= --no-healthcheck --init=false --add-host g:host-gateway --security-opt apparmor:x -u 1:2 -w /w web:1 --rm",
         ])
-    func theEngineIsAskedAsByDocker(line: String) async throws {
+    func createSendsTheSameRequestAsDocker(line: String) async throws {
         try await FakeEngine.serve { engine in
             let arguments = ["create"] + line.split(separator: " ").map(String.init)
             for client in [CommandLineTool.docker, swarmctl] {

@@ -16,14 +16,14 @@ import Testing
         ("/etc/.", true, "/tmp", .folder, "/tmp", ""), ("/etc/.", true, "/tmp/new", .nothing, "/tmp", "new"),
         ("/", true, "/tmp", .folder, "/tmp", ""),
     ])
-    func placesAreThoseOfDocker(
+    func destinationsAreResolvedAsByDockerCp(
         source: String, isFolder: Bool, destination: String, existing: CopyPlan.Existing, folder: String, name: String
     ) throws {
         let plan = try CopyPlan(source: source, isFolder: isFolder, destination: destination, existing: existing)
         #expect(plan.folder == folder && plan.name == name)
     }
 
-    @Test func whatCannotGoTogetherIsRefused() {
+    @Test func impossibleDestinationsAreRejectedAndEndpointsAreParsed() {
         #expect(throws: CommandFailure.self) {
             try CopyPlan(source: "a", isFolder: false, destination: "none/", existing: .nothing)
         }
@@ -47,7 +47,7 @@ import Testing
         try extraction.finish()
     }
 
-    @Test func aTreeComesOutAsItWentIn() async throws {
+    @Test func aDirectoryTreeRoundTripsThroughTar() async throws {
         try await withFolder { folder in
             let long = String(repeating: "long", count: 40)
             try FileManager.default.createDirectory(atPath: "\(folder)/in/sub", withIntermediateDirectories: true)

@@ -39,7 +39,7 @@ import Testing
         #expect(try EnvironmentFile.read(file.path) == ["A=é"])
     }
 
-    @Test func aProgramHasItsStreamsAndVariables() throws {
+    @Test func streamEnvironmentEntrypointAndLabelOptionsAreConverted() throws {
         let config = try definition("-i", "--env-file", "list.env", "-e", "C=", "-e", "HOME", "-e", "GONE").config
         #expect(config.Env == ["A=1", "B= x ", "HOME=/root", "C=", "HOME=/root", "GONE"])
         #expect(config.AttachStdin == true && config.AttachStdout == true && config.AttachStderr == true)
@@ -66,7 +66,7 @@ import Testing
         #expect(exposed == Set(bindings.keys).union(["9/udp", "10/udp"]))
     }
 
-    @Test func filesComeFromFoldersVolumesAndMemory() throws {
+    @Test func bindVolumeAndTmpfsOptionsAreConverted() throws {
         let create = try definition(
             "-v", "./x:/x", "-v", "data:/d", "-v", "/anonymous", "-v", "/a:/b:ro,z", "--tmpfs", "/t:size=1m", "--tmpfs",
             "/u", "--mount", "type=bind,src=.,dst=/m,readonly,bind-recursive=writable", "--volumes-from", "db:ro",
@@ -80,7 +80,7 @@ import Testing
         #expect(host.VolumesFrom == ["db:ro"] && host.ReadonlyRootfs == true)
     }
 
-    @Test func theFirstNetworkTakesTheOptionsBesideIt() throws {
+    @Test func addressAndLinkOptionsApplyToTheFirstNetwork() throws {
         let create = try definition(
             "--network", "back,alias=a,driver-opt=x=y", "--network", "front", "--ip", "10.0.0.9", "--mac-address",
             "02:42:ac:11:00:02", "--link", "db:sql")
@@ -96,7 +96,7 @@ import Testing
         #expect(hosts.ExtraHosts == ["a:10.0.0.1", "b:::1", "c:host-gateway"])
     }
 
-    @Test func limitsAreNumbers() throws {
+    @Test func resourceLimitOptionsAreParsed() throws {
         let host = try host(
             "--cpus", "1.5", "-m64m", "--memory-swap", "-1", "--pids-limit", "-1", "-c=512", "--shm-size", "1g",
             "--device-read-bps", "/dev/sda:1mb", "--blkio-weight-device", "/dev/sda:200", "--ulimit", "nofile=10:20")
@@ -106,7 +106,7 @@ import Testing
         #expect(host.Ulimits == [Docker.Ulimit(Name: "nofile", Soft: 10, Hard: 20)])
     }
 
-    @Test func devicesAndProfilesAreReadHere() throws {
+    @Test func deviceGlobsAndSeccompProfilesAreResolvedByTheClient() throws {
         let host = try host(
             "--device", "/dev/snd/pcm*:r", "--device", "/dev/zero:/dev/z:rw", "--device", "vendor.com/gpu=all",
             "--gpus",
@@ -134,7 +134,7 @@ import Testing
         ["--log-driver", "none", "--log-opt", "a=b"],
         ["--env", "=a"], ["--link", "a:b:c"], ["--dns", "x"], ["--attach", "x"], ["--device-read-iops", "/dev/a:-1"],
     ])
-    func whatIsWrongIsNamed(_ arguments: [String]) throws {
+    func invalidOptionValuesAreRejected(_ arguments: [String]) throws {
         let (options, words) = try OptionSpelling(of: CreateCommand.self).arranged(arguments + ["web:1"])
         let command = try CreateCommand.parse(options + words)
         #expect(throws: CommandFailure.self) {

@@ -6,7 +6,7 @@ import Testing
 @testable import SwarmCommands
 
 @Suite struct StreamTests {
-    @Test func detachKeysAreKeptBackUntilTheyAreOthers() throws {
+    @Test func aPartialDetachSequenceIsBufferedUntilItStopsMatching() throws {
         var keys = try DetachKeys(option: DetachKeys.standard)
         func check(_ bytes: [UInt8], _ passed: [UInt8], _ isComplete: Bool, _ line: Int = #line) {
             let result = keys.scan(bytes)
@@ -23,7 +23,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3, 8, 9, 100])
-    func outputIsTakenApartHoweverItIsCut(pieceBytes: Int) {
+    func outputIsDemultiplexedAtAnyChunkSize(pieceBytes: Int) {
         let sent: [UInt8] = [1, 0, 0, 0, 0, 0, 0, 3, 97, 98, 99, 2, 0, 0, 0, 0, 0, 0, 1, 33, 1, 0, 0, 0, 0, 0, 0, 0]
         var frames = OutputFrames()
         var streams: [UInt8: [UInt8]] = [:]
@@ -36,7 +36,7 @@ import Testing
     }
 
     /// `swarmctl build --output - . | head` still has to remove a container after the pipe closes.
-    @Test func aReaderThatGoesAwayNeedNotEndTheProcess() async throws {
+    @Test func aClosedPipeCanThrowInsteadOfExiting() async throws {
         signal(SIGPIPE, SIG_IGN)
         var ends: [Int32] = [0, 0]
         try #require(pipe(&ends) == 0)

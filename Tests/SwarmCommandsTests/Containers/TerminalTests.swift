@@ -13,7 +13,7 @@ import Testing
         while !session.text.contains(text) { try await Task.sleep(for: .milliseconds(5)) }
     }
 
-    @Test(.timeLimit(.minutes(5))) func aProgramHasOurTerminalAndWeGetItBack() async throws {
+    @Test(.timeLimit(.minutes(5))) func runForwardsTheTerminalAndRestoresItsMode() async throws {
         try await FakeEngine.serve { engine in
             // Clients send the terminal size only after the program has started.
             let program = "'until stty size | grep 100; do sleep 0.1; done; read word; echo got $word; exit 5'"
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(5))) func topHeedsKeysAndGivesTheTerminalBack() async throws {
+    @Test(.timeLimit(.minutes(5))) func topHandlesKeysAndRestoresTheTerminal() async throws {
         try await FakeEngine.serve { engine in
             let session = try session("top", on: engine)
             try await wait(for: "sort: c cpu", in: session)

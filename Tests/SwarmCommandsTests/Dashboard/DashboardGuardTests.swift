@@ -18,7 +18,7 @@ import Testing
         if case .refused = verdict { true } else { false }
     }
 
-    @Test func `The link opens one browser, once`() {
+    @Test func `The link token admits one browser, once`() {
         var access = fresh()
         var caller = DashboardCaller(isChange: false, host: "127.0.0.1:8000")
         #expect(isRefused(access.judge(caller)))
@@ -42,7 +42,7 @@ import Testing
         ("localhost.example:80", false), ("::1", false), ("127.0.0.1:80:80", false), ("[dashboard]:80", false),
         ("", false), ("127.0.0.1:", false),
     ])
-    func `It is asked by its address alone`(host: String, isAllowed: Bool) {
+    func `The Host header must be an IP address or localhost`(host: String, isAllowed: Bool) {
         var access = opened()
         let caller = DashboardCaller(isChange: false, host: host, cookies: ["swarm-a": "session"])
         #expect(isRefused(access.judge(caller)) != isAllowed)
@@ -67,7 +67,7 @@ import Testing
         ] { #expect(isRefused(access.judge(other)), "\(other)") }
     }
 
-    @Test func `A change cannot open it`() {
+    @Test func `A mutating request cannot redeem the link token`() {
         var access = fresh()
         let caller = DashboardCaller(
             isChange: true, host: "127.0.0.1:8000", origin: "http://127.0.0.1:8000", token: "token")
@@ -85,7 +85,7 @@ import Testing
         DashboardRoute(method, path, Array(body.utf8))
     }
 
-    @Test func `What the page asks for is answered`() {
+    @Test func `The requests of the page map to routes`() {
         #expect(route("GET", "/") == .file(.page) && route("GET", "/page.js") == .file(.script))
         #expect(route("GET", "/cluster") == .cluster && route("GET", "/events") == .events)
         #expect(route("GET", "/services/ab1") == .service("ab1") && route("GET", "/services/ab1/logs") == .logs("ab1"))
@@ -106,19 +106,19 @@ import Testing
         ("POST", "/services/ab1/image", #"{"image": ""}"#), ("POST", "/services/ab1/update", "{}"),
         ("POST", "/nodes/ab1/availability", #"{"availability": "gone"}"#), ("POST", "/nodes/ab1/rollback", "{}"),
     ])
-    func `Nothing else of the API is reached`(method: String, path: String, body: String) {
+    func `Other paths, methods and bodies match no route`(method: String, path: String, body: String) {
         #expect(route(method, path, body) == nil)
     }
 
     @Test(arguments: [
         ("127.0.0.1:0", "127.0.0.1", 0), ("[::1]:80", "::1", 80), ("0.0.0.0:8000", "0.0.0.0", 8000),
     ])
-    func `It listens at an address`(text: String, host: String, port: Int) throws {
+    func `A listen address is parsed into host and port`(text: String, host: String, port: Int) throws {
         let address = try #require(DashboardAddress(text))
         #expect(address.host == host && address.port == port)
     }
 
-    @Test func `A name, or an address without a port, is none`() {
+    @Test func `A listen address needs an IP address and a port`() {
         for text in ["localhost:80", "127.0.0.1", "127.0.0.1:x", ":80", "::1"] {
             #expect(DashboardAddress(text) == nil)
         }

@@ -45,7 +45,7 @@ import Testing
         #expect(access.judge(caller(session: "two")) == .isOut)
     }
 
-    @Test func `Sessions end by themselves, the oldest first`() throws {
+    @Test func `Sessions expire, and the oldest is evicted at the limit`() throws {
         var access = try fresh()
         let day = Duration.seconds(CommandLimits.dashboardSessionSeconds)
         _ = logIn(&access, "first")
@@ -56,7 +56,7 @@ import Testing
         #expect(access.judge(caller(session: "1")) == .admitted)
     }
 
-    @Test func `Wrong passwords cost their client time, and many cost all of them time`() throws {
+    @Test func `Wrong passwords are rate-limited per client and globally`() throws {
         var access = try fresh()
         for _ in 0..<CommandLimits.dashboardGuesses { #expect(logIn(&access, "x", "wrong") == .isWrong) }
         // While rate-limited, even the correct password gets the same response.
@@ -69,7 +69,7 @@ import Testing
         #expect(logIn(&access, "x", at: .seconds(100), from: "192.0.2.10") == .wait(seconds: 1))
     }
 
-    @Test func `Addresses of one network of IPv6 are one client`() {
+    @Test func `The rate limiter treats an IPv6 /64 as one client`() {
         let client = LoginRateLimiter.client(at:)
         #expect(client("2001:db8:0:1::1") == client("2001:db8:0:1:ffff::2"))
         #expect(client("2001:db8:0:1::1") != client("2001:db8:0:2::1"))
@@ -77,7 +77,7 @@ import Testing
     }
 
     /// Login CSRF: a foreign page could log a browser in to a session where the page's owner sees what is typed.
-    @Test func `Other pages cannot log in, but lead there`() throws {
+    @Test func `Other sites can link to the page but cannot log in`() throws {
         var access = try fresh()
         func isRefused(_ caller: DashboardCaller) -> Bool {
             if case .refused = access.judge(caller) { true } else { false }
@@ -93,7 +93,7 @@ import Testing
         #expect(isRefused(link))
     }
 
-    @Test func `Behind a reverse proxy it has the name that browsers use`() throws {
+    @Test func `Configured host names are accepted behind a reverse proxy`() throws {
         var access = try fresh(hostNames: ["Swarm.example"])
         func verdict(_ host: String, _ origin: String) -> DashboardGuard.Verdict {
             access.judge(caller(.login, host: host, origin: origin))
@@ -119,13 +119,13 @@ import Testing
         #expect(access.judge(shown) == .admitted)
     }
 
-    @Test func `With TLS of its own, its pages are those with TLS`() throws {
+    @Test func `With TLS, only an https origin is accepted`() throws {
         var access = try fresh(isSecure: true)
         #expect(access.judge(caller(.login, origin: "https://192.0.2.7:8443")) == .admitted)
         guard case .refused = access.judge(caller(.login)) else { throw CommandFailure("a page without TLS") }
     }
 
-    @Test func `Browsers that begin without TLS are led to it`() {
+    @Test func `Plain HTTP requests are redirected to HTTPS`() {
         func answer(_ line: String) -> String {
             DashboardRedirect.answer(to: "GET /cluster HTTP/1.1\r\nAccept: */*\r\n\(line)\r\n\r\n")
         }
@@ -137,7 +137,7 @@ import Testing
         }
     }
 
-    @Test func `A password is compared to its end, and not soon guessed`() throws {
+    @Test func `A password must match in full, and a short one is rejected`() throws {
         let password = try DashboardPassword(Self.password + "\n")
         #expect(password.isSame(as: Self.password))
         for other in ["", "correct horse batter", "correct horse batterz", Self.password + "c", Self.password + "\n"] {
@@ -146,7 +146,7 @@ import Testing
         #expect(throws: CommandFailure.self) { try DashboardPassword("short\n") }
     }
 
-    @Test func `Nobody else can read the password's file`() throws {
+    @Test func `A password file readable by other users is rejected`() throws {
         let file = FileManager.default.temporaryDirectory.appendingPathComponent(UUID().uuidString)
         defer { try? FileManager.default.removeItem(at: file) }
         try Data((Self.password + "\n").utf8).write(to: file)
@@ -172,7 +172,7 @@ import Testing
         #expect(made.status == 0, "\(made)")
     }
 
-    @Test(.timeLimit(.minutes(5))) func `It answers with TLS to who has logged in`() async throws {
+    @Test(.timeLimit(.minutes(5))) func `Over TLS, cluster data is served only while logged in`() async throws {
         try await FakeEngine.serve { engine in
             let folder = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent().path
             let password = folder + "/password"

@@ -49,7 +49,7 @@ import Testing
         try #require(try await engine.cluster.tables().service(named: "web"))
     }
 
-    @Test func `It shows the cluster, and changes it`() async throws {
+    @Test func `The dashboard shows the cluster and changes services and nodes`() async throws {
         try await FakeEngine.serve { engine in
             let created = try await CommandLineTool.swarmctl(
                 "service", "create", "-d", "--no-resolve-image", "--name", "web", "--replicas", "2", "web:1", on: engine
@@ -85,7 +85,7 @@ import Testing
     }
 
     /// The dashboard retries as swarmctl(1) does.
-    @Test func `A change is made again where another one comes between`() async throws {
+    @Test func `A change succeeds despite a concurrent write`() async throws {
         try await FakeEngine.serve { engine in
             _ = try await CommandLineTool.swarmctl(
                 "service", "create", "-d", "--no-resolve-image", "--name", "web", "web:1", on: engine)
@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func `A service that has done its work lacks nothing`() async throws {
+    @Test func `A completed service is not flagged as short of replicas`() async throws {
         try await FakeEngine.serve { engine in
             await engine.cluster.completeTasks(of: "job:1")
             for (name, image) in [("done", "job:1"), ("web", "web:1")] {
@@ -117,7 +117,7 @@ import Testing
         }
     }
 
-    @Test func `A job that has failed for good is in trouble, one that is complete is not`() async throws {
+    @Test func `A permanently failed job is flagged, a completed one is not`() async throws {
         try await FakeEngine.serve { engine in
             await engine.cluster.failTasks(with: "no such image", of: "bad:1")
             for (name, image) in [("bad", "bad:1"), ("good", "good:1")] {
@@ -144,7 +144,7 @@ import Testing
                 == "service update web image=web:2")
     }
 
-    @Test func `The page hears why a stream ends`() async throws {
+    @Test func `A broken event stream reports its error`() async throws {
         try await FakeEngine.serve { engine in
             let client = try EngineClient(host: "unix://\(engine.socketPath)", environment: [:])
             let lines = try await client.eventLines(since: nil)
@@ -155,7 +155,7 @@ import Testing
         }
     }
 
-    @Test func `A log has the time of each line, for who goes on there`() async throws {
+    @Test func `Log lines carry timestamps`() async throws {
         try await FakeEngine.serve { engine in
             _ = try await CommandLineTool.swarmctl(
                 "service", "create", "-d", "--no-resolve-image", "--name", "web", "web:1", on: engine)
@@ -169,7 +169,7 @@ import Testing
         }
     }
 
-    @Test func `Answers let the page's own files alone run`() {
+    @Test func `The CSP allows only same-origin scripts, and the page injects no markup`() {
         let head = String(buffer: DashboardAnswer.text("no", .forbidden).head)
         #expect(head.hasPrefix("HTTP/1.1 403 Forbidden\r\n") && head.hasSuffix("\r\n\r\n"))
         #expect(head.contains("\r\nContent-Security-Policy: default-src 'none'; script-src 'self';"))
