@@ -28,7 +28,7 @@ struct ArchiveTests {
         return count < 0 ? nil : Array(value.prefix(count))
     }
 
-    @Test func whatGoesInComesOutAsItWas() async throws {
+    @Test func filesAndMetadataRoundTripThroughAnArchive() async throws {
         let long = String(repeating: "long-name/", count: 30)
         let container = try TestContainer(
             """
@@ -105,7 +105,7 @@ struct ArchiveTests {
         await #expect(throws: Failure.self) { try await files.write(upload(above), to: "/etc", in: container.tree) }
     }
 
-    @Test func whatCannotBeWrittenIsRefusedInDockersWords() async throws {
+    @Test func failedWritesReturnDockersErrorMessages() async throws {
         let container = try TestContainer("mkdir -p layer1/etc/folder data; echo a > layer1/etc/file")
         var tree = container.tree
         tree.mounts = [.init(target: "/data", source: .path(container.folder + "/data"), isReadOnly: true)]
@@ -128,7 +128,7 @@ struct ArchiveTests {
     }
 
     /// No process has these mounts, but a file must end up in the same place as in a running container.
-    @Test func partsOfVolumesAndImagesAreWhereTheContainerHasThem() async throws {
+    @Test func volumeSubpathsAndImageMountsAreVisibleInAStoppedContainer() async throws {
         let container = try TestContainer(
             "mkdir -p volume/logs one/bin two/bin; ln -s /logs volume/link; echo 1 > one/bin/a; echo 2 > two/bin/b")
         let folder = container.folder
@@ -148,7 +148,7 @@ struct ArchiveTests {
         await #expect(throws: Failure.self) { try await files.write(upload(file), to: "/one", in: tree) }
     }
 
-    @Test func aRunningContainerIsSeenFromInside() async throws {
+    @Test func aRunningContainerIsAccessedThroughItsOwnMounts() async throws {
         let container = try TestContainer(
             """
             mkdir -p root data layer1/data layer1/proc layer1/dev layer1/etc work
@@ -187,7 +187,7 @@ struct ArchiveTests {
         #expect(MountInfo.parse(mounts).map(\.mountPoint) == ["/", "/data", "/etc/hosts", "/proc", "/dev"])
     }
 
-    @Test func filesAreTheContainersUsers() async throws {
+    @Test func filesKeepTheirOwnerUnlessAUserIsGiven() async throws {
         let container = try TestContainer("mkdir layer1/etc && echo app:x:77:88::/: > layer1/etc/passwd")
         let file = try archive(of: "file", in: try container.write("x", to: "file"), "--owner=5 --group=6")
         try await files.write(upload(file), to: "/", in: container.tree)

@@ -34,7 +34,7 @@ struct ChangeTests {
         return container
     }
 
-    @Test func changesAreTold() async throws {
+    @Test func addedModifiedAndDeletedPathsAreListed() async throws {
         let container = try changedContainer()
         let changes = try await files.changes(in: container.tree)
         let letters: [FileChange.Kind: String] = [.modified: "C", .added: "A", .deleted: "D"]

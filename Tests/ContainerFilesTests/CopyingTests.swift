@@ -45,7 +45,7 @@ struct CopyingTests {
         Case(paths: ["/app/sub/b.txt"], keepsParents: true, found: "x/app/sub/b.txt"),
         Case(paths: ["/app/./**/*.txt"], keepsParents: true, found: "x/a.txt x/sub/b.txt"),
     ])
-    func theRightFilesGoToTheRightPlace(_ test: Case) async throws {
+    func pathsPatternsAndExcludesSelectAndPlaceFiles(_ test: Case) async throws {
         let target = try TestContainer("true")
         let excludes = try IgnoreRules(patterns: test.excludes, at: SourcePlace(line: 1, column: 1))
         let chosen = try await files.select(
@@ -57,7 +57,7 @@ struct CopyingTests {
     }
 
     /// Otherwise the link would be skipped silently.
-    @Test func aLinkToNothingIsNotCopiedByAPattern() async throws {
+    @Test func selectingADanglingSymlinkFails() async throws {
         let source = try TestContainer("cd layer1 && mkdir app && echo a > app/a && ln -s lost app/b")
         for path in ["/app/*", "/app/b"] {
             let failure = await #expect(throws: Failure.self) {
@@ -69,7 +69,7 @@ struct CopyingTests {
         #expect(try await files.select([FileChoice(path: "/app")], in: source.tree).files.count == 2)
     }
 
-    @Test func ownersAndPermissionsAreThoseThatAreWanted() async throws {
+    @Test func ownerAndModeAreKeptOrOverridden() async throws {
         let target = try TestContainer("mkdir layer1/releases && ln -s releases layer1/current")
         let app = try await files.select([FileChoice(path: "/app")], in: source.tree)
         try await files.copy(app, to: CopyDestination(path: "/new", isFolder: false), in: target.tree)
@@ -110,7 +110,7 @@ struct CopyingTests {
     }
 
     /// As with BuildKit, the layer stores the content of hard links once.
-    @Test func namesOfOneFileStayLinks() async throws {
+    @Test func hardLinksStayHardLinksInALayer() async throws {
         let source = try TestContainer("cd layer1 && mkdir app && echo a > app/a && ln app/a app/b && ln app/a c")
         let chosen = try await files.select([FileChoice(path: "/app")], in: source.tree)
         let target = try TestContainer("true")
@@ -122,7 +122,7 @@ struct CopyingTests {
         #expect(found == "2\n2\na\na\n")
     }
 
-    @Test func whatIsInTheWayIsLookedAt() async throws {
+    @Test func conflictingPathsPreventWritingALayerDirectly() async throws {
         let app = try await files.select([FileChoice(path: "/app")], in: source.tree)
         for below in ["mkdir -p layer1/x/a.txt", "mkdir -p layer1/x/y && ln -s y layer1/x/sub"] {
             let target = try TestContainer(below)
@@ -138,7 +138,7 @@ struct CopyingTests {
         #expect(!hasLayer)
     }
 
-    @Test func whatIsSentIsRootsAndMayHaveAnyName() async throws {
+    @Test func uploadedFilesBelongToRootAndMayHaveGlobCharacters() async throws {
         let sent = try source.write("1", to: "[id]")
         let first = try shellBytes(
             """
@@ -160,7 +160,7 @@ struct CopyingTests {
     }
 
     /// A command may build many images at the same time.
-    @Test func manyUploadsWaitForTheirTurns() async throws {
+    @Test func uploadsBeyondTheConcurrencyLimitAreQueued() async throws {
         let target = try TestContainer("mkdir new")
         let archive = ByteBuffer(bytes: try archive(of: "a", in: try source.write("1", to: "a")))
         let gate = Gate()
@@ -189,7 +189,7 @@ struct CopyingTests {
         #expect(try shell("cat '\(target.folder)'/new/*/a | wc -c") == "\(ContainerFileLimits.foldersAtOnce + 1)\n")
     }
 
-    @Test func whoWaitsForATurnCanLeave() async throws {
+    @Test func aQueuedUploadCanBeCancelled() async throws {
         let turns = UploadLimiter(1)
         try await turns.take {
             // An immediate task runs until it first suspends, which is in the limiter's queue.
@@ -216,7 +216,7 @@ struct CopyingTests {
         await #expect(throws: Failure.self) { try await files.receive(upload(Array(packed.dropLast(9))), into: folder) }
     }
 
-    @Test func aNewFolderIsALayer() async throws {
+    @Test func creatingADirectoryYieldsALayerUnlessItExists() async throws {
         let target = try TestContainer("mkdir layer1/there && chmod 700 layer1/there && ln -s there layer1/link")
         // A numeric owner without a group also sets the group id.
         let made = try #require(try await files.layer(withFolder: "/link/own", owner: "5", onto: target.tree))
@@ -227,7 +227,7 @@ struct CopyingTests {
     }
 
     /// Debian's images have such links: /bin leads to usr/bin.
-    @Test func aFolderIsMergedWithTheOneThatALinkLeadsTo() async throws {
+    @Test func aDirectoryIsMergedIntoASymlinksTarget() async throws {
         let app = try await files.select([FileChoice(path: "/app")], in: source.tree)
         let root = CopyDestination(path: "/", isFolder: true)
         for link in ["usr/sub", "/usr/sub", "../../usr/sub"] {
@@ -239,7 +239,7 @@ struct CopyingTests {
         await #expect(throws: Failure.self) { try await files.copy(app, to: root, in: broken.tree) }
     }
 
-    @Test func anArchiveReplacesWhatIsInItsWay() async throws {
+    @Test func anUnpackedDirectoryReplacesAnExistingFile() async throws {
         let archive = try TestContainer("cd layer1 && mkdir x && echo a > x/y && tar -cf a.tar x && rm -r x")
         let target = try TestContainer("echo b > layer1/x")
         let chosen = try await files.select([FileChoice(path: "/a.tar")], in: archive.tree)
@@ -248,7 +248,7 @@ struct CopyingTests {
         #expect(try shell("cat '\(target.folder)/upper/x/y'") == "a\n")
     }
 
-    @Test func aDigestIsOfTheContentAndNotOfTheTime() async throws {
+    @Test func theDigestCoversContentAndModeButNotTimestamps() async throws {
         func digest() async throws -> String {
             try await files.digest(of: try await files.select([FileChoice(path: "/app")], in: source.tree)).hex
         }

@@ -34,7 +34,7 @@ import Testing
         #expect(pieces(chunks, maximum: 8) == expected)
     }
 
-    @Test func whateverTheChunksTheBytesStayTheSame() {
+    @Test func splittingPreservesAllBytesForAnyChunking() {
         var random = SeededRandom(seed: 7)
         for _ in 0..<200 {
             let text = (0..<Int.random(in: 0..<120, using: &random)).map { _ in
@@ -74,7 +74,7 @@ import Testing
         arguments: [
             ([0xff], 1), ([0xc0, 0x80], 2), ([0xed, 0xa0, 0x80], 3), ([0xe2, 0x82], 2), ([0xf5, 0x80, 0x80, 0x80], 4),
         ] as [([UInt8], Int)])
-    func whatIsNotUTF8BecomesReplacements(bytes: [UInt8], count: Int) {
+    func invalidUTF8BecomesReplacementCharacters(bytes: [UInt8], count: Int) {
         var output: [UInt8] = []
         JSONEscaping.append((bytes + [UInt8(ascii: "a")])[...], to: &output)
         #expect(String(decoding: output, as: UTF8.self) == String(repeating: #"\ufffd"#, count: count) + "a")
@@ -94,7 +94,7 @@ import Testing
 
     private let time = Timestamp(nanoseconds: 1_700_000_000_123_456_789)
 
-    @Test func linesAreDockersAndTheirTimesIncrease() throws {
+    @Test func linesUseDockersFormatWithIncreasingTimestamps() throws {
         var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 0, maximumFiles: 1))
         log.append(Array("one".utf8)[...], endsLine: true, .stdout, at: time)
         log.append(Array("two".utf8)[...], endsLine: false, .stderr, at: time)
@@ -140,7 +140,7 @@ import Testing
         #expect(try File.names(in: folder) == ["log"])
     }
 
-    @Test func aLogIsContinued() throws {
+    @Test func reopeningALogAppendsToIt() throws {
         for _ in 1...2 {
             var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 0, maximumFiles: 1))
             log.append(Array("x".utf8)[...], endsLine: true, .stdout, at: time)
@@ -149,7 +149,7 @@ import Testing
         #expect(try File.readText(folder + "/log").split(separator: "\n").count == 2)
     }
 
-    @Test func aDiskThatDoesNotKeepALogIsNoticed() throws {
+    @Test func aFailedSyncIsReported() throws {
         // /dev/null accepts every write but cannot be synced.
         var log = try JSONFileLog(LogConfiguration(path: "/dev/null", maximumBytes: 0, maximumFiles: 1))
         log.append(Array("a".utf8)[...], endsLine: true, .stdout, at: time)

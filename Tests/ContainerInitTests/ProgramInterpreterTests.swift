@@ -17,11 +17,11 @@ import Testing
             ("echo hi\n", nil),
             ("", nil),
         ] as [(String, String?)])
-    func aScriptNamesItInItsFirstLine(text: String, expected: String?) {
+    func aScriptsInterpreterIsReadFromItsShebang(text: String, expected: String?) {
         #expect(ProgramInterpreter.path(in: Array(text.utf8)) == expected)
     }
 
-    @Test func aProgramNamesItsLoaderAndDamageIsNoHarm() throws {
+    @Test func theELFLoaderIsFoundAndCorruptHeadersDoNotCrash() throws {
         let head = try File.open("/proc/self/exe", O_RDONLY).read(upTo: 4_096)
         #expect(ProgramInterpreter.path(in: head)?.contains("/ld") == true)
         var random = SeededRandom(seed: 19)
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test func whatIsMissingIsNamedAndWhatIsThereIsNot() throws {
+    @Test func onlyAMissingInterpreterIsReported() throws {
         let path = "/tmp/interpreter-\(getpid())"
         defer { unlink(path) }
         func absence(_ text: String) throws -> String? {

@@ -53,7 +53,7 @@ import Testing
     @Test(arguments: [
         "4294967295", "2147483648", "-1", "99999999999999999999", "1:4294967295", "1:-1", "minus", "app:minus",
     ])
-    func aNumberThatWouldLeaveRootInPlaceIsRefused(text: String) {
+    func anOutOfRangeUserOrGroupIDIsRejected(text: String) {
         let database = UserDatabase(
             passwd: "app:x:1000:1000::/:/bin/sh\nminus:x:4294967295:4294967295::/:/bin/sh", group: "minus:x:4294967295:"
         )
@@ -66,12 +66,12 @@ import Testing
         ("-1", "unable to find user -1: numbers go from 0 to 2147483647"),
         ("app:2147483648", "unable to find group 2147483648: numbers go from 0 to 2147483647"),
     ])
-    func unknownNamesAreNamed(text: String, message: String) {
+    func unknownUsersAndGroupsAreReportedByName(text: String, message: String) {
         let failure = #expect(throws: LaunchFailure.self) { try database.resolve(text, additionalGroups: []) }
         #expect(failure?.description == message)
     }
 
-    @Test func anImageWithoutTheFilesHasRootAndNumbers() throws {
+    @Test func theUserDefaultsToRootWithoutPasswdAndGroupFiles() throws {
         let empty = UserDatabase(passwd: "", group: "")
         #expect(try empty.resolve("", additionalGroups: []) == ResolvedUser(user: 0, group: 0, groups: [0], home: "/"))
     }
@@ -81,7 +81,7 @@ import Testing
         ("bare", ResolvedUser(user: 1001, group: 0, groups: [0], home: "/")),
         ("named", ResolvedUser(user: 1002, group: 7, groups: [7], home: "/home")),
     ])
-    func linesMayBeShortAndEndAsOnWindows(text: String, expected: ResolvedUser) throws {
+    func shortLinesAndCRLFEndingsAreAccepted(text: String, expected: ResolvedUser) throws {
         let database = UserDatabase(
             passwd: "app:x:1000:1000\r\nbare:x:1001\r\nnamed:x:1002:7::/home\r\nnobody:x\r\nwrong:x:1003:x\r\n",
             group: "logs:x:50:app\r\n")

@@ -7,7 +7,7 @@ import Testing
 extension ContainerLaneTests {
     /// Attaching to the streams of a container's main process.
     @Suite(.serialized) struct Attaching {
-        @Test func aSlowClientHoldsTheProgramUpAndLosesNothing() async throws {
+        @Test func aSlowClientAppliesBackpressureAndLosesNoOutput() async throws {
             let fixture = try Fixture("attach")
             // More output than all pipe and socket buffers on the way can hold.
             let container = try await fixture.runtime.create(
@@ -29,7 +29,7 @@ extension ContainerLaneTests {
         }
 
         /// A fast program exits before the client has read a byte.
-        @Test func whatAProgramLeavesReachesTheClientThoughTheContainerIsGone() async throws {
+        @Test func outputReachesTheClientAfterTheContainerIsRemoved() async throws {
             let fixture = try Fixture("attach-late")
             let container = try await fixture.runtime.create(
                 try fixture.configuration("late", ["sh", "-c", "head -c 60000 /dev/zero; head -c 60000 /dev/zero >&2"]))
@@ -58,7 +58,7 @@ extension ContainerLaneTests {
             }
         }
 
-        @Test func inputEndsWithTheClientThatHadIt() async throws {
+        @Test func stdinClosesWhenTheAttachedClientClosesIt() async throws {
             let fixture = try Fixture("attach-input")
             var configuration = try fixture.configuration("input", ["sh", "-c", "cat; echo done >&2"])
             configuration.keepsInputOpen = true
@@ -98,7 +98,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        @Test func aTerminalIsTheProgramsOwn() async throws {
+        @Test func aContainerWithATerminalGetsItsOwnPseudoTerminal() async throws {
             let fixture = try Fixture("terminal")
             var configuration = try fixture.configuration(
                 "terminal",

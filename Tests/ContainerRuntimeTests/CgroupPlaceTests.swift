@@ -7,7 +7,7 @@ import Testing
 @Suite struct CgroupPlaceTests {
     /// A packaged `swarmd` has a different cgroup parent than a manually started one, and containers keep running
     /// across that switch.
-    @Test func aContainerFromBeforeStaysWhereItIs() throws {
+    @Test func anExistingContainerKeepsItsCgroupWhenTheParentChanges() throws {
         var template = Array("/tmp/cgroup-place-XXXXXX\0".utf8CString)
         let folder = String(cString: try #require(mkdtemp(&template)))
         defer { try? File.removeTree(folder) }

@@ -6,7 +6,7 @@ import Testing
 
 extension ContainerLaneTests {
     @Suite(.serialized) struct Confinement {
-        @Test func whatDockerHidesIsHidden() async throws {
+        @Test func defaultConfinementMatchesDockers() async throws {
             let fixture = try Fixture("confined")
             let (record, output) = try await fixture.run(
                 "confined",
@@ -150,7 +150,7 @@ extension ContainerLaneTests {
             #expect(output == "400\n")
         }
 
-        @Test func aTmpfsMayHoldPrograms() async throws {
+        @Test func aTmpfsIsNoexecUnlessExecutionIsAllowed() async throws {
             let fixture = try Fixture("tmpfs")
             let script = """
                 for t in /a /b; do cat /bin/busybox >$t/busybox; chmod 755 $t/busybox; $t/busybox echo ran 2>&1; done
@@ -247,7 +247,7 @@ extension ContainerLaneTests {
 
         /// Uses the node's Perl, which every Debian has, to make arbitrary system calls.
         @Test(.enabled(if: File.exists("/usr/bin/perl"), "no /usr/bin/perl"))
-        func newerCallsAreAnsweredAndTheKernelsCryptographyIsOutOfReach() async throws {
+        func seccompHandlesNewerSyscallsAndDeniesCryptoSockets() async throws {
             let fixture = try Fixture("calls")
             for name in ["lib", "lib64"] {
                 try #require(symlink("usr/" + name, fixture.folder + "/image/" + name) == 0)
@@ -338,7 +338,7 @@ extension ContainerLaneTests {
             #expect(try File.names(in: outside) == [])
         }
 
-        @Test func aParameterOfTheNodeIsRefused() async throws {
+        @Test func aSysctlThatIsNotNamespacedIsRejected() async throws {
             let fixture = try Fixture("sysctl")
             var configuration = try fixture.configuration("sysctl", ["true"])
             configuration.sysctls = ["kernel.panic": "1"]

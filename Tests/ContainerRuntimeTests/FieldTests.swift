@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    @Test func whatNoImageCouldMakeRightIsRefusedByTheFieldsName() {
+    @Test func invalidFieldsAreRejectedByName() {
         #expect(message { $0.hostname = String(repeating: "x", count: 65) }.hasPrefix("Hostname: "))
         #expect(message { $0.hostname = "a\nb" }.hasPrefix("Hostname: "))
         #expect(message { $0.domainName = String(repeating: "x", count: 65) }.hasPrefix("Domainname: "))
@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test func whatAnImageMayHaveIsLeftToIt() {
+    @Test func fieldsThatDependOnTheImagePassValidation() {
         let text = message {
             ($0.process.user, $0.process.groups) = ("app:1000", ["video", "5"])
             $0.sysctls = [KeyValue("net.ipv4.conf.eth0/1.forwarding", "1"), KeyValue("kernel.shmmax", "1")]

@@ -27,7 +27,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        @Test func aStoppedSupervisorIsNoReasonToKeepAContainer() async throws {
+        @Test func aContainerCanBeKilledWhileItsSupervisorIsStopped() async throws {
             let fixture = try Fixture("stopped")
             let container = try await fixture.runtime.create(
                 try fixture.configuration("stopped", ["sleep", "1000"]))
@@ -84,7 +84,7 @@ extension ContainerLaneTests {
         }
 
         @Test(arguments: ["/dev", "//dev/", "/x/../dev/./null", "/proc", "/proc/kcore", "/link"])
-        func aMountDoesNotReplaceWhatConfines(target: String) async throws {
+        func aBindMountOverDevOrProcIsRejected(target: String) async throws {
             let fixture = try Fixture("reserved")
             let link = fixture.folder + "/image/link"
             if symlink("/dev", link) == -1 { #expect(Errno.current == .exists) }
@@ -101,7 +101,7 @@ extension ContainerLaneTests {
         /// /proc and /sys are protected only at their own paths: a symlink in the image could redirect them into a
         /// volume.
         @Test(arguments: ["proc", "sys"])
-        func anImageWhoseKernelFoldersAreLinksIsRefused(name: String) async throws {
+        func anImageWithASymlinkAsProcOrSysIsRejected(name: String) async throws {
             let fixture = try Fixture("linked-\(name)")
             let path = fixture.folder + "/image/" + name
             try File.createFolders(fixture.folder + "/image/data/" + name)
@@ -131,7 +131,7 @@ extension ContainerLaneTests {
         }
 
         /// Paths that are masked in a container's own /sys must stay masked if it mounts the node's /sys.
-        @Test func whatIsHiddenStaysHiddenBelowAMount() async throws {
+        @Test func maskedAndReadOnlyPathsApplyBelowABindMount() async throws {
             let fixture = try Fixture("covered")
             try File.createFolders(fixture.folder + "/data/firmware")
             try File.createFolders(fixture.folder + "/data/locked")
@@ -159,7 +159,7 @@ extension ContainerLaneTests {
                     """)
         }
 
-        @Test func aLogOfCountlessFilesIsRefused() async throws {
+        @Test func aLogFileCountAboveTheLimitIsRejected() async throws {
             let fixture = try Fixture("log-files")
             var configuration = try fixture.configuration("files", ["true"])
             configuration.logMaximumFiles = 101

@@ -19,7 +19,7 @@ extension ContainerLaneTests {
             #expect(Set(output.split(separator: "\n")) == ["out", "err"])
         }
 
-        @Test func theProgramWaitsForStartAndItsNetworkIsThereBefore() async throws {
+        @Test func createSetsUpTheNetworkNamespaceButDoesNotRunTheProgram() async throws {
             let fixture = try Fixture("two-phase")
             let container = try await fixture.runtime.create(
                 try fixture.configuration("waits", ["sh", "-c", "echo ran"]))
@@ -71,7 +71,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        @Test func aFileThatIsNoProgramHidesNoneFurtherOnInThePath() async throws {
+        @Test func pathLookupSkipsANonExecutableFile() async throws {
             let fixture = try Fixture("path")
             try File.createFolders(fixture.folder + "/image/first")
             try File.open(fixture.folder + "/image/first/sh", O_WRONLY | O_CREAT).write(all: Array("text".utf8))

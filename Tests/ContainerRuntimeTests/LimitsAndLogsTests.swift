@@ -25,7 +25,7 @@ extension ContainerLaneTests {
             #expect(record.wasOutOfMemory)
         }
 
-        @Test func anOutOfMemoryKillIsToldWhileTheContainerRuns() async throws {
+        @Test func anOutOfMemoryKillIsReportedWhileTheContainerRuns() async throws {
             let fixture = try Fixture("oom-running")
             let script = "tail /dev/zero; echo killed; exec sleep 1000"
             var configuration = try fixture.configuration("oom-running", ["sh", "-c", script])
@@ -39,7 +39,7 @@ extension ContainerLaneTests {
         }
 
         /// A daemon that did not create the container can also remove its cgroup.
-        @Test func aCgroupMayBeElsewhere() async throws {
+        @Test func aCustomCgroupParentIsUsedAndKeptOnRemoval() async throws {
             let fixture = try Fixture("elsewhere")
             let group = try Cgroup(layout: .ofThisNode(), path: Lane.cgroupParent + "/batch")
             var configuration = try fixture.configuration("elsewhere", ["sleep", "1000"])
@@ -78,7 +78,7 @@ extension ContainerLaneTests {
         @Test(arguments: [
             ("/dev/full", "1 lines of its output"), ("/dev/null", "the end of its log may be lost: sync"),
         ])
-        func aLogThatIsNotKeptIsToldOf(place: String, text: String) async throws {
+        func lostLogOutputIsReported(place: String, text: String) async throws {
             let fixture = try Fixture("unkept")
             try File.createFolders(fixture.folder + "/state/unkept")
             #expect(symlink(place, fixture.folder + "/state/unkept/container-json.log") == 0)

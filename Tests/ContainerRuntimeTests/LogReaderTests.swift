@@ -46,7 +46,7 @@ import Testing
     @Test(arguments: [
         "", "{}", #"{"log":"a"}"#, #"{"log":"a","stream":"x","time":"2023-11-14T22:13:20Z"}"#, "{\"log\":\"a",
     ])
-    func whatIsNoLineIsLeftOut(text: String) {
+    func aMalformedLineIsRejected(text: String) {
         #expect(ContainerLogEntry(jsonLine: Array(text.utf8)[...]) == nil)
     }
 
@@ -145,7 +145,7 @@ import Testing
         #expect(read(&cursor) == [6])
     }
 
-    @Test func halfALineWaitsForItsRest() throws {
+    @Test func aPartialLineIsReturnedOnceItIsComplete() throws {
         let line = Array(#"{"log":"7\n","stream":"stdout","time":"2023-11-14T22:13:20Z"}"#.utf8) + [UInt8(ascii: "\n")]
         let file = try File.open(path, O_CREAT | O_WRONLY | O_APPEND)
         try file.write(all: line[..<20])

@@ -5,7 +5,7 @@ import Testing
 @testable import ContainerRuntime
 
 @Suite struct MaskedPathTests {
-    @Test func eachProcessorsHeatIsHidden() throws {
+    @Test func theThermalThrottleDirectoryOfEachCPUIsMasked() throws {
         var template = Array("/tmp/masked-test-XXXXXX\0".utf8CString)
         let folder = String(cString: try #require(mkdtemp(&template)))
         defer { try? File.removeTree(folder) }

@@ -20,7 +20,7 @@ extension ContainerLaneTests {
         }
 
         /// For example, an image's `VOLUME /var/run/db` would hide the data that the user mounts at /run/db.
-        @Test func aVolumeYieldsToAMountThatALinkLeadsTo() async throws {
+        @Test func anImageVolumeYieldsToAUserMountAtItsSymlinkTarget() async throws {
             let fixture = try Fixture("yielding")
             try File.createFolders(fixture.folder + "/image/var")
             if symlink("/run", fixture.folder + "/image/var/run") == -1 { #expect(Errno.current == .exists) }
@@ -35,7 +35,7 @@ extension ContainerLaneTests {
             #expect(text == "new\n", "\(alone)")
         }
 
-        @Test func mountsBelowABindsFolderAreThereAndWritableAsAskedFor() async throws {
+        @Test func submountsOfABindFollowItsRecursiveAndReadOnlyOptions() async throws {
             let fixture = try Fixture("below")
             let folder = try folder("data", fixture)
             try File.createFolders(folder + "/disk")
@@ -58,7 +58,7 @@ extension ContainerLaneTests {
         }
 
         /// lxcfs replaces these files so that programs see the container's own limits.
-        @Test func figuresOfTheMachineCanBeReplaced() async throws {
+        @Test func procFilesSuchAsMeminfoCanBeBindMounted() async throws {
             let fixture = try Fixture("figures")
             let file = try folder("figures", fixture) + "/text"
             let (record, output) = try await fixture.run(

@@ -18,7 +18,7 @@ extension ContainerLaneTests {
             return container
         }
 
-        @Test func bytesPassThroughPipesAndTheExitCodeIsTold() async throws {
+        @Test func bytesPassThroughPipesAndTheExitCodeIsReturned() async throws {
             let fixture = try Fixture("run-pipes")
             let container = try await container("pipes", fixture)
             var request = ProgramRequest(arguments: ["sh", "-c", "cat; echo $X $(id -un) $(pwd) >&2; exit 5"])
@@ -43,7 +43,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        @Test func aTerminalIsOfTheContainersOwn() async throws {
+        @Test func anExecGetsATerminalFromTheContainersDevpts() async throws {
             let fixture = try Fixture("run-terminal")
             let container = try await container("terminal", fixture)
             var request = ProgramRequest(arguments: [
@@ -69,7 +69,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        @Test func aDetachedProgramOutlivesWhoStartedIt() async throws {
+        @Test func aDetachedExecKeepsRunningWithoutAClient() async throws {
             let fixture = try Fixture("run-detached")
             let container = try await container("detached", fixture)
             var silent = ProgramRequest(arguments: [
@@ -109,7 +109,7 @@ extension ContainerLaneTests {
         }
 
         /// The container's seccomp filter also applies to a privileged program.
-        @Test(arguments: [true, false]) func privilegesAreTheProgramsAlone(hasFilter: Bool) async throws {
+        @Test(arguments: [true, false]) func aPrivilegedExecIsStillSubjectToSeccomp(hasFilter: Bool) async throws {
             let fixture = try Fixture("run-privileged")
             let container = try await container("privileged", fixture) { if !hasFilter { $0.seccompFilter = [] } }
             var request = ProgramRequest(arguments: ["sh", "-c", "mkdir -p /m && mount -t tmpfs x /m && echo mounted"])
@@ -123,7 +123,7 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
-        @Test func aFolderThatIsNotThereIsNotMade() async throws {
+        @Test func aMissingWorkingDirectoryFailsAndIsNotCreated() async throws {
             let fixture = try Fixture("run-folder")
             let container = try await container("folder", fixture)
             var request = ProgramRequest(arguments: ["true"])

@@ -7,7 +7,7 @@ import Testing
 extension ContainerLaneTests {
     /// Containers that share namespaces, and containers that are restarted.
     @Suite(.serialized) struct Sharing {
-        @Test func aContainerCanBeInAnothersNamespacesAndEndsAlone() async throws {
+        @Test func aContainerSharesAnothersNamespacesAndExitsIndependently() async throws {
             let fixture = try Fixture("shared")
             let first = try await fixture.runtime.create(
                 try fixture.configuration("first", ["sh", "-c", "echo shared >/dev/shm/text; exec sleep 1111"]))
@@ -52,7 +52,7 @@ extension ContainerLaneTests {
 
         /// As with `--network container:NAME`: the container has its own pid namespace and does not see the other's
         /// processes.
-        @Test func aContainerCanShareAnothersNetworkAlone() async throws {
+        @Test func aContainerSharesAnothersNetworkButNotItsPIDNamespace() async throws {
             let fixture = try Fixture("joined")
             let first = try await fixture.runtime.create(try fixture.configuration("first", ["sleep", "1000"]))
             try await first.start()
@@ -96,7 +96,7 @@ extension ContainerLaneTests {
                 withUnsafeBytes(of: name.nodename) { Array($0) } == withUnsafeBytes(of: after.nodename) { Array($0) })
         }
 
-        @Test func aDeviceOfTheNodeTakesThePlaceOfTheUsualOne() async throws {
+        @Test func aMappedDeviceReplacesTheDefaultOne() async throws {
             let fixture = try Fixture("device")
             var configuration = try fixture.configuration("device", ["sleep", "1000"])
             configuration.devices = [LaunchDevice(path: "/dev/full", isBlock: false, major: 1, minor: 3, mode: 0o666)]
@@ -109,7 +109,7 @@ extension ContainerLaneTests {
         }
 
         /// Other containers can write to a volume, so its symlinks are resolved inside the volume.
-        @Test func aPartOfAFolderIsMountedAndNoLinkLeadsOut() async throws {
+        @Test func aSubpathMountResolvesSymlinksInsideTheVolume() async throws {
             let fixture = try Fixture("part")
             let folder = fixture.folder + "/volume"
             try File.createFolders(folder + "/logs/web")
@@ -129,7 +129,7 @@ extension ContainerLaneTests {
             }
         }
 
-        @Test func anotherImagesFilesAreThereForReading() async throws {
+        @Test func anotherImageIsMountedReadOnly() async throws {
             let fixture = try Fixture("tools")
             let upper = fixture.folder + "/upper"
             try File.createFolders(upper + "/bin")
@@ -169,7 +169,7 @@ extension ContainerLaneTests {
             try await fixture.runtime.remove("again")
         }
 
-        @Test func aPausedContainerStandsAndCanBeKilled() async throws {
+        @Test func aPausedContainerUsesNoCPUAndCanBeKilled() async throws {
             let fixture = try Fixture("paused")
             let container = try await fixture.runtime.create(
                 try fixture.configuration("paused", ["sh", "-c", "while :; do echo x; sleep 0.01; done"]))

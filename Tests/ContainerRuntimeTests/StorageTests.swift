@@ -13,7 +13,7 @@ import Testing
         return configuration.hasEmptyStorage
     }
 
-    @Test func aFolderWithoutDataIsFound() throws {
+    @Test func anEmptyWritableMountIsDetected() throws {
         let folder = "/tmp/storage-\(getpid())"
         defer { try? File.removeTree(folder) }
         try File.createFolders(folder + "/new/lost+found")

@@ -97,7 +97,7 @@ extension ContainerLaneTests {
             #expect(try await fixture.runtime.list() == [])
         }
 
-        @Test func storedDescriptorsComeBack() async throws {
+        @Test func storedDescriptorsCanBeFetchedByANewDaemon() async throws {
             let fixture = try Fixture("stored")
             let container = try await fixture.runtime.create(try fixture.configuration("stored", ["sleep", "1000"]))
             let file = try File.inMemory(named: "kept", Array("kept".utf8))
@@ -114,7 +114,7 @@ extension ContainerLaneTests {
 
         /// Supervisors keep running while swarmd is upgraded, including those of the first release.
         @Test(.enabled(if: Lane.hasReleasedPrograms, "no programs of earlier commits in ../shared/released"))
-        func anEarlierSupervisorDoesWhatItKnowsAndSaysWhatItDoesNot() async throws {
+        func anOlderSupervisorServesOldRequestsAndRejectsNewOnes() async throws {
             let fixture = try Fixture("earlier")
             let runtime = try Fixture.makeRuntime(
                 fixture.folder, initPath: try Lane.releasedInit(in: fixture.folder))
@@ -139,7 +139,7 @@ extension ContainerLaneTests {
             #expect(failure?.reason.contains("launch protocol version 2, this program speaks 1") == true)
         }
 
-        @Test func nothingIsLeftBehind() async throws {
+        @Test func removalLeavesNoMountsFilesCgroupsOrProcesses() async throws {
             let fixture = try Fixture("leak")
             let mounts = try File.readText("/proc/self/mountinfo")
             var processes: [String] = []

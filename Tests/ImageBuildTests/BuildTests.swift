@@ -12,7 +12,7 @@ import Testing
 /// Complete builds, with a fake in place of containers.
 @Suite(.enabled(if: isRoot, "layers are mounted: needs root"))
 struct BuildTests {
-    @Test func filesAreCopiedAndStepsAreKnownAgain() async throws {
+    @Test func filesAreCopiedAndUnchangedStepsAreCached() async throws {
         try await TestBuilder.with { test in
             let dockerfile = """
                 FROM scratch AS build
@@ -54,7 +54,7 @@ struct BuildTests {
         }
     }
 
-    @Test func aStageHasTheArgumentsOfTheOneThatItBeginsWith() async throws {
+    @Test func aStageInheritsTheArgumentsOfItsBaseStage() async throws {
         try await TestBuilder.with { test in
             let image = try await test.build(
                 "FROM scratch AS base\nARG NAME=world\nFROM base\nCOPY a /$NAME", ["a": "1"])
@@ -63,7 +63,7 @@ struct BuildTests {
     }
 
     /// The source files are the same, but the destination differs.
-    @Test func aCopyWithParentsIsAnotherStep() async throws {
+    @Test func copyWithParentsDoesNotReuseTheCacheOfAPlainCopy() async throws {
         try await TestBuilder.with { test in
             for (option, path) in [("", "/x"), ("--parents ", "/x/a")] {
                 let image = try await test.build("FROM scratch\nCOPY \(option)a /x", ["a": "1"])
@@ -73,7 +73,7 @@ struct BuildTests {
     }
 
     /// The repository is the same, and is not fetched again to see which files are copied.
-    @Test func whatIsLeftOutOfARepositoryIsPartOfTheStep() throws {
+    @Test func excludesOfAGitSourceArePartOfTheCacheKey() throws {
         func recipe(_ option: String) throws -> StepRecipe {
             let address = "https://x.org/a.git#" + String(repeating: "a1", count: 20)
             let file = try ParsedDockerfile("FROM scratch\nADD \(option)\(address) /x")
@@ -93,11 +93,11 @@ struct BuildTests {
         ("https://x.org/a%20b.txt?v=1", "a b.txt"), ("https://x.org/dir/", nil), ("https://x.org", nil),
         ("https://x.org/..%2f..%2fetc", nil), ("https://x.org/%2e%2e", nil),
     ])
-    func aDownloadHasTheNameInItsAddress(address: String, name: String?) {
+    func aDownloadsFileNameComesFromItsURL(address: String, name: String?) {
         #expect(RemoteFiles.fileName(of: address) == name)
     }
 
-    @Test func aSignalIsOneThatThereIs() async throws {
+    @Test func stopSignalMustBeAKnownSignal() async throws {
         try await TestBuilder.with { test in
             let image = try await test.build("FROM scratch\nCOPY a /\nSTOPSIGNAL SIGQUIT", ["a": "1"])
             #expect(try await test.images.inspect(image.id).config.stopSignal == "SIGQUIT")
@@ -107,7 +107,7 @@ struct BuildTests {
 
     /// The client omits ignored files from a directory, except for those that the builder reads. Repositories are not
     /// filtered.
-    @Test func whatIsIgnoredIsForFolders() async throws {
+    @Test func dockerignoreOmitsOnlyTheBuildFilesOfADirectoryContext() async throws {
         try await TestBuilder.with { test in
             let files = ["a.md": "a", "b.txt": "b"]
             for (rules, found) in [
@@ -123,14 +123,14 @@ struct BuildTests {
         }
     }
 
-    @Test func aDockerfileMayBeginWithASmallLetter() async throws {
+    @Test func aLowercaseDockerfileNameIsFound() async throws {
         try await TestBuilder.with { test in
             let image = try await test.build("FROM scratch\nCOPY a /", named: "dockerfile", ["a": "1"])
             #expect(try await test.content(of: image) == ["/a": "1"])
         }
     }
 
-    @Test func noContextLeadsOutOfTheUpload() async throws {
+    @Test func aNamedContextCannotEscapeTheUpload() async throws {
         try await TestBuilder.with { test in
             try File.replace(test.folder + "/secret", with: [1], isDurable: false)
             await #expect(throws: Failure.self) {
@@ -169,7 +169,7 @@ struct BuildTests {
     }
 
     @Test(arguments: [1_000_000_000, nil])
-    func anImageMayBeAsOldAsItsContext(seconds: Int?) async throws {
+    func sourceDateEpochCanComeFromTheContext(seconds: Int?) async throws {
         try await TestBuilder.with { test in
             let dockerfile = "ARG SOURCE_DATE_EPOCH=context\nFROM scratch\nCOPY a /a\n"
             let image = try await test.build(dockerfile, ["a": "1"], seconds: seconds)
@@ -178,7 +178,7 @@ struct BuildTests {
         }
     }
 
-    @Test func aCommandThatFailsIsToldWithItsLine() async throws {
+    @Test func aFailedCommandIsReportedWithItsLine() async throws {
         try await TestBuilder.with { test in
             let failure = await #expect(throws: CommandFailed.self) {
                 try await test.build("FROM scratch\nCOPY . /\nRUN fail", ["a": ""])

@@ -12,7 +12,7 @@ import Testing
 
     private func time(_ seconds: Int64) -> Timestamp { Timestamp(nanoseconds: seconds * 1_000_000_000) }
 
-    @Test func keysTellTextsApart() {
+    @Test func differentArgumentsOrLayersGiveDifferentKeys() {
         func key(_ values: [String], onto layers: [StoredLayer] = []) -> ContentDigest {
             var recipe = StepRecipe("run")
             recipe.add("arguments", values)
@@ -37,7 +37,7 @@ import Testing
         #expect(index.record(keys[1]) == nil && index.records.count == 1)
     }
 
-    @Test func anImagesHistoryTellsItsSteps() {
+    @Test func cacheStepsAreDerivedFromAnImagesHistory() {
         let recipe = ContentDigest(hashing: [1])
         var config = ImageConfig()
         config.history = [
@@ -52,7 +52,7 @@ import Testing
         #expect(steps.first?.created == time(2))
     }
 
-    @Test func whatWasNotUsedForLongestGoesFirst() throws {
+    @Test func leastRecentlyUsedEntriesAreEvictedFirst() throws {
         var index = CacheIndex()
         let keys = ["a", "b", "c"].map { ContentDigest(hashing: Array($0.utf8)) }
         for (number, key) in keys.enumerated() {

@@ -14,7 +14,7 @@ import Testing
         return config
     }
 
-    @Test func variablesMeanWhatTheContainerHas() throws {
+    @Test func variablesExpandFromTheContainersEnvironment() throws {
         let config = try changed(
             "ENV PATH=/x:$PATH B=\"$A 2\"", "WORKDIR /srv/$A", "LABEL a=$B", "EXPOSE 80-81", "ONBUILD RUN make")
         #expect(config.environment == ["PATH=/x:/bin", "A=1", "B=1 2"])
@@ -23,12 +23,12 @@ import Testing
         #expect(config.command == ["old"])
     }
 
-    @Test func anEntrypointTakesTheOldCommandAway() throws {
+    @Test func anEntrypointResetsTheInheritedCommand() throws {
         #expect(try changed("ENTRYPOINT [\"run\"]").command == [])
         #expect(try changed("CMD new", "ENTRYPOINT [\"run\"]").command == ["/bin/sh", "-c", "new"])
     }
 
-    @Test func allOfThemAreRead() throws {
+    @Test func supportedInstructionsAreApplied() throws {
         let config = try changed(
             "entrypoint /app x", "CMD [\"serve\", \"-p\"]", "ENV A=1 B=\"two words\" C='3'", "ENV D four five",
             "EXPOSE 80 53/udp", "USER nobody", "WORKDIR /srv", "VOLUME [\"/data\"]", "VOLUME /logs", "LABEL a.b=c",
@@ -47,7 +47,7 @@ import Testing
         "RUN x", "FROM b", "COPY a b", "SHELL [\"a\"]", "CPY a b", "EXPOSE x", "STOPSIGNAL SIGNO", "ENV A", "LABEL =x",
         "HEALTHCHECK test -e /ok", "HEALTHCHECK --interval=soon CMD x", "HEALTHCHECK --retries=-1 CMD x",
     ])
-    func whatIsWrongIsNamed(line: String) {
+    func anInvalidChangeIsRejectedAndQuoted(line: String) {
         let failure = #expect(throws: Failure.self) { try changed("USER 5", line) }
         #expect(failure?.code == .invalidArgument && failure?.message.hasPrefix("change \"\(line)\": ") == true)
     }

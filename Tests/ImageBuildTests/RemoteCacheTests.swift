@@ -43,7 +43,7 @@ struct RemoteCacheTests {
         return (story.done.filter { $0.hasPrefix("[") }, ids.withLock { $0.count } == 1)
     }
 
-    @Test func anotherMachineBuildsNothing() async throws {
+    @Test func anImportedCacheSkipsAllSteps() async throws {
         let registry = try await MemoryRegistry()
         let cache = "type=registry,ref=\(registry.host)/cache:main"
         for (target, source) in [
@@ -56,7 +56,7 @@ struct RemoteCacheTests {
     }
 
     /// The stage that files are copied from does not have to be built.
-    @Test func aChangeInTheLastStepIsAllThatIsDone() async throws {
+    @Test func onlyAChangedLastStepIsRebuilt() async throws {
         let registry = try await MemoryRegistry()
         let (done, isSame) = try await rest(
             "type=inline", from: "type=registry,ref=\(registry.host)/web:1",
@@ -65,7 +65,7 @@ struct RemoteCacheTests {
         try await registry.stop()
     }
 
-    @Test func whatIsNoCacheIsToldAndDoesNoHarm() async throws {
+    @Test func aForeignOrMissingCacheIsReportedAndIgnored() async throws {
         let registry = try await MemoryRegistry()
         let config = registry.put("{}", blobOf: "kit")
         registry.put(
@@ -91,7 +91,7 @@ struct RemoteCacheTests {
     }
 
     /// A cache's blobs may be deleted while its list of steps still exists.
-    @Test func aLostLayerIsBuiltAnew() async throws {
+    @Test func aLayerMissingFromTheCacheIsRebuilt() async throws {
         let registry = try await MemoryRegistry()
         let cache = "type=registry,ref=\(registry.host)/cache:main"
         try await TestBuilder.with { test in

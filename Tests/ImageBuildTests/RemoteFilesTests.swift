@@ -66,7 +66,7 @@ private final class FileServer: Sendable {
             (["HTTP_AUTH_HEADER_127.0.0.1": "Basic YTpi", "HTTP_AUTH_TOKEN_127.0.0.1": "abc"], "Basic YTpi"),
             (["HTTP_AUTH_TOKEN_example.com": "abc"], nil),
         ] as [([String: String], String?)])
-    func serversKnowWhoDownloads(secrets: [String: String], authorization: String?) async throws {
+    func downloadsUseTheAuthSecretOfTheirHost(secrets: [String: String], authorization: String?) async throws {
         let server = try await FileServer(authorization: authorization)
         try await TestBuilder.with { test in
             let image = try await test.build("FROM scratch\nADD http://\(server.host)/file /file") { request in
@@ -106,7 +106,7 @@ private final class FileServer: Sendable {
             (["GIT_AUTH_HEADER.git.example.com:8443": "Bearer x"], "http://git.example.com:8443/a.git", "Bearer x"),
             (["GIT_AUTH_TOKEN.other.example.com": "abc"], "https://git.example.com/a.git", nil),
         ] as [([String: String], String, String?)])
-    func repositoriesHaveSecretsOfTheirOwn(secrets: [String: String], address: String, header: String?) async throws {
+    func gitUsesTheMatchingAuthSecret(secrets: [String: String], address: String, header: String?) async throws {
         #expect(try await credentials(secrets).authorization(forRepository: address) == header)
     }
 }

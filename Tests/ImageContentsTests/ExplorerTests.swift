@@ -29,7 +29,7 @@ private func example() throws -> ImageContents {
 }
 
 @Suite struct ImageFiguresTests {
-    @Test func whatNobodySeesIsWaste() throws {
+    @Test func overwrittenAndRemovedFilesCountAsWaste() throws {
         let image = try example()
         #expect(image.isComplete)
         #expect(image.layers.map(\.sizeBytes) == [550, 350, 0])
@@ -45,7 +45,7 @@ private func example() throws -> ImageContents {
         #expect(abs(figures.efficiency - 350.0 / 900) < 1e-9)
     }
 
-    @Test func thresholdsAreKeptOrNot() throws {
+    @Test func thresholdsPassFailOrAreSkipped() throws {
         let figures = ImageEfficiency(try example())
         let thresholds = ImageThresholds(lowestEfficiency: 0.38, highestWastedBytes: 549, highestUserWaste: nil)
         #expect(ImageThresholds.Rule.allCases.map { thresholds.outcome(of: $0, for: figures) } == [true, false, nil])
@@ -53,7 +53,7 @@ private func example() throws -> ImageContents {
         #expect((empty.efficiency, empty.userWaste) == (1, 0))
     }
 
-    @Test func whatIsInNoOrderIsRefused() {
+    @Test func contentLinesOutOfOrderAreRejected() {
         var image = ImageContents()
         #expect(throws: Failure.self) { try image.add(.file(.init(path: "a", kind: .file))) }
         #expect(throws: Never.self) { try image.add(.end) }
@@ -131,7 +131,7 @@ extension ImageFiguresTests {
         #expect(explorer.cursor == 0)
     }
 
-    @Test func whatIsTypedIsLookedFor() throws {
+    @Test func typedTextFiltersTheTree() throws {
         var explorer = try explorer(.character("/"), .character("H"), .character("o"), .character("q"))
         #expect(explorer.rows.isEmpty)
         _ = explorer.press(.backspace)
@@ -163,7 +163,7 @@ extension ImageFiguresTests {
         #expect(names == ["usr", "bin", "serve", "etc", "hosts", "passwd", "var", "cache", "lists"])
     }
 
-    @Test func theScreenIsAsLargeAsItIs() throws {
+    @Test func theScreenFitsAnyTerminalSize() throws {
         let explorer = try explorer()
         for (columns, rows) in [(200, 50), (90, 24), (89, 3), (20, 1), (1, 2)] {
             let lines = explorer.screen(columns: columns, rows: rows)
@@ -190,7 +190,7 @@ extension ImageFiguresTests {
     }
 
     /// A name in an image must not send control sequences to the user's terminal.
-    @Test func noNameReachesTheTerminalAsItIs() throws {
+    @Test func controlCharactersInNamesAreEscapedOnScreen() throws {
         var image = ImageContents()
         try image.add(.image(id: "1", names: [PrintableText(escaping: "\u{1b}]0;x\u{7}")]))
         try image.add(.layer(digest: "1", command: PrintableText(escaping: "\u{1b}[2J")))

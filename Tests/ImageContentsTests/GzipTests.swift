@@ -33,7 +33,7 @@ import Testing
         return String(decoding: all, as: UTF8.self)
     }
 
-    @Test func allFormsAreRead() throws {
+    @Test func allBlockTypesAndConcatenatedMembersAreRead() throws {
         #expect(try unpack(Self.dynamic) == Self.text)
         #expect(try unpack(Self.fixed, 1) == String(repeating: "a", count: 24) + "b")
         #expect(try unpack(Self.stored, 1_000) == "as it is")
@@ -42,7 +42,7 @@ import Testing
         #expect(GzipReader.isGzip(Self.stored) && !GzipReader.isGzip([0x1f]))
     }
 
-    @Test func whatIsCutOffOrNoneIsAnError() {
+    @Test func truncatedOrNonGzipInputIsAnError() {
         for bytes in [[], [1, 2, 3, 4], Array(Self.dynamic.dropLast()), Array(Self.dynamic.prefix(90))] {
             #expect(throws: Failure.self) { try unpack(bytes) }
         }

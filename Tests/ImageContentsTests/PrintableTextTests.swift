@@ -9,7 +9,7 @@ import Testing
         (#"back\slash"#, #"back\\slash"#), ("exe\u{202e}gpj", #"exe\u{202e}gpj"#), ("\u{9b}31m", #"\u{9b}31m"#),
         ("größe 漢字 🙂", "größe 漢字 🙂"),
     ])
-    func nothingThatMovesACursorIsLeft(name: String, printed: String) {
+    func controlCharactersAreEscaped(name: String, printed: String) {
         let text = PrintableText(escaping: name)
         #expect(text.text == printed)
         // Escaped text is not escaped again.
@@ -17,15 +17,15 @@ import Testing
     }
 
     /// The sender may not have escaped the text.
-    @Test func whatIsSaidToBeEscapedIsLookedAtAgain() {
+    @Test func preEscapedTextIsCheckedAgain() {
         #expect(PrintableText(escaped: "a\u{1b}c\\x1b").text == #"a\x1bc\x1b"#)
     }
 
-    @Test func bytesThatAreNoTextAreNumbers() {
+    @Test func invalidUTF8BytesAreEscapedAsHex() {
         #expect(PrintableText(escaping: [0x61, 0xff, 0x0a] as [UInt8]).text == #"a\xff\x0a"#)
     }
 
-    @Test func widthsAreATerminals() {
+    @Test func widthsAreMeasuredInTerminalColumns() {
         #expect(PrintableText(escaping: "漢字").columns == 4)
         #expect(PrintableText(escaping: "e\u{301}").columns == 1)
         #expect(PrintableText(escaping: "漢字漢字").cut(to: 6).text == "漢字…")
@@ -33,7 +33,7 @@ import Testing
         #expect(PrintableText(escaping: "longer").cut(to: 0).text == "")
     }
 
-    @Test func linesComeBackAsTheyWere() throws {
+    @Test func contentLinesRoundTrip() throws {
         let lines: [ContentLine] = [
             .image(id: "sha256:1", names: ["web:1", "web:2"]), .image(id: "sha256:1", names: []),
             .layer(digest: "sha256:2", command: PrintableText(escaping: "RUN printf 'a\tb\n'")),

@@ -126,7 +126,7 @@ struct ArchiveTests {
     }
 
     /// A user may load such an image to transfer it elsewhere.
-    @Test func anImageForAnotherPlatformIsKnownAsThat() async throws {
+    @Test func anImageForAnotherPlatformKeepsItsPlatform() async throws {
         let path = try folder.write(
             savedImage("web:1", layers: [rootfs("far")], architecture: "riscv64"), to: "far.tar")
         try await withStore(in: folder) { (store) async throws in
@@ -148,7 +148,7 @@ struct ArchiveTests {
 @Suite(.enabled(if: isRoot, "unpacking keeps owners and devices: needs root"))
 struct ImageUseTests {
     /// A container is created while the store is asking for the image's users.
-    @Test func whoComesMeanwhileKeepsTheImage() async throws {
+    @Test func aContainerCreatedDuringRemovalKeepsTheImage() async throws {
         let folder = try TemporaryFolder()
         let path = try folder.write(rootfs("one"), to: "one.tar")
         try await withStore(in: folder) { (store) async throws in
@@ -174,7 +174,7 @@ struct ImageUseTests {
         func add(_ image: ContentDigest) { known[image] = .container(name: "web.1", id: "0123456789abcdef") }
     }
 
-    @Test func aLimitTakesWhatWasUsedLongestAgo() {
+    @Test func theSizeLimitEvictsLeastRecentlyUsedImages() {
         func digest(_ number: UInt8) -> ContentDigest { ContentDigest(hashing: [number]) }
         func image(_ number: UInt8, lastUse: Int64, own: Int64, mayGo: Bool = true) -> ImageLimit.Share {
             .init(

@@ -39,7 +39,7 @@ struct ArrivalTests {
         try await registry.stop()
     }
 
-    @Test func anImageOutlivesTheProgram() async throws {
+    @Test func aPulledImageSurvivesADaemonCrash() async throws {
         try await withPulledImage { (_, reference) async throws in
             let crashed = try copy()
             try await withStore(in: crashed) { (store) async throws in
@@ -50,7 +50,7 @@ struct ArrivalTests {
         }
     }
 
-    @Test func whatAPowerCutMayHaveDamagedIsPulledAgain() async throws {
+    @Test func anUnsyncedImageIsDiscardedAfterAReboot() async throws {
         try await withPulledImage { (_, reference) async throws in
             let crashed = try copy()
             for name in try told(in: crashed) {
@@ -69,7 +69,7 @@ struct ArrivalTests {
     }
 
     /// A local image cannot be pulled again, so the layers that it shares must be synced.
-    @Test func aLocalImageWaitsForWhatItShares() async throws {
+    @Test func importingALocalImageSyncsItsSharedLayers() async throws {
         let path = try folder.write(content.layer, to: "rootfs.tar")
         try await withPulledImage { (store, _) async throws in
             _ = try await store.importRootfs(.file(path: path), as: ImageReference(parsing: "mine"))
@@ -78,14 +78,14 @@ struct ArrivalTests {
     }
 
     /// A manager counts a served image as a stored copy.
-    @Test func whatOtherNodesTakeIsOnTheDisk() async throws {
+    @Test func anImageIsSyncedBeforeItIsServedToOtherNodes() async throws {
         try await withPulledImage { (store, _) async throws in
             _ = try await store.open(content.digest, at: 0)
             #expect(try told(in: folder).isEmpty)
         }
     }
 
-    @Test func aNewerReleaseIsNamed() async throws {
+    @Test func anArrivalRecordOfANewerVersionIsRejected() async throws {
         try await withStore(in: folder) { (_) async throws in }
         try Files.write(Array(#"{"version":9}"#.utf8), to: folder.path + "/store/arrivals/x")
         let failure = await #expect(throws: Failure.self) { try await withStore(in: folder) { (_) async throws in } }

@@ -46,7 +46,7 @@ struct CommitTests {
         }
     }
 
-    @Test func whatAContainerLeavesOpenIsItsImages() {
+    @Test func unsetContainerFieldsComeFromTheImage() {
         var config = ImageConfig()
         config.command = ["serve"]
         config.environment = ["A=1", "B=2"]

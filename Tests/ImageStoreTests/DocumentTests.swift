@@ -38,7 +38,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(manifest.layers.map(\.size) == [2_219_949])
     }
 
-    @Test func noLayersAreNullOfDocker() throws {
+    @Test func aNullLayerListIsReadAsEmpty() throws {
         let start = try #require(docker.firstRange(of: "[{"))
         guard case .image(let manifest, _) = try decode(String(docker[..<start.lowerBound]) + "null}") else {
             Issue.record("no image")
@@ -60,7 +60,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
     }
 
     /// Managers rely on this.
-    @Test func aProcessorOf64BitsRunsWhatIsFor32() throws {
+    @Test func anAMD64HostAcceptsA386Image() throws {
         let narrow = index.replacing(
             #""architecture": "amd64", "os": "linux""#, with: #""architecture": "386", "os": "linux""#)
         guard case .list(let list, _) = try decode(narrow) else {
@@ -85,7 +85,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(list.candidates(for: ImagePlatform(architecture: "arm64")).first?.digest.description == digest("1"))
     }
 
-    @Test func theContentTypeCountsWhereTheDocumentIsSilent() throws {
+    @Test func theContentTypeIsUsedIfTheManifestHasNoMediaType() throws {
         let silent = docker.replacing(
             #""mediaType": "application/vnd.docker.distribution.manifest.v2+json","#, with: "")
         guard case .image(_, let type) = try decode(silent, MediaType.dockerManifest) else {
@@ -95,7 +95,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(type == MediaType.dockerManifest)
     }
 
-    @Test func strangeDocumentsAreRefusedWithAReason() {
+    @Test func invalidManifestsAreRejectedWithAReason() {
         func reason(_ text: String, _ type: String? = nil) -> String {
             do {
                 _ = try decode(text, type)
@@ -147,7 +147,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(String(decoding: try config.encoded(), as: UTF8.self) == golden)
     }
 
-    @Test func nullsOfDockerAreEmpty() throws {
+    @Test func nullConfigFieldsAreReadAsEmpty() throws {
         let text = """
             {"architecture":"amd64","os":"linux","config":{"Cmd":null,"Env":null,"Labels":null,"Volumes":null,"Entrypoint":null},
              "rootfs":{"type":"layers","diff_ids":null},"history":null,"container":"x"}
@@ -202,7 +202,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(HostAddresses.find("no-such-name.invalid").isEmpty)
     }
 
-    @Test func aRegistryIsAskedAgainWhenItSays() throws {
+    @Test func retryAfterIsParsedAndHonored() throws {
         let now = try #require(Timestamp(rfc3339: "1994-11-06T08:49:00Z"))
         func asked(_ text: String?) -> Duration? {
             var error = RegistryError(status: 429, body: [], hasCredentials: false)
@@ -235,7 +235,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
     }
 
     /// A build also adds references by digest. These must not make its images eligible for eviction by the size limit.
-    @Test func whatWasBuiltHereIsAtNoRegistryBeforeItIsPushed() throws {
+    @Test func aLocallyBuiltImageIsNotAtARegistryUntilPushed() throws {
         var index = ReferenceIndex()
         var built = try image("a")
         built.isOnlyHere = true
@@ -247,7 +247,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(index.isAtRegistry(manifest))
     }
 
-    @Test func itSurvivesItsFile() throws {
+    @Test func theIndexRoundTripsThroughItsEncoding() throws {
         var index = ReferenceIndex()
         let first = try image("a")
         index.add(first)
@@ -263,14 +263,14 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(throws: Failure.self) { try ReferenceIndex(decoding: Array(bytes.dropLast()), path: "x") }
     }
 
-    @Test func anImageThatIsGoneGetsNoName() throws {
+    @Test func aMissingImageCannotBeTagged() throws {
         var index = ReferenceIndex()
         let (name, gone) = (try ImageReference(parsing: "web:1"), try image("a").manifest.digest)
         index.set(name, target: gone, manifest: gone)
         #expect(index.references.isEmpty)
     }
 
-    @Test func contradictionsAreFound() throws {
+    @Test func mismatchedLayerSizesAreReportedAsAnInconsistency() throws {
         var index = ReferenceIndex()
         var stored = try image("a")
         index.add(stored)
@@ -280,7 +280,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(index.contradiction?.hasSuffix("has 0 layers, and the sizes of 1") == true)
     }
 
-    @Test func ofALayerThatComesTwiceTheUppermostIsMounted() throws {
+    @Test func aRepeatedLayerIsMountedAtItsUppermostPosition() throws {
         let (base, empty, files) = (
             ContentDigest(hashing: [1]), ContentDigest(hashing: [2]), ContentDigest(hashing: [3])
         )

@@ -5,7 +5,7 @@ import Testing
 @testable import ImageStore
 
 @Suite struct FolderTimesTests {
-    @Test func aFolderThatIsNamedAgainAndAgainTakesNoMore() throws {
+    @Test func aRepeatedDirectoryIsStoredOnceWithItsLastTime() throws {
         var times = FolderTimes(bytesMax: 100)
         for second in 0..<1_000 { try times.set(timespec(tv_sec: second, tv_nsec: 0), of: [1, 2]) }
         #expect(times.sorted.map(\.time.tv_sec) == [999])

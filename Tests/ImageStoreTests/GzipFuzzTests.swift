@@ -9,7 +9,7 @@ import Testing
 
 /// Compares gzip decoding by ISA-L with that by zlib, which is called through libarchive.
 @Suite struct GzipFuzzTests {
-    @Test func whatWasCompressedComesBack() throws {
+    @Test func compressedDataRoundTrips() throws {
         try Fuzzing.play(rounds: 80) { random, seed in
             var (stream, expected): ([UInt8], [UInt8]) = ([], [])
             for _ in 0..<Int.random(in: 1...3, using: &random) {
@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    @Test func damageIsAnErrorOrDoesNoHarm() throws {
+    @Test func corruptInputFailsOrDecodesAsInZlib() throws {
         try Fuzzing.play(rounds: 400) { random, seed in
             let part = Array(content(&random).prefix(4_000))
             let whole = try compressed(part, level: Int.random(in: 0...9, using: &random))
@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    @Test func whateverIsCutOffIsAnError() throws {
+    @Test func truncatedInputIsAnError() throws {
         var random = SeededRandom(seed: 1)
         let whole = try compressed(Array("a layer, a layer, and one more layer".utf8), level: 6)
         #expect(try decoded(whole, &random).count == 36)
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func headersMayHaveMoreInThem() throws {
+    @Test func optionalHeaderFieldsAreSkipped() throws {
         var random = SeededRandom(seed: 1)
         let plain = try compressed(Array("content".utf8), level: 6)
         // Extra field, file name, comment and header checksum.

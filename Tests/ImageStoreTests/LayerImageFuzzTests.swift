@@ -12,7 +12,7 @@ struct LayerImageFuzzTests {
 
     init() throws { forms = try LayerForms() }
 
-    @Test func anyLayerLooksTheSame() throws {
+    @Test func aLayerImageMatchesTheUnpackedLayer() throws {
         var compared = 0
         try Fuzzing.play(rounds: 30) { random, seed in
             if try compare(layer(&random), seed) { compared += 1 }

@@ -54,7 +54,7 @@ struct LayerImageTests {
     }
 
     /// With symlinks, an archive can nest deeper than its paths are long, and removal would have to descend that far.
-    @Test func linksLeadToNoEndlessDepth() throws {
+    @Test func excessiveNestingThroughSymlinksIsRejected() throws {
         var tar = TarWriter()
         var place = ""
         for number in 0..<6 {
@@ -69,7 +69,7 @@ struct LayerImageTests {
 
     // MARK: Layers without an image
 
-    @Test func whatDependsOnLayersBelowBecomesAFolder() throws {
+    @Test func aLayerUnsuitableForAnImageIsUnpackedToADirectory() throws {
         let odd: [(inout TarWriter) -> Void] = [
             { $0.file("usr/lib/x") },
             { $0.file("f", pax: [("SCHILY.xattr.system.posix_acl_access", "x")]) },
@@ -110,7 +110,7 @@ struct LayerImageTests {
     }
 
     /// A release without layer image support ignores the image, and may have pulled the layer again.
-    @Test func aFolderTakesAnImagesPlace() throws {
+    @Test func anUnpackedDirectoryReplacesTheLayerImage() throws {
         var tar = TarWriter()
         tar.file("a", "again")
         let diffID = ContentDigest(hashing: tar.finished())
@@ -129,7 +129,7 @@ struct LayerImageTests {
     }
 
     /// Kernels before Linux 6.15 need loop devices.
-    @Test(.enabled(if: File.exists("/dev/loop-control"))) func loopDevicesShowImagesToo() throws {
+    @Test(.enabled(if: File.exists("/dev/loop-control"))) func layerImagesCanBeMountedThroughLoopDevices() throws {
         var tar = TarWriter()
         tar.file("a", "by a device")
         let layer = ContentDigest(hashing: tar.finished())
@@ -154,7 +154,7 @@ struct LayerImageTests {
     }
 
     /// The kernel may lack EROFS, or the disk may be corrupt. No new pull is needed.
-    @Test func whatCannotBeMountedAnyMoreIsUnpackedAgain() async throws {
+    @Test func anUnmountableLayerImageIsUnpackedAgain() async throws {
         let content = Content("layer")
         let registry = try await FakeRegistry { content.answer($0) }
         let path = folder.path + "/store"

@@ -39,7 +39,7 @@ struct LayerPlacementTests {
         }
     }
 
-    @Test func theFolderKeepsWhatTheLayersBelowSay() async throws {
+    @Test func anImplicitDirectoryInheritsModeAndOwnerFromLowerLayers() async throws {
         let base = layer { tar in
             tar.folder("home/", mode: 0o700, uid: 7, gid: 8)
             tar.folder("tmp/", mode: 0o1777)
@@ -92,7 +92,7 @@ struct LayerPlacementTests {
         }
     }
 
-    @Test func aFolderThatTheLayerNamesTakesTheLinksPlace() async throws {
+    @Test func anExplicitDirectoryReplacesALowerLayersSymlink() async throws {
         let base = layer { $0.symbolicLink("lib", to: "usr/lib") }
         let top = layer { tar in
             tar.folder("lib/")

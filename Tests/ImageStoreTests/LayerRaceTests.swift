@@ -7,7 +7,7 @@ import Testing
 
 /// Builds and pulls that unpack the same layer concurrently.
 @Suite(.enabled(if: isRoot, "layers are unpacked by root")) struct LayerRaceTests {
-    @Test func whoeverComesLateHasTheLayerToo() throws {
+    @Test func concurrentUnpacksOfOneLayerAllSucceed() throws {
         let folder = try TemporaryFolder()
         let layers = try LayerStore(folder: folder.path + "/layers")
         let failures = Mutex<[String]>([])

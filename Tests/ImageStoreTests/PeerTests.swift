@@ -35,7 +35,7 @@ struct PeerTests {
     }
 
     /// The layer arrives in three chunks, and no registry is contacted.
-    @Test func whatWasPushedToTheClusterComesFromItsNodes() async throws {
+    @Test func anImagePushedToTheClusterIsPulledFromPeers() async throws {
         let reference = try ImageReference(parsing: "own:1")
         let path = try folder.write(rootfs(String(repeating: "own ", count: 2_500_000)), to: "rootfs.tar")
         try await withStore(in: folder) { (store) async throws in
@@ -65,7 +65,7 @@ struct PeerTests {
     }
 
     /// Peers must not be used to bypass a registry that denies access.
-    @Test func nodesStandInForARegistryThatIsAwayAndForNoOther() async throws {
+    @Test func peersServeAnImageUnlessTheRegistryDeniesAccess() async throws {
         let path = try folder.write(rootfs("shared"), to: "rootfs.tar")
         try await withStore(in: folder) { (store) async throws in
             for (status, isTaken) in [(404, true), (401, false), (403, false)] {

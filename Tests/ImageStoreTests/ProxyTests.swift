@@ -24,7 +24,7 @@ import Testing
             ("https://port.example/", "s"), ("https://[2001:db8::1]:5000/", nil),
             ("https://[fd00:1::7]:5000/", nil), ("https://[fc00::7]/", "s"),
         ] as [(String, String?)])
-    func leadsAsTheEnvironmentSays(url: String, host: String?) throws {
+    func theProxyIsChosenFromTheEnvironment(url: String, host: String?) throws {
         let proxies = try settings([
             "HTTP_PROXY": "http://p:3128/", "https_proxy": "s:8080",
             "NO_PROXY": "corp.example, .below.example,10.1.0.0/16,192.0.2.1,port.example:5000,[2001:db8::1],fd00::/8",
@@ -32,13 +32,13 @@ import Testing
         #expect(proxies.proxy(for: url)?.host == host)
     }
 
-    @Test func everybodyCanBeAnException() throws {
+    @Test func aNoProxyWildcardBypassesTheProxy() throws {
         let proxies = try settings(["HTTPS_PROXY": "http://p:1", "no_proxy": "*"])
         #expect(proxies.proxy(for: "https://docker.io/") == nil)
         #expect(try settings([:]).isEmpty)
     }
 
-    @Test func anAccountStandsBeforeTheAddress() throws {
+    @Test func credentialsAreParsedFromTheProxyURL() throws {
         let proxies = try settings(["HTTPS_PROXY": "http://me%40corp:a%3Ab:c@[2001:db8::5]:3128"])
         let proxy = try #require(proxies.proxy(for: "https://docker.io/"))
         #expect(proxy.host == "2001:db8::5" && proxy.port == 3128)
@@ -46,13 +46,13 @@ import Testing
     }
 
     @Test(arguments: ["socks5://p:1080", "https://p:443", "p", "http://", "http://user:secret@:3128", "http://p:0"])
-    func whatIsNoProxyIsNamedWithoutItsPassword(text: String) {
+    func anInvalidProxyIsReportedWithoutItsPassword(text: String) {
         let error = #expect(throws: Failure.self) { try settings(["HTTPS_PROXY": text]) }
         #expect(error?.message.contains("HTTPS_PROXY") == true && error?.message.contains("secret") == false)
     }
 
     /// A registry behind the proxy redirects to a host that is reached directly.
-    @Test func eachHostOfARedirectIsReachedInItsOwnWay() async throws {
+    @Test func theProxyIsChosenAgainAfterARedirect() async throws {
         let inner = try await FakeRegistry { _ in .init(body: Array("blob".utf8)) }
         let proxy = try await FakeProxy(redirect: "http://\(inner.host)/blob")
         let transport = RegistryTransport(

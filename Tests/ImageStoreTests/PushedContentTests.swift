@@ -54,7 +54,7 @@ struct PushedContentTests {
         return image
     }
 
-    @Test func whatDoesNotBecomeABlobLeavesNothing() async throws {
+    @Test func aBlobWithAWrongDigestLeavesNoFile() async throws {
         try await withStore(in: folder) { (store) async throws in
             func files() throws -> Int { try Files.names(in: folder.path + "/store/ingest").count }
             do {
@@ -72,7 +72,7 @@ struct PushedContentTests {
     }
 
     /// There is no other node to pull from.
-    @Test func aPushedImageIsUnpackedFromWhatIsHere() async throws {
+    @Test func aPushedImageIsUnpackedFromLocalBlobs() async throws {
         try await withStore(in: folder) { (store) async throws in
             let image = try await pushImage("pushed", for: ImagePlatform.host.architecture, to: store)
             // The blobs have no name yet, but are not collected.
@@ -90,7 +90,7 @@ struct PushedContentTests {
     }
 
     /// A client that waits for the copy learns that it has failed.
-    @Test func aCopyWithoutRoomIsReported() async throws {
+    @Test func aCopyThatFailsOnAFullDiskIsReported() async throws {
         try await withStore(in: folder) { (store) async throws in
             let image = try await pushImage("large", for: ImagePlatform.host.architecture, to: store)
             let holder = ImageHolder(node: "on", address: "192.0.2.1:2377")
@@ -112,7 +112,7 @@ struct PushedContentTests {
     }
 
     /// A manager copies all images of an index, although it can run only one, and also artifacts that are not images.
-    @Test func copiesAreOfAllPlatforms() async throws {
+    @Test func aCopyIncludesAllPlatformsAndArtifacts() async throws {
         let host = ImagePlatform.host.architecture
         try await withStore(in: folder) { (store) async throws in
             let images = [
@@ -153,7 +153,7 @@ struct PushedContentTests {
         }
     }
 
-    @Test func aManifestGoesWithItsBlobs() async throws {
+    @Test func removedManifestsAreNoLongerFound() async throws {
         try await withStore(in: folder) { (store) async throws in
             let image = try await pushImage("gone", for: "s390x", to: store)
             let list = try await push(

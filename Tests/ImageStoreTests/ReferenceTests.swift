@@ -31,7 +31,7 @@ private let zeros = String(repeating: "0", count: 64)
         "host:99999/a", "-host.x/a", "a..b", "a_.b", "a___b", ".a", "a-", "h.x/", "web@", zeros,
         "h.x/" + String(repeating: "a", count: 256), "web:" + String(repeating: "a", count: 129), "../etc", "h.x/../a",
     ])
-    func whatDockerRefusesIsRefused(text: String) {
+    func invalidReferencesAreRejected(text: String) {
         #expect(throws: Failure.self) { try ImageReference(parsing: text) }
     }
 

@@ -16,7 +16,7 @@ import Testing
         for (name, text) in files { try Files.write(Array(text.utf8), to: "\(folder.path)/\(registry)/\(name)") }
     }
 
-    @Test func aRegistryIsShownWhatItWantsToSee() async throws {
+    @Test func aClientCertificateIsPresentedToTheRegistry() async throws {
         let folder = try TemporaryFolder()
         let registry = try await FakeRegistry(isSecure: true, asksClients: true) { _ in .init() }
         func ask() async throws -> UInt {
@@ -101,7 +101,7 @@ import Testing
         try await registry.stop()
     }
 
-    @Test func authoritiesOfRegistriesAreKnownBesideTheMachines() throws {
+    @Test func aRegistrysCAIsAddedToTheSystemRoots() throws {
         let folder = try TemporaryFolder()
         try write(["ca.crt": LoopbackCertificate.certificate], for: "a:1", in: folder)
         let tls = try #require(try RegistryCertificates.read(for: "a:1", in: folder.path))
@@ -116,7 +116,7 @@ import Testing
         ([IssuedCertificate.otherIssuer], false), ([IssuedCertificate.expiredIssuer], false),
         ([LoopbackCertificate.certificate], false),
     ])
-    func anAuthorityNeedsNoRoot(authorities: [String], isKnown: Bool) async throws {
+    func anIntermediateCAIsTrustedWithoutItsRoot(authorities: [String], isKnown: Bool) async throws {
         let folder = try TemporaryFolder()
         try write(["ca.crt": authorities.joined(separator: "\n")], for: "a:1", in: folder)
         let registry = try await FakeRegistry(isSecure: true, context: IssuedCertificate.context()) { _ in .init() }
@@ -135,7 +135,7 @@ import Testing
         (["client.cert": LoopbackCertificate.certificate], "client.key"), (["ca.crt": "x"], "a:1/ca.crt"),
         (["client.cert": LoopbackCertificate.certificate, "client.key": "x"], "a:1/client.key"),
     ])
-    func whatCannotBeUsedIsNamed(files: [String: String], name: String) throws {
+    func anUnusableCertificateFileIsReportedByName(files: [String: String], name: String) throws {
         let folder = try TemporaryFolder()
         try write(files, for: "a:1", in: folder)
         let error = #expect(throws: RegistryError.self) { try RegistryCertificates.read(for: "a:1", in: folder.path) }

@@ -59,7 +59,7 @@ struct RegistryProtocolTests {
     }
 
     /// Service creation waits for the digest, but can proceed without it.
-    @Test func aSilentRegistryIsNotAskedForADigestForLong() async throws {
+    @Test func resolvingADigestTimesOutOnAnUnresponsiveRegistry() async throws {
         let gate = DispatchSemaphore(value: 0)
         try await withRegistry { request in
             if request.uri.contains("/manifests/") { gate.wait() }
@@ -76,7 +76,7 @@ struct RegistryProtocolTests {
     }
 
     /// Fails with the registry's error instead of scheduling a retry that would come too late.
-    @Test func aFailingRegistryIsNotAskedForADigestForLong() async throws {
+    @Test func resolvingADigestFailsInsteadOfRetryingPastItsTimeout() async throws {
         try await withRegistry { request in
             request.uri.contains("/manifests/")
                 ? .init(status: .serviceUnavailable, headers: [("retry-after", "10")]) : .init()
@@ -128,7 +128,7 @@ struct RegistryProtocolTests {
     }
 
     /// Docker Hub's rate limits also apply to its token server.
-    @Test func aTokenServerIsNotAskedBeforeItWantsToBe() async throws {
+    @Test func aTokenServersRetryAfterIsHonored() async throws {
         try await withRegistry { request in
             if request.uri.hasPrefix("/token") {
                 return .init(status: .tooManyRequests, headers: [("retry-after", "600")])
@@ -145,7 +145,7 @@ struct RegistryProtocolTests {
     }
 
     /// A cancelled task must not hold its slot until the pull finishes.
-    @Test func whoeverIsCancelledWaitsNoLongerForAPull() async throws {
+    @Test func aCancelledCallerStopsWaitingForASharedPull() async throws {
         let content = self.content
         let (gate, opener) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
         try await withRegistry { request in
@@ -191,7 +191,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    @Test func aRegistryThatCannotResumeStartsAgain() async throws {
+    @Test func aDownloadRestartsIfTheRegistryCannotResume() async throws {
         let content = self.content
         let layer = "\(ContentDigest(hashing: content.layer))"
         let isFirst = Mutex(true)
@@ -207,7 +207,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    @Test func bytesThatAreNotTheBlobAreRefused() async throws {
+    @Test func aBlobWithAWrongDigestIsRejected() async throws {
         let content = self.content
         let layer = "\(ContentDigest(hashing: content.layer))"
         try await withRegistry { request in
@@ -256,7 +256,7 @@ struct RegistryProtocolTests {
     }
 
     /// Some registries reject every token request for a repository that does not exist.
-    @Test func aLoginAsksForATokenOfNoRepository() async throws {
+    @Test func loginRequestsATokenWithoutAScope() async throws {
         let host = Mutex("")
         try await withRegistry { request in
             let shown = request.headers.first(name: "authorization")
@@ -279,7 +279,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    @Test func errorsOfTheMomentAreTriedAgain() async throws {
+    @Test func transientErrorsAreRetried() async throws {
         let content = self.content
         let count = Mutex(0)
         try await withRegistry { request in
@@ -296,7 +296,7 @@ struct RegistryProtocolTests {
 
     /// Credentials must not be sent in clear text to a registry that supports TLS, even if its certificate is
     /// untrusted.
-    @Test func aRegistryWithoutAnyonesCertificateIsAskedByTLS() async throws {
+    @Test func anInsecureRegistryWithAnUntrustedCertificateUsesTLS() async throws {
         let content = self.content
         try await withRegistry(isSecure: true) {
             content.answer($0)
@@ -306,7 +306,7 @@ struct RegistryProtocolTests {
     }
 
     /// `docker login` stores an identity token if the registry issues one for the account.
-    @Test func anIdentityTokenIsChangedForAnother() async throws {
+    @Test func anIdentityTokenIsExchangedForAnAccessToken() async throws {
         let content = self.content
         let host = Mutex("")
         try await withRegistry { request in
@@ -347,7 +347,7 @@ struct RegistryProtocolTests {
     }
 
     /// The account may lack read access to the other repository, or the registry may not support blob mounts.
-    @Test func whatCannotBeTakenFromAnotherRepositoryIsSent() async throws {
+    @Test func aBlobIsUploadedIfACrossRepositoryMountFails() async throws {
         let content = self.content
         try await withRegistry { request in
             guard request.uri.hasPrefix("/v2/app/") else { return content.answer(request) }
@@ -368,7 +368,7 @@ struct RegistryProtocolTests {
         }
     }
 
-    @Test func concurrentPullsOfAnImageAreOne() async throws {
+    @Test func concurrentPullsOfAnImageShareOneDownload() async throws {
         let content = self.content
         try await withRegistry {
             content.answer($0)

@@ -15,7 +15,7 @@ struct RegistryTests {
         folder = try TemporaryFolder()
     }
 
-    @Test func whatIsPushedIsPulledBackElsewhere() async throws {
+    @Test func aPushedImageIsPulledIntoAnotherStore() async throws {
         let registry = try RealRegistry()
         let reference = try ImageReference(parsing: "\(registry.host)/team/app:1")
         let path = try folder.write(rootfs(String(repeating: "push ", count: 500_000)), to: "rootfs.tar")
@@ -52,7 +52,7 @@ struct RegistryTests {
         }
     }
 
-    @Test func whatAnotherRepositoryHasIsNotSentAgain() async throws {
+    @Test func aBlobOfAnotherRepositoryIsMountedInsteadOfUploaded() async throws {
         let registry = try RealRegistry()
         let first = try ImageReference(parsing: "\(registry.host)/team/app:1")
         let second = try ImageReference(parsing: "\(registry.host)/other:1")
@@ -90,7 +90,7 @@ struct RegistryTests {
         }
     }
 
-    @Test func passwordsAreAskedFor() async throws {
+    @Test func aPrivateRegistryRequiresValidCredentials() async throws {
         let registry = try RealRegistry(withPassword: true)
         let reference = try ImageReference(parsing: "\(registry.host)/app:1")
         let path = try folder.write(rootfs("private"), to: "rootfs.tar")
@@ -111,7 +111,7 @@ struct RegistryTests {
 
     /// skopeo reads the pushed image, and the store loads skopeo's archives.
     @Test(.enabled(if: Files.exists("/usr/bin/skopeo"), "needs the package skopeo"))
-    func skopeoUnderstandsIt() async throws {
+    func skopeoReadsPushedImagesAndItsArchivesLoad() async throws {
         let registry = try RealRegistry()
         let reference = try ImageReference(parsing: "\(registry.host)/cross:1")
         let path = try folder.write(rootfs("cross"), to: "rootfs.tar")

@@ -74,7 +74,7 @@ struct StoreTests {
         }
     }
 
-    @Test func whatWasMadeLastIsListedFirst() async throws {
+    @Test func imagesAreListedNewestFirst() async throws {
         let images: [(String, Int64?)] = [("new:1", 2_000_000_000), ("old:1", 1_000_000_000), ("unknown:1", nil)]
         try await withStore(in: folder) { (store) async throws in
             for (name, created) in images {
@@ -145,7 +145,7 @@ struct StoreTests {
         }
     }
 
-    @Test func whatCompressionOCILacksIsStoredPlain() async throws {
+    @Test func anXZLayerIsStoredUncompressed() async throws {
         let path = try folder.write(rootfs("xz"), to: "rootfs.tar")
         guard Files.exists("/usr/bin/xz") else { return print("skipped: xz is not installed") }
         try run("/usr/bin/xz", ["-c", path], output: folder.path + "/rootfs.tar.xz")
@@ -157,7 +157,7 @@ struct StoreTests {
         }
     }
 
-    @Test func removalKeepsWhatOthersNeed() async throws {
+    @Test func removalKeepsSharedLayersAndImagesInUse() async throws {
         let first = try folder.write(rootfs("one"), to: "one.tar")
         let second = try folder.write(rootfs("two"), to: "two.tar")
         try await withStore(in: folder) { (store) async throws in
@@ -193,7 +193,7 @@ struct StoreTests {
 
     /// `docker rmi -f $(docker images -q)` must not untag images of running containers: they could not be found by name
     /// again.
-    @Test func byItsIDAnImageOfARunningContainerKeepsItsNames() async throws {
+    @Test func forcedRemovalByIDKeepsTheTagsOfARunningContainersImage() async throws {
         let path = try folder.write(rootfs("one"), to: "one.tar")
         try await withStore(in: folder) { (store) async throws in
             let web = try ImageReference(parsing: "web:1")
@@ -253,7 +253,7 @@ struct StoreTests {
         }
     }
 
-    @Test func oneProcessAtATime() async throws {
+    @Test func theStoreIsLockedByOneProcessAtATime() async throws {
         try await withStore(in: folder) { (_) async throws in
             let failure = await #expect(throws: Failure.self) {
                 _ = try await LocalImages.open(folder: folder.path + "/store")

@@ -216,7 +216,7 @@ struct UnpackTests {
         #expect(try #require(status(layers.diffPath(result.diffID) + "/big")).st_size == 600_000)
     }
 
-    @Test func damageIsFoundAndLeavesNothing() throws {
+    @Test func aCorruptLayerIsRejectedAndLeavesNoFiles() throws {
         var tar = TarWriter()
         tar.file("a", String(repeating: "x", count: 5_000))
         let whole = tar.finished()
@@ -237,7 +237,7 @@ struct UnpackTests {
         #expect(try Files.names(in: folder.path + "/ingest").isEmpty)
     }
 
-    @Test func anEmptyLayerIsALayer() throws {
+    @Test func anEmptyLayerUnpacksToAnEmptyDirectory() throws {
         #expect(try Files.names(in: try unpack([UInt8](repeating: 0, count: 1_024))).isEmpty)
     }
 }

@@ -50,7 +50,7 @@ import Testing
     }
 
     /// A manager and a worker are identified by their certificates; the worker's task is unaffected.
-    @Test func r25bNodesThatMovedWhileTheyWereOffAreFound() throws {
+    @Test func r25bNodesRejoinAfterTheirAddressChangedWhileOffline() throws {
         let lab = try lab()
         let before = try createService("settled")
         let prefix = lab.address(of: "n1").dropLast(2)
@@ -71,7 +71,7 @@ import Testing
     }
 
     /// As with a new DHCP lease.
-    @Test func r25bNodesWhoseAddressChangesWhileTheyRunAreFound() throws {
+    @Test func r25bRunningNodesReconnectAfterAnAddressChange() throws {
         let lab = try lab()
         let before = try createService("leased")
         let prefix = lab.address(of: "n1").dropLast(2)
@@ -89,7 +89,7 @@ import Testing
 
     /// All known addresses are stale. One manager is given the others' addresses, and the worker that of one manager.
     /// Later starts need no flags.
-    @Test func r25bAClusterAllOfWhichMovedFindsItselfAgain() throws {
+    @Test func r25bAClusterRecoversAfterAllAddressesChanged() throws {
         let lab = try lab()
         let before = try createService("lasting")
         let prefix = lab.address(of: "n1").dropLast(2)

@@ -55,7 +55,7 @@ extension ClientTests {
 
         /// Idempotence is central to Ansible: it compares each field of Docker's response, and leaves matching objects
         /// unchanged.
-        @Test func aPlaybookChangesWhatDiffersAlone() throws {
+        @Test func aPlaybookIsIdempotentAndAppliesOnlyDifferences() throws {
             let lab = try ClientTests.lab()
             let page = ["curl", "-sS", "-m", "2", "http://\(lab.address(of: "n1")):8091/"]
             #expect(try changes() == 3)

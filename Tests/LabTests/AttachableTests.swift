@@ -28,7 +28,7 @@ import Testing
         ).output
     }
 
-    @Test func containersAndServicesOfAllNodesMeet() throws {
+    @Test func containersAndServicesReachEachOtherAcrossNodes() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--attachable", "--subnet", "10.50.0.0/24", "shop")
         try lab.on("n1", "network", "create", "closed")
@@ -86,7 +86,7 @@ import Testing
     }
 
     /// The container keeps its attachment while its node's daemon is down.
-    @Test func aPlaceOutlivesTheDaemon() throws {
+    @Test func aNetworkAttachmentSurvivesADaemonRestart() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--attachable", "kept")
         try lab.on(
@@ -106,7 +106,7 @@ import Testing
     }
 
     /// Deploying a stack again recreates its network under a new id.
-    @Test func aContainerFindsItsNetworkMadeAnew() throws {
+    @Test func aContainerReattachesToARecreatedNetwork() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--attachable", "--subnet", "10.51.0.0/24", "anew")
         try lab.on("n2", "run", "--init", "--name", "back", "--network", "anew", "box:1", "true")

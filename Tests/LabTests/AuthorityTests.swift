@@ -24,7 +24,7 @@ import Testing
     }
 
     /// All nodes are up: the command waits for them and then prints the new root.
-    @Test func r28ANewRootIsInUseEverywhereAndNoTaskNotices() throws {
+    @Test func r28RootRotationReachesAllNodesWithoutRestartingTasks() throws {
         let lab = try lab()
         try lab.keepSteady()
         let (ids, processes) = (try lab.nodeIDs(), try lab.processes(of: "steady"))
@@ -87,7 +87,7 @@ import Testing
         #expect(try lab.on("n1", "ca") != old && issuers().count == 1)
     }
 
-    @Test func r28ARootOfOnesOwnAndALimit() throws {
+    @Test func r28RotationAcceptsACustomRootAndLimitsPendingRotations() throws {
         let lab = try lab()
         let script = """
             set -e; cd /tmp
@@ -114,7 +114,7 @@ import Testing
     }
 
     /// The copy has the node's certificate, key and id on its disk.
-    @Test func r28bACopyOfANodeIsKeptOutAndSaysWhy() throws {
+    @Test func r28bAClonedNodeIsRejectedAndReportsWhy() throws {
         let lab = try lab()
         let ids = try lab.nodeIDs()
         let id = try #require(ids["n4"])

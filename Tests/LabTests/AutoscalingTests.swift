@@ -4,7 +4,7 @@ import Testing
 /// Autoscaling from resource usage to replica count, through kernel, agents and leader. Slow because of the sampling
 /// intervals.
 @Suite(.serialized, .lab("scaling", number: 27, managers: 1, workers: 1)) struct AutoscalingTests {
-    @Test func busyTasksGetCompany() throws {
+    @Test func highCPUUsageScalesAServiceUp() throws {
         let lab = try #require(Lab.current)
         try lab.on(
             "n1", "service", "create", "--no-resolve-image", "--name", "busy", "--init", "--limit-cpu", "0.2",

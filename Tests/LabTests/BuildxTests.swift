@@ -56,7 +56,7 @@ extension ContainerTests {
         """
 
     @Test(.enabled(if: DockerPlugins.isHere, "no docker in .build/docker-clients: make test-deps"))
-    func buildxBuildsHere() throws {
+    func buildxBuildsCachesAndExportsAnImage() throws {
         let buildx = try Buildx("buildx")
         let (folder, write, docker) = (buildx.folder, buildx.write, buildx.docker)
         let site = folder + "/site"
@@ -103,7 +103,7 @@ extension ContainerTests {
 
     /// The client sends a ping for nearly every message, and the HTTP/2 library accepts only 200 in 30 seconds.
     @Test(.enabled(if: DockerPlugins.isHere, "no docker in .build/docker-clients: make test-deps"))
-    func buildxShowsAllOfAChattyStep() throws {
+    func buildxShowsEveryLineOfAVerboseStep() throws {
         let buildx = try Buildx("chatty")
         func lines(_ command: String) throws -> Int {
             try buildx.write("FROM box:1\nRUN \(command)\n", "Dockerfile")
@@ -117,7 +117,7 @@ extension ContainerTests {
 
     /// A build that is exported to the client leaves the node's images unchanged.
     @Test(.enabled(if: DockerPlugins.isHere, "no docker in .build/docker-clients: make test-deps"))
-    func buildxGetsFilesAndReasons() throws {
+    func buildxExportsToTheClientAndShowsLongErrors() throws {
         let buildx = try Buildx("outputs")
         func build(_ more: String...) throws -> Command.Result {
             try buildx.docker(["build", "--progress", "plain"] + more + [buildx.folder + "/site"])

@@ -25,7 +25,7 @@ extension AppTests {
             return folder
         }
 
-        @Test func otherProgramsPushIntoTheClusterAndPullFromIt() throws {
+        @Test func skopeoPushesToAndPullsFromTheClusterRegistry() throws {
             let lab = try AppTests.lab()
             let address = lab.address(of: "n1")
             let folder = try certificates(for: address)

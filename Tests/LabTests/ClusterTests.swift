@@ -47,7 +47,7 @@ import Testing
     }
 
     /// Writes continue, and no task restarts. `make bench-failover` measures the failover time on an idle machine.
-    @Test func theLeadersDeathCostsNoTask() throws {
+    @Test func leaderFailoverRestartsNoTask() throws {
         let lab = try lab()
         try lab.on(
             "n1", "service", "create", "--no-resolve-image", "--name", "steady", "--replicas", "8", "box:1", "sleep",
@@ -131,7 +131,7 @@ import Testing
     }
 
     /// A client that follows a service's log also sees the output of replacement tasks.
-    @Test func r34AServicesLogGoesOnWithTheNextTask() throws {
+    @Test func r34FollowingServiceLogsIncludesReplacementTasks() throws {
         let lab = try lab()
         try lab.on(
             "n1", "service", "create", "-d", "--no-resolve-image", "--name", "brief", "--restart-delay", "0s", "box:1",

@@ -75,7 +75,7 @@ extension ClientTests {
             Set(try compose("ps", "-q", service).split(separator: "\n"))
         }
 
-        @Test func aProjectGoesUpGrowsChangesAndGoesDown() throws {
+        @Test func aProjectIsStartedScaledUpdatedAndRemoved() throws {
             let lab = try ClientTests.lab()
             _ = try ClientTests.write(Self.file, to: "compose.yml")
             try compose("up", "-d")
@@ -127,7 +127,7 @@ extension ClientTests {
                 ports: ["8094:80"]
             """
 
-        @Test func aProjectIsWorkedOnInTheForeground() throws {
+        @Test func foregroundUpAndLifecycleCommandsWork() throws {
             _ = try ClientTests.write(Self.small, to: "compose.yml")
             let up = try interrupt("up", after: "web_1  | serves")
             #expect(up.status == 0 && up.output.contains("Gracefully stopping..."), "\(up)")

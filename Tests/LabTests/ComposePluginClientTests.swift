@@ -81,7 +81,7 @@ extension ClientTests {
             Set(try compose("ps", "-aq", service).split(separator: "\n"))
         }
 
-        @Test func aProjectGoesUpGrowsChangesAndGoesDown() throws {
+        @Test func aProjectIsStartedScaledUpdatedAndRemoved() throws {
             let lab = try ClientTests.lab()
             _ = try ClientTests.write(Self.file, to: "store.yml")
             try compose("up", "-d", "--wait")
@@ -122,7 +122,7 @@ extension ClientTests {
                 develop: {watch: [{action: sync, path: ./pages, target: /page}]}
             """
 
-        @Test func aProjectIsWorkedOnInTheForeground() throws {
+        @Test func foregroundUpAndLifecycleCommandsWork() throws {
             _ = try ClientTests.write(Self.small, to: "store.yml")
             // A user at a terminal types Ctrl-C.
             let up = try script(
@@ -147,7 +147,7 @@ extension ClientTests {
         }
 
         /// Compose stops reading when it learns that the container has exited.
-        @Test func allThatAFastProgramWritesIsShown() throws {
+        @Test func upShowsAllOutputOfAShortLivedContainer() throws {
             _ = try ClientTests.write(
                 "name: store\nservices: {web: {image: \"box:1\", command: seq 30000}}", to: "store.yml")
             // Compose clears the terminal's line before each line of output.

@@ -17,7 +17,7 @@ import Testing
         try swarmctl("inspect", "--format", format, name)
     }
 
-    @Test(arguments: ContainerClient.here) func aProgramRunsToItsEnd(_ client: ContainerClient) throws {
+    @Test(arguments: ContainerClient.here) func runReturnsOutputAndExitCode(_ client: ContainerClient) throws {
         let result = try client.run(["run", "--rm", "box:1", "sh", "-c", "echo out; echo err >&2; exit 7"])
         #expect(result.status == 7 && result.output == "out\n" && result.errors == "err\n", "\(result)")
         #expect(try client.run(["run", "--rm", "--network", "none", "box:1", "nosuch"]).status == 127)
@@ -32,7 +32,7 @@ import Testing
         #expect(settings == "b c|1000|/tmp|here\nread-only\nopen")
     }
 
-    @Test(arguments: ContainerClient.here) func aServerIsLookedIntoAndChanged(_ client: ContainerClient) throws {
+    @Test(arguments: ContainerClient.here) func logsExecCopyAndStatsWorkOnAServer(_ client: ContainerClient) throws {
         let lab = try lab()
         try client(
             "run", "--detach", "--name", "web", "--init", "--publish", "8080:80", "--memory", "64m", "--volume",
@@ -66,7 +66,7 @@ import Testing
     }
 
     /// A backup with the database's own image, which declares the data directory as a volume.
-    @Test(arguments: ContainerClient.here) func aBackupReadsTheVolumesOfTheOther(_ client: ContainerClient) throws {
+    @Test(arguments: ContainerClient.here) func volumesFromSharesAContainersVolumes(_ client: ContainerClient) throws {
         try client("create", "--name", "base", "box:1", "true")
         try client("commit", "--change", "VOLUME /data", "base", "database:1")
         try client("rm", "base")
@@ -85,7 +85,7 @@ import Testing
 
     /// Monitoring programs bind the node's root. A volume that stayed mounted in them would hold on to its memory or
     /// network share.
-    @Test func aBindOfTheWholeNodeKeepsNoVolumeMounted() throws {
+    @Test func aBindOfTheHostRootKeepsNoVolumeMounted() throws {
         // systemd does this on a real machine.
         #expect(try lab().exec("n1", ["mount", "--make-rshared", "/"]).status == 0)
         let memory = ["--opt", "type=tmpfs", "--opt", "device=tmpfs", "--opt", "o=size=1m"]
@@ -104,7 +104,7 @@ import Testing
         try swarmctl("volume", "rm", "memory")
     }
 
-    @Test(arguments: ContainerClient.here) func filesGoIntoAWorkingDirectoryBeforeTheStart(
+    @Test(arguments: ContainerClient.here) func filesAreCopiedIntoTheWorkdirBeforeStart(
         _ client: ContainerClient
     ) throws {
         let folder = try lab().folder + "/work-\(client)"
@@ -138,7 +138,7 @@ import Testing
     }
 
     /// The container gets its first interface while it runs, also after a restart of the daemon.
-    @Test func aContainerWithoutANetworkMayGetOne() throws {
+    @Test func aContainerStartedWithoutANetworkCanBeConnectedLater() throws {
         let lab = try lab()
         try swarmctl("network", "create", "--driver", "bridge", "late")
         try swarmctl(
@@ -175,7 +175,7 @@ import Testing
     }
 
     /// Docker's legacy links use `/etc/hosts` and environment variables, since the network `bridge` has no DNS names.
-    @Test func aLinkTellsOfAnotherContainerWhereverThatIs() throws {
+    @Test func aLinkSetsVariablesAndFollowsTheTargetsAddress() throws {
         let linked = ["run", "--rm", "--link", "db:sql", "box:1"]
         try swarmctl(
             "create", "--name", "db", "--init", "--expose", "5432", "--env", "KIND=a b", "box:1", "sleep", "1000")
@@ -210,7 +210,7 @@ import Testing
         try swarmctl("network", "rm", "vault")
     }
 
-    @Test func aRestartIsToldStepByStep() throws {
+    @Test func aRestartEmitsEventsInOrder() throws {
         try swarmctl(
             "run", "--detach", "--name", "again", "--init", "--volume", "kept:/data", "box:1", "sleep", "1000")
         try swarmctl("restart", "again")
@@ -229,7 +229,7 @@ import Testing
         try swarmctl("volume", "rm", "kept")
     }
 
-    @Test func programsReadWhatBecameOfAContainer() throws {
+    @Test func inspectTopAndEventsReportAContainersState() throws {
         let lab = try lab()
         try swarmctl(
             "run", "--detach", "--name", "told", "--user", "app", "--init", "--ipc", "none", "--network", "none",
@@ -266,7 +266,7 @@ import Testing
         #expect(much.status == 125 && much.errors.contains("Range of CPUs is from 0.01 to "), "\(much)")
     }
 
-    @Test func whatCannotBeIsNamed() throws {
+    @Test func invalidMountsAndSysctlsAreRejectedWithAReason() throws {
         let mounted = try swarmctl.run(["run", "--rm", "--volume", "/etc/passwd:/tmp", "box:1", "true"])
         #expect(mounted.status == 125 && mounted.errors.contains("mount a directory onto a file"), "\(mounted)")
         let refused = try swarmctl.run(["create", "--name", "wrong", "--sysctl", "vm.swappiness=1", "box:1", "true"])
@@ -317,7 +317,7 @@ import Testing
         try swarmctl("rm", "--force", "steady", "web", "ending")
     }
 
-    @Test func aPolicySaysWhatIsStartedAgain() throws {
+    @Test func restartPoliciesApplyAfterExitAndReboot() throws {
         let lab = try lab()
         try swarmctl(
             "run", "--detach", "--name", "failing", "--restart", "on-failure:2", "--network", "none", "box:1", "sh",

@@ -197,7 +197,7 @@ import Testing
 
     /// All daemons are down for some seconds: container networking does not need them. Then each node starts a daemon
     /// from another executable, as in an upgrade, which also replaces the network process.
-    @Test func r12RequestsByNameAreAnsweredWithoutAnyDaemonAndWhileAllIsReplaced() throws {
+    @Test func r12RequestsByNameSucceedDuringADaemonOutageAndAnUpgrade() throws {
         let lab = try lab()
         let checks = NetworkChecks(lab: lab)
         try lab.on("n1", "network", "create", "alone")
@@ -292,7 +292,7 @@ import Testing
     }
 
     /// Stops the node as systemd does at shutdown. Restarting `swarmd` stands for the next boot.
-    @Test func aMachineThatGoesDownLetsItsContainersEnd() throws {
+    @Test func systemStopShutsContainersDownGracefully() throws {
         let lab = try lab()
         let script = "trap 'echo asked; sleep 1; echo done; exit 0' TERM; echo up; while true; do usleep 100000; done"
         try lab.on(

@@ -71,7 +71,7 @@ extension ClientTests {
         }
 
         /// Also checks that a hidden page releases its connections, and misses no log lines.
-        @Test func peopleLogInOnAPhone() throws {
+        @Test func loginAndLogsWorkOnAPhoneScreen() throws {
             let lab = try ClientTests.lab()
             let swarmctl = ContainerClient.swarmctl
             // The maximum name length.
@@ -122,7 +122,7 @@ extension ClientTests {
         }
 
         /// This also holds if a response takes longer than the page's interval between requests.
-        @Test func thePageAsksOnceForMuchThatHappens() throws {
+        @Test func thePageCoalescesRefreshesDuringAnEventBurst() throws {
             let seen = try inBrowser(
                 #"""
                 await until("the cluster", () => text("summary").includes("Nodes up"));
@@ -142,7 +142,7 @@ extension ClientTests {
         }
 
         /// For example when the daemon is stopped or a tunnel hangs.
-        @Test func thePageSaysThatWhatItShowsIsOld() throws {
+        @Test func thePageMarksItsDataAsStaleAfterATimeout() throws {
             let seen = try inBrowser(
                 #"""
                 const isOld = () => document.getElementById("cluster").classList.contains("old");

@@ -74,7 +74,7 @@ extension AppTests {
             #expect(try lab.on("n1", "node", "ls", "-q").split(separator: "\n").count == 3)
         }
 
-        @Test func itRunsAServiceThroughItsLife() throws {
+        @Test func itCreatesScalesUpdatesAndRemovesAService() throws {
             let lab = try AppTests.lab()
             for node in lab.nodes { try lab.on(node, "image", "tag", "box:1", "box:2") }
             let created = try docker(
@@ -162,7 +162,7 @@ extension AppTests {
         }
 
         /// The retry time must fit in the 30 characters of an error that the client shows.
-        @Test func itShowsWhenARefusedTaskIsTriedAgain() throws {
+        @Test func itShowsTheRetryTimeOfARejectedTask() throws {
             try docker(
                 "service", "create", "--name", "refused", "--detach", "--no-resolve-image", "--restart-delay", "10m",
                 "--mount", "type=bind,src=/nowhere,dst=/data", "box:1", "sleep", "1000")
@@ -208,7 +208,7 @@ extension AppTests {
             #expect(try docker("stack", "ls", "--format", "{{.Name}}").isEmpty)
         }
 
-        @Test func itKeepsNetworksSecretsConfigsVolumesAndImages() throws {
+        @Test func itManagesNetworksSecretsConfigsVolumesAndImages() throws {
             try docker("network", "create", "--driver", "overlay", "--subnet", "10.77.0.0/24", "clinet")
             #expect(
                 try docker("network", "ls", "--format", "{{.Name}} {{.Driver}} {{.Scope}}").contains(
@@ -245,7 +245,7 @@ extension AppTests {
             #expect(try docker("run", "--rm", "box:1", "echo", "here") == "here\n")
         }
 
-        @Test func itLogsInAndSendsTheAccountAlong() throws {
+        @Test func itLogsInAndForwardsRegistryCredentials() throws {
             let lab = try AppTests.lab()
             let registry = try LabRegistry(lab, port: 5002, account: "bob:let-me-in")
             let image = "\(registry.name)/private:1"

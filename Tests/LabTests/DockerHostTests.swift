@@ -62,7 +62,7 @@ import Testing
             "repaired: \(text)", seconds: 20, { try check(node).status == 0 }, sourceLocation: sourceLocation)
     }
 
-    @Test func networksWorkWhereDockerDropsWhatIsForwarded() throws {
+    @Test func networksWorkWithDockersForwardDropPolicy() throws {
         let lab = try lab()
         for node in lab.nodes { try expectRepair(node, "foreign chain", becomeDockerHosts) }
         // The last of these changes affected all nodes.
@@ -88,7 +88,7 @@ import Testing
         try lab.on("n1", "service", "rm", "web")
     }
 
-    @Test func whatIsChangedIsNamedAndRepaired() throws {
+    @Test func networkDriftIsReportedAndRepaired() throws {
         let lab = try lab()
         try becomeDockerHosts()
         let checks = try checks()
@@ -111,7 +111,7 @@ import Testing
         try lab.on("n1", "service", "rm", "mended")
     }
 
-    @Test func aNodeThatLeavesTakesItsRulesAlong() throws {
+    @Test func leavingRemovesTheNodesFirewallRules() throws {
         let lab = try lab()
         try becomeDockerHosts()
         try lab.waitUntil("the accept rules are there", seconds: 20) { try check("n3").status == 0 }

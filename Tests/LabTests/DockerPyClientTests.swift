@@ -17,7 +17,7 @@ extension ClientTests {
             return result.output
         }
 
-        @Test func aProgramsOutputAndItsFailureComeBack() throws {
+        @Test func runReturnsOutputAndRaisesOnFailure() throws {
             let output = try run(
                 """
                 print(client.containers.run("box:1", ["sh", "-c", "echo out; echo err >&2"], remove=True, stderr=True))
@@ -31,7 +31,7 @@ extension ClientTests {
         }
 
         /// Many short execs: the output of each arrives, however early it is written.
-        @Test func programsRunInAContainer() throws {
+        @Test func execPutArchiveAndStatsWork() throws {
             let output = try run(
                 """
                 box = client.containers.run("box:1", "sleep 1000", detach=True, init=True, name="box")
@@ -84,7 +84,7 @@ extension ClientTests {
         }
 
         /// Self-configuring proxies follow events this way.
-        @Test func whoFollowsTheEventsSeesWhatChanges() throws {
+        @Test func theEventStreamReportsNetworkAndImageChanges() throws {
             let output = try run(
                 """
                 events = client.events(decode=True, filters={"type": ["image", "network"]})

@@ -31,7 +31,7 @@ extension AppTests {
             }
         }
 
-        @Test func aServiceIsScaledToWhatWasAskedFor() throws {
+        @Test func aServiceIsScaledAndKeepsItsReplicasOnUpdate() throws {
             try run(
                 """
                 client.services.create("box:1", ["sleep", "1000"], name="pyscale", init=True, mode=mode("replicated", 4))
@@ -51,7 +51,7 @@ extension AppTests {
             try run("client.services.get('pyscale').remove()")
         }
 
-        @Test func aGlobalServiceIsOne() throws {
+        @Test func aGlobalServiceRunsOneTaskPerNode() throws {
             try run(
                 "client.services.create('box:1', ['sleep', '1000'], name='pyglobal', init=True, mode=mode('global'))")
             try waitForTasks(3, of: "pyglobal")

@@ -5,7 +5,7 @@ import Testing
 @Suite(.serialized, .lab("events", number: 11, managers: 1, workers: 1)) struct EventTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    @Test func aServicesLifeIsTold() throws {
+    @Test func serviceTaskAndNodeChangesEmitEvents() throws {
         let lab = try lab()
         let follower = lab.folder + "/followed"
         _ = try lab.exec(
@@ -42,7 +42,7 @@ import Testing
     }
 
     /// Replaying the Raft log must not emit events.
-    @Test func aRestartedManagerDoesNotTellItsPastAnew() throws {
+    @Test func aRestartedManagerDoesNotReplayOldEvents() throws {
         let lab = try lab()
         try lab.on("n1", "secret", "create", "old", "/etc/hostname")
         try lab.lab("kill", "n1")
@@ -56,7 +56,7 @@ import Testing
         for name in ["old", "new"] { try lab.on("n1", "secret", "rm", name) }
     }
 
-    @Test func theDockerClientReadsThem() throws {
+    @Test func theDockerClientReadsClusterEvents() throws {
         let lab = try lab()
         try lab.on("n1", "config", "create", "known", "/etc/hostname")
         try lab.on("n1", "config", "rm", "known")

@@ -62,7 +62,7 @@ import Testing
 
     /// R25: a corrupt byte in the middle of the log, or in its last write, which was acknowledged like the others.
     /// swarmd rejects the log, reports file and offset, and leaves the file unchanged for repair.
-    @Test(arguments: [false, true]) func r25DamageInTheLogIsNamedAndLeftAlone(isLast: Bool) throws {
+    @Test(arguments: [false, true]) func r25ACorruptLogIsReportedAndLeftUnchanged(isLast: Bool) throws {
         try whileDown("before-damage-\(isLast)") { lab in
             let folder = "\(lab.folder)/n1/lib/raft"
             let names = try FileManager.default.contentsOfDirectory(atPath: folder).filter { $0.hasPrefix("log-") }
@@ -107,7 +107,7 @@ import Testing
     }
 
     /// R25: a manager that started without its log would begin with empty state; this one would form a new cluster.
-    @Test func r25AManagerWithoutItsLogDoesNotBeginAnew() throws {
+    @Test func r25AManagerWithoutItsLogDoesNotStartWithEmptyState() throws {
         try whileDown("before-loss") { lab in
             func move(_ name: String, _ other: String) throws {
                 try lab.exec("n1", ["mv", "/var/lib/swarm/\(name)", "/var/lib/swarm/\(other)"]).succeed()

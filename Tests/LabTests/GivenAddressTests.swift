@@ -32,7 +32,7 @@ extension AppTests {
             try AppTests.lab().on("n1", "exec", task, "sh", "-c", "ip -4 -o addr show eth0 | awk '{print $4}'")
         }
 
-        @Test func aStacksAddressesAreAsItsFileSays() throws {
+        @Test func aStackGetsTheStaticAddressesOfItsComposeFile() throws {
             let lab = try AppTests.lab()
             let file = try AppTests.folder("addresses") + "/compose.yml"
             func deploy(_ text: String) throws -> Command.Result {

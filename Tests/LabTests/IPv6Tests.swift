@@ -5,7 +5,7 @@ import Testing
 @Suite(.serialized, .lab("six", number: 22, managers: 1, workers: 1, isIPv6: true)) struct IPv6Tests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    @Test func nodesAreKnownByTheirAddresses() throws {
+    @Test func nodesAdvertiseTheirIPv6Addresses() throws {
         let lab = try lab()
         let ipv4 = try lab.exec("n1", ["ip", "-4", "-o", "address", "show", "dev", "eth0"])
         #expect(ipv4.output.isEmpty, "this lab is to be of IPv6 alone")
@@ -33,7 +33,7 @@ import Testing
         try lab.on("n1", "service", "rm", "web", "far")
     }
 
-    @Test func containersHaveIPv6WhereTheirNetworkHas() throws {
+    @Test func containersOnADualStackNetworkGetIPv6() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--ipv6", "--subnet", "fd00:9::/64", "dual")
         let subnets = "{{range .IPAM.Config}}{{.Subnet}} {{end}}"
@@ -56,7 +56,7 @@ import Testing
     }
 
     /// A virtual IP has the same host number in both subnets, as a container does.
-    @Test func aVirtualIPIsThereByBoth() throws {
+    @Test func aVirtualIPOfADualStackNetworkWorksOverIPv6() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "--ipv6", "--attachable", "--subnet", "fd00:8::/64", "both")
         try lab.on(
@@ -101,7 +101,7 @@ import Testing
     }
 
     /// Local bridge networks, as `docker network create --ipv6` creates them, without a service.
-    @Test func bridgesHaveIPv6AndAreApart() throws {
+    @Test func bridgeNetworksHaveIPv6AndAreIsolated() throws {
         let lab = try lab()
         for (name, number) in [("six", 20), ("apart", 21)] {
             try lab.on(

@@ -9,7 +9,7 @@ import Testing
     private func lab() throws -> Lab { try #require(Lab.current) }
 
     /// R26: no certificate could be renewed while all nodes were off.
-    @Test func r26aTheWholeClusterPastExpiryComesBack() throws {
+    @Test func r26aAClusterRecoversAfterAllCertificatesExpired() throws {
         let lab = try lab()
         try lab.keepSteady()
         let ids = try lab.nodeIDs()
@@ -48,7 +48,7 @@ import Testing
     }
 
     /// R26: the other nodes have renewed their certificates twice meanwhile.
-    @Test func r26bAFollowerThatSleptPastItsExpiryComesBackByItself() throws {
+    @Test func r26bAFollowerWhoseCertificateExpiredOfflineRenewsItself() throws {
         let lab = try lab()
         try lab.lab("kill", "n2")
         let others = lab.nodes.filter { $0 != "n2" }
@@ -66,7 +66,7 @@ import Testing
         #expect(try lab.configs(on: "n3").contains("after-sleep"))
     }
 
-    @Test func r26cAClusterOfOneNodePastItsExpiryComesBackByItself() throws {
+    @Test func r26cASingleNodeClusterRenewsItsExpiredCertificate() throws {
         let lab = try lab()
         let token = try lab.on("n1", "token", "worker", "--quiet")
         let id = try lab.nodeIDs()["n5"]
@@ -91,7 +91,7 @@ import Testing
         try lab.waitUntil("it is a worker of the others again") { try lab.readyNodes() == lab.nodes }
     }
 
-    @Test func r26dAWorkerWhoseManagersHaveAllMovedComesBackByOneCommand() throws {
+    @Test func r26dJoinRenewRestoresAWorkerWithStaleManagerAddresses() throws {
         let lab = try lab()
         let ids = try lab.nodeIDs()
         let token = try lab.on("n1", "token", "worker", "--quiet")
@@ -115,7 +115,7 @@ import Testing
         #expect(try lab.nodeIDs() == ids)
     }
 
-    @Test func r26eAManagerThatLostItsLogIsNotStartedAndComesBackByOneCommand() throws {
+    @Test func r26eJoinRenewRestoresAManagerThatLostItsLog() throws {
         let lab = try lab()
         try lab.keepSteady()
         let ids = try lab.nodeIDs()
@@ -164,7 +164,7 @@ import Testing
 
     /// As after restoring a VM snapshot: the log lacks entries that the member acknowledged, and must not be used for
     /// it again.
-    @Test func r26eAManagerWhoseDiskWasPutBackSaysSoAndComesBackByOneCommand() throws {
+    @Test func r26eAManagerReportsARolledBackDiskAndJoinRenewRestoresIt() throws {
         let lab = try lab()
         try lab.keepSteady()
         let ids = try lab.nodeIDs()
@@ -201,7 +201,7 @@ import Testing
 
     /// A manager with a rolled-back disk may help elect a leader that lacks entries which a third manager knows are
     /// committed.
-    @Test func r26eAManagerThatTheOthersOverruleGoesOnAsAWorkerAndKeepsItsLog() throws {
+    @Test func r26eAManagerWithADivergedLogBecomesAWorkerAndKeepsTheLog() throws {
         let lab = try lab()
         try lab.keepSteady()
         let ids = try lab.nodeIDs()
@@ -268,7 +268,7 @@ import Testing
         }
     }
 
-    @Test func r27aTenMinutesEitherWayAreNothing() throws {
+    @Test func r27aTenMinutesOfClockSkewAreTolerated() throws {
         let lab = try lab()
         let ids = try lab.nodeIDs()
         try lab.moveTime(to: lab.today() + 600, of: ["n4"])
@@ -290,7 +290,7 @@ import Testing
 
     /// The node's clock is earlier than its certificate's validity. The error names both times, and there is no burst
     /// of renewals.
-    @Test func r27bADayBackwardsIsNamedAndMakesNoStorm() throws {
+    @Test func r27bAClockOneDayBehindIsReportedWithoutARetryStorm() throws {
         let lab = try lab()
         try lab.keepSteady()
         let process = try lab.processID(of: "steady", on: "n5")
@@ -313,7 +313,7 @@ import Testing
     }
 
     /// The leader issues certificates and validates them by its own clock.
-    @Test func r27cALeaderADayBackwardsIsNamedAndTheOthersGoOn() throws {
+    @Test func r27cALeaderWithItsClockOneDayBehindReportsItAndIsReplaced() throws {
         let lab = try lab()
         let managers = ["n1", "n2", "n3"]
         let former = try lab.leader(among: managers)

@@ -70,7 +70,7 @@ extension ContainerTests {
         #expect(failure.errors.contains("non-zero code: 5") && failure.errors.contains("  before"), "\(failure)")
     }
 
-    @Test func aStackBringsItsImageAlong() throws {
+    @Test func stackDeployBuildsItsImage() throws {
         let swarmctl = ContainerClient.swarmctl
         let lab = try #require(Lab.current)
         let folder = lab.folder + "/brought"

@@ -22,7 +22,7 @@ extension AppTests {
             try #require(result.status == 0, "\(result.errors)")
         }
 
-        @Test func userFolderVariablesCommandAndSignalAreTheImages() throws {
+        @Test func userWorkdirEnvCommandAndStopSignalComeFromTheImage() throws {
             let lab = try AppTests.lab()
             try image(
                 "configured:1", files: "mkdir work",
@@ -51,7 +51,7 @@ extension AppTests {
 
         /// An image as builders produce it: the empty layer of WORKDIR appears twice. Its uid 0 has a numeric user
         /// name.
-        @Test func anImageWithALayerTwiceRunsAsTheServiceSays() throws {
+        @Test func anImageWithARepeatedLayerRunsWithTheServicesUserAndCapabilities() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("twice")
             try AppTests.shell(
@@ -84,7 +84,7 @@ extension AppTests {
             try AppTests.remove("twice")
         }
 
-        @Test func whatContainersUseIsNotRemoved() throws {
+        @Test func imagesAndVolumesInUseCannotBeRemoved() throws {
             let lab = try AppTests.lab()
             try image("used:1", files: "date +%N >unique")
             try AppTests.create(
@@ -108,7 +108,7 @@ extension AppTests {
             }
         }
 
-        @Test func theImagesHealthCheckIsAsked() throws {
+        @Test func theImagesHealthCheckRunsUnlessDisabled() throws {
             let lab = try AppTests.lab()
             try image(
                 "checked:1", "HEALTHCHECK --interval=200ms --retries=3 CMD test -e /tmp/ok",

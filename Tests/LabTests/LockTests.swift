@@ -72,7 +72,7 @@ import Testing
     }
 
     /// A manager's keys are locked however it became a manager. A worker starts without being unlocked.
-    @Test func aManagerThatIsOneAgainIsLockedAgain() throws {
+    @Test func keysAreLockedOnEachPromotionAndUnlockedOnDemotion() throws {
         let lab = try lab()
         func keys() throws -> String {
             try String(contentsOfFile: "\(lab.folder)/n2/lib/identity/keys", encoding: .utf8)
@@ -95,7 +95,7 @@ import Testing
     }
 
     /// Secrets in the state, the CA's key and in-flight data cannot be read from the disk.
-    @Test func nothingOfTheStateStandsReadableOnTheDisk() throws {
+    @Test func secretsAndCredentialsAreNotOnDiskInPlaintext() throws {
         let lab = try lab()
         let marker = "marker-\(UUID().uuidString)"
         _ = try lab.exec("n1", ["sh", "-c", "echo \(marker) | swarmctl secret create s-\(UUID().uuidString) -"])
@@ -127,7 +127,7 @@ import Testing
 
 extension LockTests {
     /// The keys are never written unlocked, because data can be recovered from a disk long after it is replaced.
-    @Test func aClusterThatBeginsLockedTellsItsKeyOnceAndNeedsIt() throws {
+    @Test func initWithAutolockPrintsTheKeyAndRequiresItAfterARestart() throws {
         let lab = try #require(Lab.current)
         try lab.on("n2", "leave")
         let text = try lab.on("n2", "init", "--autolock", "--advertise-addr", lab.address(of: "n2"))

@@ -68,7 +68,7 @@ import Testing
     }
 
     /// With one of four managers down, the quorum of three needs the promoted one.
-    @Test func aPromotedWorkerDecidesWithTheOthers() throws {
+    @Test func aPromotedWorkerCountsTowardsTheQuorum() throws {
         let lab = try lab()
         try lab.on(
             "n1", "service", "create", "--no-resolve-image", "--name", "steady", "--replicas", "8", "box:1", "sleep",
@@ -98,7 +98,7 @@ import Testing
 
     /// R22: two workers are promoted at once, then two managers are demoted, possibly the leader. Every write is
     /// accepted.
-    @Test func r22SeveralManagersComeAndGoAtOnceWhileWritesAreAccepted() throws {
+    @Test func r22WritesSucceedWhileSeveralManagersArePromotedAndDemoted() throws {
         let lab = try lab()
         func waitWhileWriting(_ names: [String], seenFrom node: String) throws {
             try lab.waitUntil("\(names) are the managers") {
@@ -132,7 +132,7 @@ import Testing
     }
 
     /// R22: the leader is demoted.
-    @Test func r22ADemotedLeaderHandsOverAndNoTaskNotices() throws {
+    @Test func r22ADemotedLeaderTransfersLeadershipWithoutRestartingTasks() throws {
         let lab = try lab()
         try lab.on(
             "n1", "service", "create", "--no-resolve-image", "--name", "calm", "--replicas", "6", "box:1", "sleep",
@@ -157,7 +157,7 @@ import Testing
     }
 
     /// R22: a paused manager is removed from Raft, and is promoted again before it learns of that.
-    @Test func r22AManagerThatIsPromotedAgainAtOnceTakesPartAgain() throws {
+    @Test func r22AManagerDemotedAndPromotedWhilePausedVotesAgain() throws {
         let lab = try lab()
         let (leader, sleeping, third) = try leaderAndFollowers()
         try lab.lab("stop", sleeping)
@@ -176,7 +176,7 @@ import Testing
     }
 
     /// R22: attempts to remove a manager while another one is down.
-    @Test func r22WhatWouldLoseTheQuorumIsRefused() throws {
+    @Test func r22DemoteOrLeaveThatWouldLoseTheQuorumIsRejected() throws {
         let lab = try lab()
         let (leader, lost, kept) = try leaderAndFollowers()
         try lab.lab("kill", lost)
@@ -200,7 +200,7 @@ import Testing
     }
 
     /// R22: the manager's death has not been detected yet.
-    @Test func r22AManagerThatDiedAMomentAgoDoesNotCount() throws {
+    @Test func r22TheQuorumCheckExcludesAManagerThatJustDied() throws {
         let lab = try lab()
         let (leader, lost, kept) = try leaderAndFollowers()
         try lab.lab("kill", lost)
@@ -213,7 +213,7 @@ import Testing
     }
 
     /// R22: a leader must be demoted before it is removed. With two managers, it hands over to the other one.
-    @Test func r22TwoManagersBecomeOneAndTheLastOneStays() throws {
+    @Test func r22ManagersCanBeDemotedExceptForTheLastOne() throws {
         let lab = try lab()
         let old = try leader(seenFrom: "n1")
         let others = ["n1", "n2", "n3"].filter { $0 != old }
@@ -252,7 +252,7 @@ import Testing
         #expect(try !nodes(seenFrom: other).contains { $0.id == id })
     }
 
-    @Test func aRemovedNodesCertificateCountsNoMore() throws {
+    @Test func aRemovedNodeIsRejectedAndRejoinsWithANewID() throws {
         let lab = try lab()
         let id = try row("n4", seenFrom: "n1").id
         let refused = try lab.exec("n1", ["swarmctl", "node", "rm", id])
@@ -268,7 +268,7 @@ import Testing
     }
 
     /// As on a full disk: the managers have already admitted the node when it fails to store its certificate.
-    @Test func aJoinThatFailsLeavesNothingOnTheManagersList() throws {
+    @Test func aFailedJoinLeavesNoNodeEntry() throws {
         let lab = try lab()
         let id = try row("n4", seenFrom: "n1").id
         try lab.on("n4", "leave")
@@ -287,7 +287,7 @@ import Testing
         #expect(try nodes(seenFrom: "n1").count == before.count + 1)
     }
 
-    @Test func aRotatedTokenAdmitsNobody() throws {
+    @Test func anOldJoinTokenIsRejectedAfterRotation() throws {
         let lab = try lab()
         let id = try row("n4", seenFrom: "n1").id
         try lab.on("n4", "leave")

@@ -3,7 +3,7 @@ import Testing
 
 extension OneNodeTests {
     /// The test image has no default command.
-    @Test func whoCreatesAServiceWithoutACommandIsTold() throws {
+    @Test func creatingAServiceWithoutACommandReportsAnError() throws {
         let lab = try #require(Lab.current)
         let create = ["swarmctl", "service", "create", "--no-resolve-image", "--name", "idle", "box:1"]
         let result = try lab.exec("n1", create)

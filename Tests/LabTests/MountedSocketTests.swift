@@ -3,7 +3,7 @@ import Testing
 
 extension ContinuityTests {
     /// A bind mount refers to one inode, and `swarmd` recreates its socket file at each start.
-    @Test func containersReachTheAPIAgainAfterEachEndOfTheDaemon() throws {
+    @Test func aMountedAPISocketWorksAfterEachDaemonRestart() throws {
         let lab = try #require(Lab.current)
         // Docker's socket path does not exist on this machine. The container uses the machine's curl.
         var options = ["--mount", "type=bind,src=/var/run/docker.sock,dst=/run/docker.sock"]

@@ -32,7 +32,7 @@ import Testing
     }
 
     /// R3: within 5 s on all nodes.
-    @Test func r3AnEndedTasksAddressGoesFromTheAnswersOfAllNodes() throws {
+    @Test func r3ADeadTasksAddressIsRemovedFromDNSOnAllNodes() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "ends")
         try checks().create(
@@ -55,7 +55,7 @@ import Testing
     }
 
     /// A lost node is detected after three heartbeats (15 s, +10 %); then the same limit of 5 s applies.
-    @Test func r3ALostNodesAddressesGoFromTheAnswersOfTheOthers() throws {
+    @Test func r3ALostNodesAddressesAreRemovedFromDNS() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "losses")
         try checks().create(
@@ -80,7 +80,7 @@ import Testing
     }
 
     /// Two stacks share a network and both have a `web`.
-    @Test func aNameIsNobodyElsesWhileItsServiceHasNoTask() throws {
+    @Test func anAliasWithoutTasksDoesNotResolveToAnotherStack() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "shared")
         func create(_ service: String, of stack: String, _ arguments: String...) throws {
@@ -121,7 +121,7 @@ import Testing
         """
 
     /// nginx, HAProxy and Java look a name up once: that address must keep leading to a serving task.
-    @Test func anAnswerThatIsKeptForEverLosesNoRequest() throws {
+    @Test func aDNSAnswerCachedForeverLosesNoRequest() throws {
         let lab = try lab()
         let base = "\(lab.folder)/kept"
         try NameTests.kept.write(toFile: "\(base).yml", atomically: true, encoding: .utf8)
@@ -165,7 +165,7 @@ import Testing
     private static let verboseServer = "mkdir -p /www; echo here > /www/index.html; exec httpd -f -vv -p 80 -h /www"
 
     /// The port answers only on the task's node, and the task sees the client's address.
-    @Test func aHostPortAnswersOnItsNodeAloneAndShowsTheClient() throws {
+    @Test func aHostPortAnswersOnlyOnItsNodeAndKeepsTheClientAddress() throws {
         let lab = try lab()
         try checks().create(
             "local",
@@ -184,7 +184,7 @@ import Testing
     }
 
     /// The port is free for the next task, and no other error hides the reason for the failed start.
-    @Test func aTaskThatCannotBeStartedGivesItsHostPortBack() throws {
+    @Test func aTaskThatFailsToStartReleasesItsHostPort() throws {
         let lab = try lab()
         let arguments = ["--publish", "mode=host,target=80,published=8097", "--constraint", "node.hostname==n2"]
         let failed = try lab.exec(
@@ -199,7 +199,7 @@ import Testing
 
     /// With an ingress port, a task on the contacted node sees the client's address. Other tasks see that node's
     /// address.
-    @Test func aTaskOnTheAskedNodeSeesTheClient() throws {
+    @Test func anIngressPortKeepsTheClientAddressOnlyForLocalTasks() throws {
         let lab = try lab()
         try checks().create(
             "seen",
@@ -216,7 +216,7 @@ import Testing
     }
 
     /// No node forwards with its own address in place of the client's. Changing the setting does not replace the task.
-    @Test func aServiceThatKeepsClientsAddressesAnswersWhereItRunsAlone() throws {
+    @Test func aServiceThatKeepsClientAddressesAnswersOnlyOnItsNodes() throws {
         let lab = try lab()
         let label = "swarm.ports.client-address"
         let wrong = ["--no-resolve-image", "--name", "kept", "--label", "\(label)=yes", "box:1", "sleep", "1"]
@@ -245,7 +245,7 @@ import Testing
 
     /// A program that bound the port before the service keeps it. Once the service has taken the port over, it is too
     /// late.
-    @Test func aProgramOfANodeKeepsItsPort() throws {
+    @Test func aHostProcessKeepsAPortThatItBoundFirst() throws {
         let lab = try lab()
         let node = lab.address(of: "n3")
         func isListening() throws -> Bool {
@@ -290,7 +290,7 @@ import Testing
     }
 
     /// The other nodes serve the port, and the task on the occupied node is one of their backends.
-    @Test func aGlobalServiceRunsAlsoWhereAProgramHasItsPort() throws {
+    @Test func aGlobalServiceAlsoRunsWhereAHostProcessHoldsItsPort() throws {
         let lab = try lab()
         let node = lab.address(of: "n3")
         let command = ["/usr/bin/python3", "-m", "http.server", "--bind", "0.0.0.0", "-d", "/mnt", "8100"]

@@ -141,7 +141,7 @@ import Testing
     /// A task sends random markers over TCP and UDP to a task on another node, while a node joins, the leader is
     /// killed, and both ends' swarmd restart. The markers appear inside the sender's namespace (the control), but on no
     /// underlay.
-    @Test func r19NothingOfANetworkLeavesANodeInClear() throws {
+    @Test func r19OverlayTrafficNeverLeavesANodeInPlaintext() throws {
         let lab = try lab()
         let markers = (0..<2).map { _ in (0..<32).map { _ in UInt8.random(in: 0...255) } }
         let words = markers.map { $0.map { String(format: "%02x", $0) }.joined() }

@@ -16,7 +16,7 @@ import Testing
         try lab().on("n1", "service", "logs", "--raw", service)
     }
 
-    @Test func aServiceRunsScalesAndGoes() throws {
+    @Test func aServiceIsCreatedScaledAndRemoved() throws {
         let lab = try lab()
         try create("scaled", "--replicas", "2", "box:1", "sleep", "1000")
         #expect(try lab.tasks(of: "scaled").filter(\.isRunning).count == 2)
@@ -31,7 +31,7 @@ import Testing
 
     /// Requests are pipelined after one that waits for the disk, and the client reads late. They must not use up stack
     /// or memory.
-    @Test func thousandsOfRequestsInOneGoAreAnswered() throws {
+    @Test func thousandsOfPipelinedRequestsAreAnswered() throws {
         let script = """
             import socket, sys, threading
             peer = socket.socket(socket.AF_UNIX)
@@ -56,7 +56,7 @@ import Testing
     }
 
     /// The glibc malloc tunable applies only to `swarmd`.
-    @Test func theDaemonsHeapIsNotThatOfItsContainers() throws {
+    @Test func containersDoNotInheritTheDaemonsMallocTunables() throws {
         let lab = try lab()
         try create("heaps", "box:1", "sleep", "1000")
         func environment(of program: String) throws -> String {
@@ -70,7 +70,7 @@ import Testing
     }
 
     /// Checks a container's permissions from inside it.
-    @Test func aContainerIsConfinedFromTheFirst() throws {
+    @Test func aContainerIsConfinedByDefault() throws {
         let lab = try lab()
         let script = """
             grep -E '^(CapEff|Seccomp):' /proc/self/status
@@ -96,7 +96,7 @@ import Testing
     }
 
     /// A compose file gives a service's containers the same host access that `docker run` gives one container.
-    @Test func aServiceHasOfItsNodeWhatItsFileSays() throws {
+    @Test func composeOptionsForHostAccessAndHooksApplyToTasks() throws {
         let lab = try lab()
         let folder = "\(lab.folder)/near"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
@@ -143,7 +143,7 @@ import Testing
 
     /// The daemon needs a high open-file limit for its containers. The containers get the usual limit of system
     /// services.
-    @Test func openFilesAreLimitedInContainersAlone() throws {
+    @Test func containersGetALowerOpenFileLimitThanTheDaemon() throws {
         let lab = try lab()
         let limits = try lab.exec("n1", ["sh", "-c", "grep 'Max open files' /proc/$(pidof -s swarmd)/limits"])
         let own = limits.output.split(separator: " ")
@@ -259,7 +259,7 @@ import Testing
         #expect(result.errors.contains("another swarmd uses the state folder /var/lib/swarm"))
     }
 
-    @Test func badTokensLeaveNothingBehindAndSayWhy() throws {
+    @Test func joinWithATruncatedTokenFailsWithAnError() throws {
         let lab = try lab()
         let good = try lab.on("n1", "token", "worker", "--quiet")
         #expect(good.hasPrefix("SWMTKN-1-"))
@@ -268,7 +268,7 @@ import Testing
         #expect(result.errors.contains("token") || result.errors.contains("already part of a swarm"))
     }
 
-    @Test func theAPISpeaksDockersShapes() throws {
+    @Test func theAPIRespondsInDockersFormat() throws {
         let lab = try lab()
         #expect(try lab.api("n1", "/_ping") == "OK")
         #expect(try lab.api("n1", "/v1.41/info").contains("\"LocalNodeState\":\"active\""))

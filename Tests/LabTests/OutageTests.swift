@@ -45,7 +45,7 @@ import Testing
 
     /// R1: a node is partitioned for longer than the heartbeat timeout. Once it is back, all names recover everywhere
     /// automatically.
-    @Test func r1AllNamesAreBackAfterANodeWasCutOff() throws {
+    @Test func r1DNSRecoversOnAllNodesAfterAPartition() throws {
         let lab = try lab()
         try setHeartbeat(seconds: 1)
         try lab.on("n1", "network", "create", "cut")
@@ -75,7 +75,7 @@ import Testing
 
     /// A node that loses power sends nothing to its connected clients. A node that only the managers have lost keeps
     /// serving them.
-    @Test func connectionsEndWithTheirNodeAndNotBefore() throws {
+    @Test func connectionsSurviveADaemonOutageAndAreResetAfterAPartition() throws {
         let lab = try lab()
         try setHeartbeat(seconds: 1)
         try lab.on("n1", "network", "create", "kept")
@@ -129,7 +129,7 @@ import Testing
     }
 
     /// The other nodes route clients around a silent node long before the managers mark it down.
-    @Test func clientsAreLedPastASilentNode() throws {
+    @Test func newConnectionsAvoidAnUnresponsiveNode() throws {
         let lab = try lab()
         try lab.on("n1", "network", "create", "past")
         let checks = NetworkChecks(lab: lab)
@@ -168,7 +168,7 @@ import Testing
     /// R23: a leader that was paused for longer than any timeout marks no node down when it resumes, and steps down.
     ///
     /// With heartbeats of 1 s a node is down after 3 s. `SWARM_LAB_PAUSE_SECONDS=60 SWARM_LAB_ROUNDS=10` is the long form.
-    @Test func r23AStoppedLeaderTakesNobodyDownWhenItGoesOn() throws {
+    @Test func r23APausedLeaderMarksNoOtherNodeDownWhenItResumes() throws {
         let lab = try lab()
         let environment = ProcessInfo.processInfo.environment
         let seconds = Double(environment["SWARM_LAB_PAUSE_SECONDS"] ?? "") ?? 5
@@ -229,7 +229,7 @@ import Testing
 
     /// R25: for damage before the log's end, the error names the file, the offset and a command that restores the
     /// manager.
-    @Test func r25AManagerWithADamagedLogComesBackByTheCommandThatItNames() throws {
+    @Test func r25AManagerWithACorruptLogRecoversWithTheSuggestedCommand() throws {
         let lab = try lab()
         try lab.createConfig("before-damage")
         let leader = try lab.leader(among: OutageTests.managers)

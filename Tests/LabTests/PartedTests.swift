@@ -5,7 +5,7 @@ import Testing
 @Suite(.serialized, .lab("parted", number: 47, managers: 3, workers: 0)) struct PartedTests {
     private func lab() throws -> Lab { try #require(Lab.current) }
 
-    @Test func managersTakeNoOrdersFromASwarmThatBeganFromTheirState() throws {
+    @Test func managersIgnoreAClusterRestoredFromTheirBackup() throws {
         let lab = try lab()
         let file = "/tmp/swarm-test-\(UUID().uuidString).backup"
         defer { for suffix in ["", ".key"] { try? FileManager.default.removeItem(atPath: file + suffix) } }

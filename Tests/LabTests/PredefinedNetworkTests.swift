@@ -14,7 +14,7 @@ extension AppTests {
             cat /proc/sys/net/ipv4/ip_unprivileged_port_start
             """
 
-        @Test func aServiceInTheHostsNetworkIsThereAsAPlainContainerIs() throws {
+        @Test func aServiceOnTheHostNetworkBehavesLikeAPlainContainer() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("hostnet")
             let file = """
@@ -58,7 +58,7 @@ extension AppTests {
             try lab.waitUntil("its port is free") { try !lab.answers(9101, at: lab.address(of: "n2")) }
         }
 
-        @Test func whatTheHostsNetworkDoesNotHaveIsRefused() throws {
+        @Test func theHostNetworkRejectsPublishedPortsAndOtherNetworks() throws {
             let lab = try AppTests.lab()
             for (more, part) in [
                 (["--publish", "8091:80"], "cannot be published in host network mode"),
@@ -71,7 +71,7 @@ extension AppTests {
         }
 
         /// The bridge provides the route to the outside that an internal network lacks.
-        @Test func theBridgeLeadsOutsideBesideAnInternalNetwork() throws {
+        @Test func theBridgeGivesATaskOnAnInternalNetworkOutsideAccess() throws {
             let lab = try AppTests.lab()
             try lab.on("n1", "network", "create", "--internal", "inner")
             try AppTests.create(

@@ -48,7 +48,7 @@ extension ClientTests {
                 .compactMap { $0["discoveredLabels"] as? [String: String] }
         }
 
-        @Test func containersTasksAndNodesAreFound() throws {
+        @Test func serviceDiscoveryFindsContainersTasksAndNodes() throws {
             let lab = try ClientTests.lab()
             let swarmctl = ContainerClient.swarmctl
             let serve = "mkdir /www; echo answers 42 > /www/metrics; exec httpd -f -p 80 -h /www"
@@ -104,7 +104,7 @@ extension ClientTests {
         ]
 
         /// Uses `deploy/observe` unchanged, except for paths and the scrape interval.
-        @Test func theClusterIsWatched() throws {
+        @Test func theBundledConfigAlertsAndDashboardQueriesWork() throws {
             let lab = try ClientTests.lab()
             for arguments in [["rules", "alerts.yml"], ["config", "prometheus.yml"]] {
                 let result = try Command.run(["promtool", "check", arguments[0], "\(Self.observe)/\(arguments[1])"])

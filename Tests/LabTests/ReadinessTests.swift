@@ -5,7 +5,7 @@ extension AppTests {
     /// Services with readiness checks.
     @Suite(.serialized) struct ReadinessTests {
         /// The task keeps running throughout; only its reachability by name and port changes.
-        @Test func aTaskIsCalledOnceItIsReadyAndPreparedBefore() throws {
+        @Test func aTaskRunsAfterPreDeployAndGetsTrafficOnlyWhileReady() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("ready")
             let text = """

@@ -104,7 +104,7 @@ import Testing
     }
 
     /// The machine with the state is lost, but the backup survives.
-    @Test func aBackupBeginsTheClusterAgainOnAnotherMachine() throws {
+    @Test func aBackupRestoresTheClusterAfterAllManagersAreLost() throws {
         let lab = try lab()
         try deploy()
         let before = try belongings()
@@ -163,7 +163,7 @@ import Testing
         }
     }
 
-    @Test func r21TheSurvivorOfThreeManagersGoesOnAloneWithEverything() throws {
+    @Test func r21RecoverKeepsAllStateOnTheLastOfThreeManagers() throws {
         let lab = try lab()
         try deploy()
         let refused = try lab.exec("n1", ["swarmctl", "recover", "--yes"])
@@ -234,7 +234,7 @@ import Testing
     }
 
     /// The node is killed as soon as its identity is written. If it is a member by then, its cluster must be complete.
-    @Test func anInitThatIsCutOffHasBegunTheClusterOrNotAtAll() throws {
+    @Test func anInterruptedInitIsAtomic() throws {
         let lab = try lab()
         try takeOut("n2")
         let identity = "\(lab.folder)/n2/lib/identity"
@@ -289,7 +289,7 @@ import Testing
     }
 
     /// The advertised address is not one of the machine's own. It is kept, also across restarts.
-    @Test func anAddressBeyondANATIsKept() throws {
+    @Test func anAdvertisedNATAddressIsKeptAcrossRestarts() throws {
         let lab = try lab()
         try takeOut("n2", "n3")
         for address in ["\(lab.address(of: "n2")):99999", "10.1.2", "198.51.100.7"] {

@@ -93,7 +93,7 @@ extension AppTests {
             try AppTests.remove("pulled")
         }
 
-        @Test func whatARegistrySaysOfAMissingImageIsInTheTasksError() throws {
+        @Test func theRegistrysErrorForAMissingImageAppearsInTheTask() throws {
             let lab = try AppTests.lab()
             let registry = try registry()
             let create = try lab.exec(
@@ -112,7 +112,7 @@ extension AppTests {
         }
 
         /// The credentials reach the nodes that pull, but the API never returns them.
-        @Test func anAccountGoesToTheNodesAndIsNeverShown() throws {
+        @Test func registryCredentialsReachTheNodesButTheAPINeverReturnsThem() throws {
             let lab = try AppTests.lab()
             let registry = try LabRegistry(lab, port: 5001, account: "ann:open-sesame")
             let image = "\(registry.name)/private:1"
@@ -160,7 +160,7 @@ extension AppTests {
         }
 
         /// `swarmctl login` once, for all nodes and services.
-        @Test func nodesPullWithTheClustersAccount() throws {
+        @Test func nodesPullWithTheClustersRegistryCredentials() throws {
             let lab = try AppTests.lab()
             let registry = try LabRegistry(lab, port: 5001, account: "ann:open-sesame")
             let image = "\(registry.name)/shared:1"
@@ -192,7 +192,7 @@ extension AppTests {
         }
 
         /// Layers in gzip and zstd, and a list of manifests for several platforms.
-        @Test func compressionsAndListsArePulled() throws {
+        @Test func gzipZstdAndManifestListImagesArePulled() throws {
             let lab = try AppTests.lab()
             let registry = try registry()
             let folder = try AppTests.folder("layers")
@@ -252,7 +252,7 @@ extension AppTests {
         }
 
         /// The second layer adds a file in a directory that is a symlink in the lower layer, and removes another file.
-        @Test func anImagesLayersAreSeenTogether() throws {
+        @Test func layersAreMergedThroughSymlinksAndWhiteouts() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("seen")
             try AppTests.shell(
@@ -281,7 +281,7 @@ extension AppTests {
         }
 
         /// No registry has the image: nodes fetch it from the node that built it.
-        @Test func whatAStackBuildsRunsOnAllNodes() throws {
+        @Test func anImageBuiltByAStackRunsOnAllNodes() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("own")
             let file = """

@@ -24,7 +24,7 @@ import Testing
             name, ["--constraint", "node.hostname==n2", "--init"] + options + ["box:1", "sh", "-c", command])
     }
 
-    @Test(arguments: clients) func programsRunThere(client: String) throws {
+    @Test(arguments: clients) func execTopAndStatsWorkOnARemoteContainer(client: String) throws {
         try create("far", "hostname > /where; exec sleep 1000")
         defer { _ = try? lab().on("n1", "service", "rm", "far") }
         let ended = try run(client, "$C exec far.1 sh -c 'echo out; echo err >&2; exit 3'")
@@ -43,7 +43,7 @@ import Testing
     }
 
     /// A shell with no client attached to its terminal waits for one, and keeps running after the client detaches.
-    @Test(arguments: clients) func aTerminalIsJoinedAndLeft(client: String) throws {
+    @Test(arguments: clients) func aRemoteContainerKeepsRunningAfterAttachAndDetach(client: String) throws {
         try lab().on(
             "n1", "service", "create", "--no-resolve-image", "--name", "shell", "--constraint", "node.hostname==n2",
             "--tty", "box:1", "sh")
@@ -63,7 +63,7 @@ import Testing
     }
 
     /// One view covers all nodes, and an unresponsive node does not block it.
-    @Test func tasksOfAllNodesAreShown() throws {
+    @Test func statsAndTopCoverTasksOfAllNodes() throws {
         try lab().on(
             "n1", "service", "create", "--no-resolve-image", "--name", "wide", "--mode", "global", "--init", "box:1",
             "sleep", "1000")
@@ -81,7 +81,7 @@ import Testing
         #expect(entered.status == 1 && entered.errors.contains("cannot be reached"), "\(entered)")
     }
 
-    @Test(arguments: clients) func filesGoBothWays(client: String) throws {
+    @Test(arguments: clients) func filesAreCopiedToAndFromARemoteContainer(client: String) throws {
         try create("files", "exec sleep 1000", "--mount", "type=bind,source=/usr,target=/fixed,readonly")
         defer { _ = try? lab().on("n1", "service", "rm", "files") }
         let copied = try run(
@@ -133,7 +133,7 @@ import Testing
         #expect(followers.output == "250\n", "\(followers)")
     }
 
-    @Test func portsAreReachedThroughTheManager() throws {
+    @Test func portForwardWorksThroughTheManager() throws {
         try create("page", NetworkChecks.server)
         defer { _ = try? lab().on("n1", "service", "rm", "page") }
         let answers = try run(
@@ -146,7 +146,7 @@ import Testing
     }
 
     /// Workers cannot reach other nodes' containers, and report an error.
-    @Test func onlyManagersReachThem() throws {
+    @Test func workersCannotReachContainersOfOtherNodes() throws {
         try lab().on(
             "n1", "service", "create", "--no-resolve-image", "--name", "mine", "--constraint", "node.hostname==n1",
             "--init", "box:1", "sleep", "1000")
@@ -156,7 +156,7 @@ import Testing
         #expect(refused.status == 1 && refused.errors.contains("No such container: mine.1"), "\(refused)")
     }
 
-    @Test(arguments: clients) func aNodeThatGoesAwayEndsItsClients(client: String) throws {
+    @Test(arguments: clients) func execFailsWhenTheRemoteDaemonDies(client: String) throws {
         try create("lost", "exec sleep 1000")
         defer { _ = try? lab().on("n1", "service", "rm", "lost") }
         let killer = "(sleep 2; kill -9 $(cat \(try lab().folder)/n2/swarmd.pid)) & "

@@ -23,7 +23,7 @@ extension ContainerTests {
         """
 
     @Test(.enabled(if: FileManager.default.fileExists(atPath: "/dev/fuse")))
-    func aShareThatKeepsRootOutIsForItsUser() throws {
+    func aShareThatDeniesRootIsUsableByItsOwner() throws {
         let lab = try #require(Lab.current)
         let client = ContainerClient.swarmctl
         try Self.server.write(toFile: lab.folder + "/share.py", atomically: true, encoding: .utf8)

@@ -43,7 +43,7 @@ extension AppTests {
             try AppTests.lab().tasks(of: service).filter(\.isRunning).map(\.id).sorted()
         }
 
-        @Test func aStackIsDeployedOnceRolledOnNewContentAndRemovedWhole() throws {
+        @Test func aStackRedeploysIdempotentlyRollsOnChangesAndIsRemoved() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("stack")
             try write(StackTests.file, "compose.yml", in: folder)
@@ -80,7 +80,7 @@ extension AppTests {
             }
         }
 
-        @Test func aStackIsLookedAtDeployedInOrderAndTakenBackAsAWhole() throws {
+        @Test func aStackIsDiffedDeployedInOrderAndRolledBack() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("revisions")
             func stack(_ verb: String, _ version: String, more: String = "") throws -> Command.Result {
@@ -132,7 +132,7 @@ extension AppTests {
         }
 
         /// The migration depends on the database, and the earlier version's migration has already completed.
-        @Test func `A failed deployment goes back in order, and runs no migration twice`() throws {
+        @Test func `A failed deployment rolls back in order, and runs no migration twice`() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("order")
             func deploy(_ version: Int) throws -> Command.Result {
@@ -193,7 +193,7 @@ extension AppTests {
         }
 
         /// Otherwise the user would notice too late that logs or data did not go where requested.
-        @Test func driversThatAreNotThereAreRefusedBeforeAnythingIsMade() throws {
+        @Test func unknownDriversAreRejectedBeforeAnythingIsCreated() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("drivers")
             let web = "services:\n  web:\n    image: box:1\n    command: sleep 1000\n    init: true\n"
@@ -218,7 +218,7 @@ extension AppTests {
             #expect(created.status == 1 && created.errors.contains("no volume plugin \"nfs\""), "\(created)")
         }
 
-        @Test func whatIsNotSupportedIsNamedWithItsPlace() throws {
+        @Test func anUnsupportedKeyIsReportedWithItsLine() throws {
             let lab = try AppTests.lab()
             let folder = try AppTests.folder("unknown")
             try write(

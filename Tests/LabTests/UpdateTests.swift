@@ -87,7 +87,7 @@ extension AppTests {
             try AppTests.remove("ailing")
         }
 
-        @Test func anUnhealthyVersionIsRolledBackWhereThatIsAskedFor() throws {
+        @Test func anUnhealthyVersionIsRolledBackWithFailureActionRollback() throws {
             let lab = try AppTests.lab()
             try create("returning", port: 8092, "--replicas", "2", "--update-failure-action", "rollback")
             let update = try lab.exec(
@@ -105,7 +105,7 @@ extension AppTests {
         }
 
         /// The old task stops only after the new one has become healthy.
-        @Test func startFirstStartsFirst() throws {
+        @Test func startFirstStartsTheNewTaskBeforeStoppingTheOld() throws {
             let lab = try AppTests.lab()
             try create("overlapping", port: 8093, "--update-order", "start-first")
             let old = try #require(try lab.tasks(of: "overlapping").first { $0.isRunning }?.id)

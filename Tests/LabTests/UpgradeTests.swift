@@ -26,7 +26,7 @@ import Testing
     @Test(
         .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
         arguments: Release.all, ["swarmctl", "swarmd"])
-    func whatCouldBeSaidOnTheCommandLineStillCan(release: Release, program: String) throws {
+    func theCommandLineIsBackwardCompatible(release: Release, program: String) throws {
         let old = try CommandLineHelp(of: "\(try release.unpack())/\(program)")
         let new = try CommandLineHelp(of: "\(Lab.programs)/\(program)")
         #expect(old.command.all.count > 1)
@@ -42,7 +42,7 @@ import Testing
 
 /// The same upgrade from a version whose data path outlives `swarmd`: no request is delayed.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct ReplacementTests {
-    @Test func r20dWhereTheNetworkOutlivesItsDaemonNoRequestNotices() throws {
+    @Test func r20dDaemonRestartsAndUpgradesLoseNoRequest() throws {
         let programs = try Release.copyOfToday()
         defer { try? FileManager.default.removeItem(atPath: programs) }
         let lab = try Lab(name: "replaced", number: 41, managers: 3, workers: 1, release: programs)

@@ -6,7 +6,7 @@ import Testing
     @Test(
         .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
         arguments: Release.all)
-    func everydayCommandsWorkWithDaemonsAndClientsOfThen(release: Release) throws {
+    func everydayCommandsWorkWithOlderDaemonsAndClients(release: Release) throws {
         let programs = try release.unpack()
         let lab = try Lab(name: "skew", number: 42, managers: 1, workers: 0, release: programs)
         defer { try? lab.down() }

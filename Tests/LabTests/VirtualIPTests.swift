@@ -32,7 +32,7 @@ import Testing
         return try lab.on("n2", "inspect", "client", "--format", "{{.State.Pid}}")
     }
 
-    @Test func aServiceHasOneAddressWhateverBecomesOfItsTasks() throws {
+    @Test func aVirtualIPBalancesRequestsAndSurvivesAnUpdate() throws {
         let lab = try lab()
         let client = try client()
         try create(
@@ -76,7 +76,7 @@ import Testing
     }
 
     /// Connections are refused at once, whether the client resolved the name earlier or does so now.
-    @Test func aServiceWithoutTasksRefuses() throws {
+    @Test func aServiceWithoutTasksRefusesConnections() throws {
         let lab = try lab()
         _ = try client()
         try create("idle", "--replicas", "0", "--init", "box:1", "sh", "-c", NetworkChecks.server)
@@ -118,7 +118,7 @@ import Testing
     }
 
     /// Many firewall scripts begin by flushing all rules.
-    @Test func aContainerThatFlushesItsRulesHasItsNamesBack() throws {
+    @Test func dnsAndVirtualIPsRecoverAfterAContainerFlushesItsRules() throws {
         let lab = try lab()
         let client = try client()
         try create("flushed", "--init", "box:1", "sh", "-c", NetworkChecks.server)
@@ -138,7 +138,7 @@ import Testing
 
     /// Docker's CLI requests virtual IPs by default.
     @Test(.enabled(if: DockerClient.isHere, "no docker client on this machine"))
-    func theDockerClientGetsThemByDefault() throws {
+    func theDockerClientGetsVirtualIPsByDefault() throws {
         let lab = try lab()
         _ = try client()
         func docker(_ arguments: String...) throws -> Command.Result {

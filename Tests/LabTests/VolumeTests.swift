@@ -9,7 +9,7 @@ extension AppTests {
         }
 
         /// This holds for services and plain containers alike, and across a restart of the daemon.
-        @Test func aVolumeIsMountedAsLongAsSomebodyUsesIt() throws {
+        @Test func aVolumeStaysMountedUntilItsLastContainerIsRemoved() throws {
             let lab = try AppTests.lab()
             let options = "volume-opt=type=tmpfs,volume-opt=device=tmpfs,volume-opt=size=1m"
             try AppTests.create(
@@ -39,7 +39,7 @@ extension AppTests {
         }
 
         /// The compose file has no placement constraints.
-        @Test func aDatabaseKeepsItsRows() throws {
+        @Test func aTaskStaysOnTheNodeOfItsNamedVolume() throws {
             let lab = try AppTests.lab()
             let file = try AppTests.folder("rows") + "/compose.yml"
             let total = try lab.on("n1", "node", "inspect", "n2", "--format", "{{.Description.Resources.NanoCPUs}}")
@@ -91,7 +91,7 @@ extension AppTests {
         }
 
         /// Neither the file nor the command names a volume: the image declares it.
-        @Test func aDatabaseThatNamesNoVolumeKeepsItsRows() throws {
+        @Test func anImageDeclaredVolumeKeepsItsDataAcrossTasks() throws {
             let lab = try AppTests.lab()
             for node in ["n1", "n2", "n3"] {
                 let command = [
@@ -137,7 +137,7 @@ extension AppTests {
         }
 
         /// The mount would hide the directory's data.
-        @Test func aFolderWithDataDoesNotBecomeAShare() throws {
+        @Test func aVolumeWithDataIsNotRedefinedAsAMount() throws {
             let lab = try AppTests.lab()
             let there = ["--constraint", "node.hostname==n2"]
             try AppTests.create(

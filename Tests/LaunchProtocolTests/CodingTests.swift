@@ -58,7 +58,7 @@ import Testing
         #expect(throws: DecodeError.self) { try Value(versionedBytes: bytes + [0]) }
     }
 
-    @Test func configurationsSurvive() throws {
+    @Test func configurationsRoundTrip() throws {
         try survives(CodingTests.configuration)
         var plain = CodingTests.configuration
         plain.rootfs = .folder("/rootfs")
@@ -66,7 +66,7 @@ import Testing
         try survives(plain)
     }
 
-    @Test func recordsSurvive() throws {
+    @Test func recordsRoundTrip() throws {
         try survives(CodingTests.state)
         try survives(CodingTests.exit)
         var quiet = CodingTests.exit
@@ -76,7 +76,7 @@ import Testing
         try survives(quiet)
     }
 
-    @Test func messagesSurvive() throws {
+    @Test func messagesRoundTrip() throws {
         for message in [StageMessage.ready, .start, .failed(CodingTests.failure)] { try survives(message) }
         let exec = ExecRequest(
             arguments: ["true"], environment: ["A=b"], user: "app", workingDirectory: nil, timeoutMilliseconds: 5,
@@ -113,7 +113,7 @@ import Testing
     }
 
     /// Each of these changes gives a configuration that older supervisors would handle incorrectly.
-    @Test func whatIsNewIsSaidInTheSecondVersionOnly() throws {
+    @Test func newFeaturesRaiseTheEncodedVersion() throws {
         let changes: [(inout LaunchConfiguration) -> Void] = [
             { $0.streams = .pipes(.ofFirstClient) },
             { $0.streams = .terminal(TerminalSize(columns: 80, rows: 24), takesInput: true) },
@@ -184,7 +184,7 @@ import Testing
         #expect(CodingTests.failure.description == "exec /nope: no such file or directory")
     }
 
-    @Test func aListLongerThanTheInputIsRefusedBeforeRoomIsMadeForIt() {
+    @Test func anOversizedLengthPrefixIsRejected() {
         var bytes = LaunchMount(.tmpfs(sizeBytes: 0, mode: 0), target: "/t").versionedBytes
         // The length prefix of the target string.
         for index in 15..<19 { bytes[index] = 0xff }
@@ -211,7 +211,7 @@ import Testing
         }
     }
 
-    @Test func aValueIsWrittenInTheOldestVersionThatCanSayIt() throws {
+    @Test func aValueIsEncodedInTheOldestVersionThatSupportsIt() throws {
         let plain = ControlMessage(number: 1, body: Grown("box"))
         let colored = ControlMessage(number: 1, body: Grown("box", color: "red"))
         for message in [plain, colored] {

@@ -39,7 +39,7 @@ import Testing
             + [Kind(CodingTests.configuration), Kind(CodingTests.state), Kind(CodingTests.exit)]
     }()
 
-    @Test func whatIsReadIsWhatItSaysOrRefused() throws {
+    @Test func corruptInputIsRejectedOrRoundTrips() throws {
         try Fuzzing.play(rounds: 1_500) { random, seed in
             let kind = try #require(Self.kinds.randomElement(using: &random))
             let damaged = random.damaged(kind.valid)

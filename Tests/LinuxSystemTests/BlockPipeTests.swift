@@ -34,7 +34,7 @@ import Testing
         #expect(try pipe.next() == nil)
     }
 
-    @Test func anErrorComesBehindWhatWasThereBefore() throws {
+    @Test func anErrorIsDeliveredAfterEarlierBlocks() throws {
         let pipe = try BlockPipe(blocks: 3, ofBytes: 100)
         try numbered(pipe, 2, ending: Interruption())
         #expect(try pipe.next()?.count == 1)
@@ -44,7 +44,7 @@ import Testing
     }
 
     /// Otherwise the producer thread would block forever.
-    @Test func whoeverFillsEndsWithTheOneWhoTakes() throws {
+    @Test func closingThePipeUnblocksTheProducer() throws {
         let pipe = try BlockPipe(blocks: 2, ofBytes: 10)
         let hasEnded = try Semaphore()
         let ended = Ended(hasEnded)

@@ -107,7 +107,7 @@ import Testing
         return limits
     }
 
-    @Test func whatTheKernelDoesNotKnowIsNamed() throws {
+    @Test func limitsTheKernelLacksAreReported() throws {
         try makeFiles("two/a", ["io.weight": "", "io.max": "", "memory.max": ""])
         var limits = blockLimits
         limits.memoryBytes = 1 << 20
@@ -134,7 +134,7 @@ import Testing
     }
 
     /// A new cgroup has no real-time budget, so it could not give any to its children.
-    @Test func realtimeTimeComesFromTheGroupsAbove() throws {
+    @Test func theRealtimeBudgetIsAlsoGrantedToParentCgroups() throws {
         let none = ["cpu.rt_runtime_us": "0\n", "cpu.rt_period_us": "1000000\n"]
         try makeFiles("cpu", ["cpu.rt_runtime_us": "950000\n"])
         try makeFiles("cpu/swarm", none)
@@ -218,7 +218,7 @@ import Testing
         #expect(later.memoryDetails.names === unified.memoryDetails.names)
     }
 
-    @Test func whatOnlyUnifiedGroupsCountIsNilElsewhere() throws {
+    @Test func swapAndPressureAreReadOnV2AndNilOnV1() throws {
         try makeFiles(
             "two/b",
             [
@@ -240,7 +240,7 @@ import Testing
             ("a 1\nbc 2\n", true), ("a 1\nbc 2", true), ("a 1\nbd 2\n", false), ("a 1\n", false), ("", false),
             ("a 1\nbc 2\nd 3\n", false), ("a 1\nbc \n", false), ("a 1 2\nbc 2\n", false), ("bc 2\na 1\n", false),
         ])
-    func countsKeepTheirNames(text: String, isSame: Bool) {
+    func cachedCounterNamesAreReusedOnlyIfUnchanged(text: String, isSame: Bool) {
         let former: NamedCounts = ["a": 7, "bc": 8]
         let counts = NamedCounts(CgroupText(Array(text.utf8)), like: former.names)
         #expect((counts.names === former.names) == isSame)
@@ -253,7 +253,7 @@ import Testing
         return Cgroup(layout: .legacy(hierarchies: hierarchies, unified: nil), path: path)
     }
 
-    @Test func aVisitorLeavesNothingOfHisOwn() throws {
+    @Test func aTemporaryCgroupIsRemovedUnlessItHasChildrenOrExisted() throws {
         let cgroup = legacy("swarm/a")
         #expect(try cgroup.visit { cgroup.exists })
         #expect(!File.exists(folder + "/swarm"))
@@ -264,7 +264,7 @@ import Testing
         #expect(cgroup.child("b").exists)
     }
 
-    @Test func ofGroupsWithoutAnybodyNothingIsLeftAtTheEnd() throws {
+    @Test func emptyCgroupsAreRemovedAtExit() throws {
         for path in ["swarm/containers/a", "swarm/network", "other/network"] { try legacy(path).create() }
         EmptyCgroups.removeAtEnd(
             ["swarm/containers", "swarm/network", "swarm", "other/network", "other"].map(legacy))
@@ -272,7 +272,7 @@ import Testing
         #expect(legacy("swarm/containers/a").exists && !legacy("swarm/network").exists && !legacy("other").exists)
     }
 
-    @Test func removalTakesInnerGroupsFirstAndForgivesMissingOnes() throws {
+    @Test func removalIsRecursiveAndIdempotent() throws {
         try File.createFolders(folder + "/swarm/a/b/c")
         let cgroup = Cgroup(layout: .unified(root: folder), path: "swarm/a")
         try cgroup.remove()
@@ -290,7 +290,7 @@ import Testing
 
     /// Without device rules, a container could read the host's disks.
     @Test(arguments: ["name=systemd", "net_cls,net_prio"])
-    func aTreeThatLimitsNothingDoesNotHideVersionTwo(options: String) {
+    func aV1HierarchyWithoutLimitControllersDoesNotHideV2(options: String) {
         let text = """
             30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate
             31 30 0:27 / /sys/fs/cgroup/old rw - cgroup cgroup rw,\(options)
@@ -298,7 +298,7 @@ import Testing
         #expect(CgroupLayout(mountInfo: text) == .unified(root: "/sys/fs/cgroup"))
     }
 
-    @Test func devicesAreNeverLeftOpen() throws {
+    @Test func restrictingDevicesFailsWithoutADeviceController() throws {
         let hierarchy = CgroupLayout.Hierarchy(controllers: ["name=systemd"], root: "/nowhere")
         let cgroup = Cgroup(layout: .legacy(hierarchies: [hierarchy], unified: nil), path: "a")
         #expect(throws: Cgroup.Failure.self) { try cgroup.restrictDevices(to: []) }

@@ -51,7 +51,7 @@ import Testing
         #expect(try !allows([], .character, 1, 3, .read))
     }
 
-    @Test func accessMustBeInOneRuleAltogether() throws {
+    @Test func oneRuleMustGrantAllRequestedAccess() throws {
         let rules = [DeviceRule(.block, 8, nil, .read), DeviceRule(.block, 8, 1, .write)]
         #expect(try allows(rules, .block, 8, 1, .write))
         #expect(try !allows(rules, .block, 8, 1, [.read, .write]))

@@ -16,7 +16,7 @@ import Testing
 
     deinit { try? File.removeTree(folder) }
 
-    @Test func neitherLinksNorDotsLeadOut() throws {
+    @Test func symlinksAndDotDotCannotEscapeTheRoot() throws {
         try File.replace(folder + "/outside/secret", with: Array("outside".utf8))
         try File.replace(folder + "/root/secret", with: Array("inside".utf8))
         try #require(symlink("../../outside/secret", folder + "/root/etc/relative") == 0)
@@ -27,7 +27,7 @@ import Testing
         #expect(try root.open("/../../secret", O_RDONLY).readAll(maximumBytes: 100) == Array("inside".utf8))
     }
 
-    @Test func foldersAndFilesBehindLinksToNowhereAreMadeInside() throws {
+    @Test func targetsOfDanglingSymlinksAreCreatedInsideTheRoot() throws {
         try #require(symlink("/run/lock", folder + "/root/lock") == 0)
         try #require(symlink("../../../outside/new", folder + "/root/etc/resolv.conf") == 0)
         let root = try AnchoredFolder(path: folder + "/root")
@@ -56,7 +56,7 @@ import Testing
 }
 
 @Suite struct NameTests {
-    @Test func dockersCapabilitiesAreTheKnownNumber() {
+    @Test func theDefaultCapabilityMaskMatchesDockers() {
         #expect(Capabilities.containerDefault.rawValue == 0x0000_0000_a804_25fb)
         #expect(Capabilities(name: "cap_net_admin")?.memberNames == ["CAP_NET_ADMIN"])
         #expect(Capabilities(name: "ALL") == .all)
@@ -77,7 +77,7 @@ import Testing
     }
 
     /// A container must not count as gone just because no descriptor is available to open its socket.
-    @Test func aShortageIsToldFromWhatIsNotThere() {
+    @Test func resourceExhaustionIsDistinguishedFromOtherErrors() {
         #expect([EMFILE, ENFILE, ENOMEM].allSatisfy { Errno($0).isShortage })
         #expect([Errno.noSuchFile, .connectionRefused, .accessDenied].allSatisfy { !$0.isShortage })
     }

@@ -17,7 +17,7 @@ import Testing
     private static let forEver = Duration.seconds(86_400)
 
     /// Each kind of change wakes all waiters: two may wait for the same directory.
-    @Test(.timeLimit(.minutes(1))) func whoeverWaitsHearsOfEachKindOfChange() async throws {
+    @Test(.timeLimit(.minutes(1))) func eachKindOfChangeWakesAllWaiters() async throws {
         let changes = try FolderChanges()
         let file = folder + "/log"
         let steps: [() throws -> Void] = [
@@ -36,7 +36,7 @@ import Testing
         #expect(throws: Errno.noSuchFile) { _ = try changes.expect(in: self.folder) }
     }
 
-    @Test(.timeLimit(.minutes(1))) func aWaitEndsWithItsLimitOrItsTask() async throws {
+    @Test(.timeLimit(.minutes(1))) func aWaitEndsOnTimeoutOrCancellation() async throws {
         let changes = try FolderChanges()
         await (try changes.expect(in: folder)).wait(upTo: .milliseconds(1))
         let expected = try changes.expect(in: folder)

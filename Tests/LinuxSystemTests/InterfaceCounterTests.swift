@@ -4,7 +4,7 @@ import Testing
 @testable import LinuxSystem
 
 @Suite struct InterfaceCounterTests {
-    @Test func bothWaysAreRead() {
+    @Test func receiveAndTransmitCountersAreParsed() {
         let text = """
             Inter-|   Receive                                                |  Transmit
              face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed

@@ -7,7 +7,7 @@ import Testing
         MountInfo.parse(lines.map { "\($0) - tmpfs none rw" }.joined(separator: "\n"))
     }
 
-    @Test func aFileIsWhereTheUppermostMountOfItsPathShowsIt() throws {
+    @Test func aPathResolvesThroughItsTopmostMount() throws {
         let all = mounts(
             "20 1 8:1 / / rw", "21 20 0:30 / /run rw", "22 21 8:1 /srv/lab /run/swarm rw",
             "23 22 0:31 /n1 /run/swarm rw", "24 21 0:32 / /run/swarm.d rw")

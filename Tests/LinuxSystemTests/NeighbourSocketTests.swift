@@ -3,7 +3,7 @@ import LinuxSystem
 import Testing
 
 @Suite(.enabled(if: getuid() == 0, "namespaces need root")) struct NeighbourSocketTests {
-    @Test func `A socket is made where another one is, and the thread stays where it was`() throws {
+    @Test func `A socket is created in another socket's network namespace without moving the thread`() throws {
         let found = try SystemThread.runWithOwnDescriptors(name: "neighbours") { Result { try Self.connect() } }
         #expect(try found.get() == [true, true])
     }

@@ -27,7 +27,7 @@ import Testing
                 + "1c000200" + "08000100" + "00000000" + "08000500" + "00000000" + "05001700" + "00" + "000000")
     }
 
-    @Test func `Sockets are asked for by protocol and state, and those without IPv4 found`() {
+    @Test func `A socket dump filters by protocol and state and identifies IPv6-only sockets`() {
         let zeros = String(repeating: "0", count: 96)
         #expect(
             hex(NetlinkRequest.dumpSockets(.unconnectedUDP).encoded(sequence: 7))
@@ -52,7 +52,7 @@ import Testing
                 + "0c000200" + "06000100" + "3200" + "0000")
     }
 
-    @Test func `A veth's peer is born in its namespace`() {
+    @Test func `A veth's peer is created in its target namespace`() {
         let peer = VethPeer(name: "eth0", mac: MACAddress(container: IPv4Address(10, 0, 0, 2)), mtu: 1398, namespace: 9)
         let request = NetlinkRequest.createVeth(name: "c1", mtu: 1398, peer: peer)
         #expect(
@@ -146,7 +146,7 @@ import Testing
     }
 
     @Test(arguments: 0..<84)
-    func `A datagram that is cut off anywhere is no crash`(length: Int) {
+    func `A truncated datagram does not crash the parser`(length: Int) {
         let datagram = bytes("54000000100002000100000000000000000001000400000001000000000000000700030063310000")
         _ = NetlinkReply.messages(in: Array(datagram.prefix(length))).compactMap { NetworkLink($0) }
     }

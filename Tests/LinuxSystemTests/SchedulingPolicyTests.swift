@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test func aThreadTakesItAndGivesItUp() async throws {
+    @Test func aThreadSwitchesToBatchPolicyAndBack() async throws {
         let found = try await onThread {
             [SchedulingPolicy.batch, .normal].map { policy in
                 policy.apply()
@@ -40,7 +40,7 @@ import Testing
         #expect(found == [SchedulingPolicy.batch.rawValue, SchedulingPolicy.normal.rawValue])
     }
 
-    @Test func allThreadsGiveItUp() async throws {
+    @Test func theNormalPolicyIsAppliedToOtherThreadsOfTheProcess() async throws {
         let found = try await onThread {
             SchedulingPolicy.batch.apply()
             let isDone = ThreadSignal()
@@ -54,7 +54,7 @@ import Testing
         #expect(found == SchedulingPolicy.normal.rawValue)
     }
 
-    @Test func whatAUserHasChosenStays() async throws {
+    @Test func aPolicyChosenByTheUserIsKept() async throws {
         let idle: Int32 = 5
         let found = try await onThread {
             var parameters = sched_param()
@@ -65,7 +65,7 @@ import Testing
         #expect(found == idle)
     }
 
-    @Test func threadsAndProgramsDoNotInheritIt() async throws {
+    @Test func newThreadsAndProcessesDoNotInheritTheBatchPolicy() async throws {
         let (thread, program) = try await onThread {
             SchedulingPolicy.batch.apply()
             let found = Atomic<Int32>(-1)

@@ -7,7 +7,7 @@ import Testing
 @Suite struct ServiceNoticeTests {
     /// systemd and other supervisors use either a socket path or a name in the abstract namespace.
     @Test(arguments: [false, true])
-    func aServiceSaysThatItIsReady(isAbstract: Bool) throws {
+    func theReadyNotificationReachesPathAndAbstractSockets(isAbstract: Bool) throws {
         let name = "notice-\(UUID().uuidString)"
         let path = isAbstract ? "@" + name : FileManager.default.temporaryDirectory.appendingPathComponent(name).path
         var address = sockaddr_un()

@@ -3,7 +3,7 @@ import Primitives
 import Testing
 
 @Suite struct SystemTimeZonesTests {
-    @Test func thoseOfTheMachineAreFound() throws {
+    @Test func installedTimeZonesAreLoaded() throws {
         #expect(SystemTimeZones.rules(of: "UTC") == .utc)
         try #require(File.exists("/usr/share/zoneinfo/Europe/Berlin"), "tzdata is not installed")
         let berlin = try #require(SystemTimeZones.rules(of: "Europe/Berlin"))
@@ -12,5 +12,5 @@ import Testing
     }
 
     @Test(arguments: ["", "Europe", "Europe/Berlni", "../../etc/passwd", "/etc/localtime", "tzdata.zi"])
-    func whatIsNoneIsNot(name: String) { #expect(SystemTimeZones.rules(of: name) == nil) }
+    func anInvalidTimeZoneNameIsRejected(name: String) { #expect(SystemTimeZones.rules(of: name) == nil) }
 }

@@ -35,7 +35,7 @@ import Testing
             + "08000300" + "000001a8" + "08000800" + "00000000" + "08000c00" + "13b57657"
             + "08000b00" + "00000001" + "08000700" + "0000001d")
 
-    @Test func `A redirected flow is read, and deleted by its first ends and its number`() throws {
+    @Test func `A redirected flow is parsed, and deleted by its original tuple and id`() throws {
         let message = try #require(NetlinkReply.messages(in: Self.datagram).first)
         let local = IPv4Address(127, 0, 0, 1)
         #expect(
@@ -52,7 +52,7 @@ import Testing
                 + "08000c00" + "79a31b34")
     }
 
-    @Test func `A flow of IPv6 is told by the same hosts' addresses of IPv4`() throws {
+    @Test func `An IPv6 flow is mapped to the IPv4 addresses of the same hosts`() throws {
         let message = try #require(NetlinkReply.messages(in: Self.datagramOfIPv6).first)
         func subnet(_ text: String) throws -> DualSubnet {
             let (ipv4, ipv6) = (try #require(IPv4Network("10.0.1.0/24")), try #require(IPv6Network(text)))
@@ -77,7 +77,7 @@ import Testing
                 + "08000c00" + "13b57657")
     }
 
-    @Test func `The kernel is asked for what may be stale alone`() {
+    @Test func `Flow dumps are filtered by protocol or unanswered state`() {
         #expect(
             hex(NetlinkRequest.dumpFlows(transport: TrackedFlow.udp).encoded(sequence: 1))
                 == "38000000" + "0101" + "0103" + "01000000" + "00000000" + "02000000"
@@ -119,7 +119,7 @@ import Testing
         return NetlinkRequest(type: 0x100, flags: 0, payload: payload).encoded(sequence: 1)
     }
 
-    @Test func `Whatever is written is read, and no damage is a crash`() throws {
+    @Test func `Flows round-trip and corrupt datagrams do not crash the parser`() throws {
         var random = SeededRandom(seed: 31)
         func end() -> TrackedFlow.End {
             .init(

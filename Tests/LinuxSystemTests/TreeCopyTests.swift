@@ -46,7 +46,7 @@ import Testing
     }
 
     /// An interrupted copy resumes: existing files are kept, and a half-written file does not have its final name yet.
-    @Test func whatIsThereIsKeptAndTheRestIsAdded() throws {
+    @Test func aResumedCopyKeepsExistingFilesAndAddsTheRest() throws {
         for name in ["one", "two"] { try File.replace("\(folder)/from/inner/\(name)", with: Array(name.utf8)) }
         try File.createFolders("\(folder)/to/inner")
         try File.replace("\(folder)/to/inner/one", with: Array("mine".utf8))
@@ -57,7 +57,7 @@ import Testing
         #expect(try File.names(in: "\(folder)/to/inner") == ["one", "two"])
     }
 
-    @Test func aLinkAtTheTargetLeadsNowhere() throws {
+    @Test func aSymlinkAtTheDestinationIsNotFollowed() throws {
         try File.replace("\(folder)/from/inner/file", with: Array("content".utf8))
         try #require(symlink("../outside", "\(folder)/to/inner") == 0)
         try copy()

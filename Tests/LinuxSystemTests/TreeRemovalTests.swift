@@ -28,7 +28,7 @@ import Testing
         #expect(!File.exists(folder + "/deep"))
     }
 
-    @Test func namesThatAreNoTextAreRemoved() throws {
+    @Test func namesThatAreNotUTF8AreRemoved() throws {
         let root = try File.open(folder, O_RDONLY | O_DIRECTORY)
         try #require(mkdirat(root.number, "tree", 0o755) == 0)
         let name: [CChar] = [-1, -2, 0]

@@ -34,19 +34,19 @@ import Testing
         #expect(founding.tables.networks.sorted.map(\.spec.name) == ["ingress"])
     }
 
-    @Test func aClusterThatBeginsLockedHasOneKey() throws {
+    @Test func aClusterCreatedWithAutolockStoresItsUnlockKey() throws {
         let founding = try Founding(InitRequest(locksManagers: true), addresses, machine)
         #expect(founding.lock != nil && founding.tables.cluster?.unlockKey == founding.lock)
     }
 
-    @Test func aPortOfTheSystemIsNoDataPath() {
+    @Test func aPrivilegedDataPathPortIsRejected() {
         let refusal = #expect(throws: Failure.self) {
             try Founding(InitRequest(dataPathPort: 1023), addresses, machine)
         }
         #expect(refusal?.code == .invalidArgument)
     }
 
-    @Test func aBackupBeginsAgainWithThisMachineAsItsOnlyManager() throws {
+    @Test func restoreMakesThisNodeTheOnlyManager() throws {
         let founding = try Founding(InitRequest(locksManagers: true), addresses, machine)
         let former = founding.credentials.identity
         let restoring = try Restoring(founding.tables, addresses, machine)

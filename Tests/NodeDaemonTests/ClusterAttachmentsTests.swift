@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    @Test func aContainerGetsItsPlaceAlthoughMessagesAreLost() async throws {
+    @Test func aContainerGetsItsAttachmentDespiteLostMessages() async throws {
         await attachments.enter(.member(managers))
         await managers.lose(heard: false, true, false)
         let first = try await attachments.take([wish(1)], for: TaskID(value: 1))
@@ -72,7 +72,7 @@ import Testing
         await attachments.enter(.alone)
     }
 
-    @Test func aRefusalTakesNothingFromAContainer() async throws {
+    @Test func aRejectedRequestKeepsExistingAttachments() async throws {
         await attachments.enter(.member(managers))
         let id = TaskID(value: 1)
         let first = try await attachments.take([wish(1)], for: id)

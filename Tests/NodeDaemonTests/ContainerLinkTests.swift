@@ -37,7 +37,7 @@ import Testing
         #expect(!range.contains { $0.contains("PORT_90_TCP_START") })
     }
 
-    @Test func `A container's own variables and files stay`() {
+    @Test func `Links keep a container's own variables and hosts entries`() {
         var configuration = ContainerConfiguration(id: "x", layers: [], arguments: [])
         configuration.environment = ["DB_PORT=1"]
         configuration.tell(["DB_PORT=2", "DB_NAME=/app/db"], hosts: [Self.link.hostsLine])

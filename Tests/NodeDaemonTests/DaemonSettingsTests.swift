@@ -16,7 +16,7 @@ import Testing
             (["my zone=eu"], "\"my zone=eu\" is not KEY=VALUE"),
             (["zone=eu", "zone=us"], "zone has two values, \"eu\" and \"us\""),
         ] as [([String], String)])
-    func otherLabelsAreRefused(texts: [String], reason: String) {
+    func malformedOrConflictingLabelsAreRejected(texts: [String], reason: String) {
         let failure = #expect(throws: Failure.self) {
             try DaemonSettings.pairs(texts, of: "--label", example: "zone=eu")
         }

@@ -8,7 +8,7 @@ import Testing
 @testable import WorkerNode
 
 @Suite(.enabled(if: getuid() == 0, "only root makes devices")) struct HostDevicesTests {
-    @Test func aDeviceKeepsItsOwnerAndAPrivilegedContainerItsNames() throws {
+    @Test func aMappedDeviceKeepsItsPathAndOwnerEvenWhenPrivileged() throws {
         var template = Array("/tmp/devices-test-XXXXXX\0".utf8CString)
         let folder = String(cString: try #require(mkdtemp(&template)))
         defer { try? File.removeTree(folder) }

@@ -23,7 +23,7 @@ import Testing
             request, id: NetworkDefinition.predefinedID("of six"), now: .zero, besides: [], taken)
     }
 
-    @Test func `A bridge has both subnets, and says so as Docker does`() throws {
+    @Test func `A dual-stack bridge reports both subnets as Docker does`() throws {
         let six = try Self.definition(Self.request("2001:db8:1::/64", "172.16.238.0/24"))
         #expect(try NetworkDefinition(stored: six.docker) == six)
         #expect(six.local?.dualSubnet?.ipv6 == IPv6Network("2001:db8:1::/64"))
@@ -35,7 +35,7 @@ import Testing
         #expect(any.dualSubnet?.ipv6.description.hasPrefix("fd") == true)
     }
 
-    @Test func `What cannot be is named`() throws {
+    @Test func `Invalid IPv6 settings are rejected with a reason`() throws {
         let taken = [(subnet: try #require(IPv6Network("fd20::/48")), owner: "network other")]
         func refusal(_ request: Docker.NetworkCreate) -> String {
             let failure = #expect(throws: Failure.self) { try Self.definition(request, besides: taken) }
@@ -51,7 +51,7 @@ import Testing
         #expect(refusal(request).contains("--ipv6"))
     }
 
-    @Test func `A macvlan network is in the subnets of its LAN, which a config-only network may say`() throws {
+    @Test func `A macvlan network takes its subnets from the request or a config-only network`() throws {
         var request = Self.request("192.0.2.0/24", "2001:db8::/64", driver: "macvlan")
         request.Options = ["parent": "eth0"]
         let lan = try Self.definition(request)
@@ -72,7 +72,7 @@ import Testing
         #expect(throws: Failure.self) { try make() }
     }
 
-    @Test func `The bridge has IPv6 where the daemon is told to`() throws {
+    @Test func `The default bridge gets IPv6 when the daemon is configured for it`() throws {
         let subnet = try #require(IPv4Network("172.17.0.0/16"))
         var bridge = NetworkDefinition.predefined(NetworkDefinition.bridgeName, .bridge)
         bridge.addresses = .init(subnet: subnet, gateway: IPv4Address(172, 17, 0, 1))
@@ -85,7 +85,7 @@ import Testing
         #expect(table.networks[bridge.id] == bridge)
     }
 
-    @Test func `An address of IPv6 that is asked for is nobody else's`() throws {
+    @Test func `A requested IPv6 address is not assigned to another container`() throws {
         var table = NetworkTable([try Self.definition(Self.request("fd20::/64", "172.20.0.0/24"))])
         func reserve(_ number: Int, ip: String? = nil, ip6: String? = nil) throws -> TaskID {
             let id = TaskID(value: UInt128(number))

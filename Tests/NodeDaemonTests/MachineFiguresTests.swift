@@ -5,7 +5,7 @@ import Testing
 @testable import NodeDaemon
 
 @Suite struct MachineFiguresTests {
-    @Test func `What is idle, or can be taken back, is not used`() {
+    @Test func `Idle CPU time is excluded and reclaimable memory is reported as inactive`() {
         let usage = MachineFigures.usage(
             processors: "cpu  100 10 50 9000 300 5 5 30 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n",
             memory: """
@@ -22,17 +22,17 @@ import Testing
         #expect(usage.memoryDetails["file"] == 450 << 10)
     }
 
-    @Test func `What the kernel does not say counts as nothing`() {
+    @Test func `Empty proc files give zero usage`() {
         let usage = MachineFigures.usage(processors: "", memory: "", interfaces: [])
         #expect(usage.cpuNanoseconds == 0 && usage.memoryBytes == 0)
     }
 
-    @Test func `Disks are known by their numbers`() {
+    @Test func `Device numbers map to disk names`() {
         let partitions = "major minor  #blocks  name\n\n   8        0  104857600 sda\n 254        1    9 dm-1\n"
         #expect(MachineFigures.deviceNames(in: partitions) == ["8:0": "/dev/sda", "254:1": "/dev/dm-1"])
     }
 
-    @Test func `A partition's traffic is its disk's, and counted once`() {
+    @Test func `Disk traffic is counted once, without partitions and virtual devices`() {
         let text = """
                7       0 loop0 5 0 8 0 0 0 0 0 0 0 0
                8       0 sda 100 7 2000 30 40 9 600 80 0 70 110

@@ -64,7 +64,7 @@ import Testing
             serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "x")))
     }
 
-    @Test func `Contradictions are found`() throws {
+    @Test func `A duplicate endpoint is reported as an inconsistency`() throws {
         var table = try Self.table()
         try table.reserve(Self.id(1), id: Self.webID, name: "web", Self.create("back"))
         var member = try table.member(Self.id(1))
@@ -75,7 +75,7 @@ import Testing
     }
 
     /// Uses a cluster network, as the managers describe it.
-    @Test func `An overlay's addresses are the managers'`() throws {
+    @Test func `Overlay addresses are assigned by the managers`() throws {
         var table = try Self.table()
         let network = ClusterModel.Network(
             id: NetworkID(value: 77), spec: NetworkSpec(name: "shop", isAttachable: true),
@@ -117,7 +117,7 @@ import Testing
         #expect(table.unusedOverlays == [shop])
     }
 
-    @Test func `A config-only network is what others have, and nobody's own`() throws {
+    @Test func `A config-only network configures other networks and takes no containers`() throws {
         var request = Docker.NetworkCreate(Name: "office")
         request.ConfigOnly = true
         request.Options = ["parent": "eth0"]
@@ -162,7 +162,7 @@ import Testing
             ),
             (["parent": "eth0"], nil, "the subnet of the LAN"),
         ] as [([String: String], String?, String)])
-    func `What a macvlan network cannot have is named`(options: [String: String], subnet: String?, part: String) throws
+    func `Invalid macvlan settings are rejected`(options: [String: String], subnet: String?, part: String) throws
     {
         var request = Docker.NetworkCreate(Name: "lan")
         request.Driver = "macvlan"
@@ -172,7 +172,7 @@ import Testing
         #expect(failure?.message.contains(part) == true, "\(String(describing: failure))")
     }
 
-    @Test func `Networks without a subnet get Docker's pools, besides what the machine has routes to`() throws {
+    @Test func `Networks without a subnet use Docker's pools and avoid the host's routes`() throws {
         var taken = [IPv4Network("172.16.0.0/15"), IPv4Network("172.19.3.0/24")].compactMap { $0 }
             .map { (subnet: $0, owner: "a route") }
         var found: [String] = []
@@ -230,7 +230,7 @@ import Testing
         }
     }
 
-    @Test func `A range bounds what is given, not what is asked for`() throws {
+    @Test func `An IP range limits automatic addresses but not requested ones`() throws {
         var table = try Self.table()
         table.add(try Self.definition("small", "10.7.0.0/24", range: "10.7.0.8/31"))
         for (number, ip) in [(1, nil), (2, nil), (3, "10.7.0.77")] {
@@ -247,7 +247,7 @@ import Testing
     }
 
     /// `docker-compose` creates the replacement while the stopped container with the same address still exists.
-    @Test func `An address that was asked for is another's only while that runs`() throws {
+    @Test func `A static address conflicts only while its container runs`() throws {
         var table = try Self.table()
         for number in 1...2 {
             try table.reserve(
@@ -282,7 +282,7 @@ import Testing
 
     /// `docker ps` shows only published ports that are reachable.
     @Test(arguments: [("vault", false), ("back", true), ("bridge", true), ("none", false), ("lan", false)])
-    func `Ports are published by networks with a way outside`(network: String, isLedIn: Bool) throws {
+    func `Published ports are reachable only on non-internal bridge networks`(network: String, isLedIn: Bool) throws {
         var table = try Self.table()
         var lan = try Self.definition("lan", "10.7.0.0/24")
         lan.kind = .macvlan
@@ -294,7 +294,7 @@ import Testing
         #expect(table.hasReachablePorts(to: Self.id(1)))
     }
 
-    @Test func `A link leads to a container under whatever name it has later`() throws {
+    @Test func `Links resolve to container ids and are removed with their endpoint`() throws {
         var table = try Self.table()
         try table.reserve(Self.id(1), id: Self.webID, name: "db", Self.create(nil))
         try table.reserve(Self.id(2), id: "b", name: "app", Self.create(nil, links: ["/db:/app/SQL"]))
@@ -316,7 +316,7 @@ import Testing
         #expect(table == before)
     }
 
-    @Test func `Whoever is linked to in bridge has to run there`() throws {
+    @Test func `A link on the default bridge requires its target to run there`() throws {
         var table = try Self.table()
         try table.reserve(Self.id(1), id: Self.webID, name: "db", Self.create(nil))
         try table.reserve(Self.id(2), id: "b", name: "app", Self.create(nil, links: ["/db:/app/SQL"]))
@@ -392,7 +392,7 @@ import Testing
         return member.endpoints.map(member.interface)
     }
 
-    @Test func `An interface has the name that was asked for, and others go round it`() throws {
+    @Test func `An interface gets its requested name and automatic names skip it`() throws {
         var table = try Self.table()
         let id = Self.id(1)
         try table.reserve(
@@ -414,7 +414,7 @@ import Testing
     @Test(arguments: [
         ("host", "back"), ("none", "back"), ("host", "host"), ("back", "none"), ("back", "host"), ("back", "nowhere"),
     ])
-    func `Networks that do not go together are refused`(first: String, second: String) throws {
+    func `Incompatible network combinations are rejected`(first: String, second: String) throws {
         var table = try Self.table()
         try table.reserve(Self.id(1), id: "a", name: "a", Self.create(first))
         let before = table
@@ -423,7 +423,7 @@ import Testing
     }
 
     /// Scripts do this with `--network none`.
-    @Test func `A container that has left none may be in other networks, and come back`() throws {
+    @Test func `A container can switch from network none to another network and back`() throws {
         var table = try Self.table()
         let id = Self.id(1)
         try table.reserve(id, id: "a", name: "a", Self.create("none"))
@@ -469,7 +469,7 @@ import Testing
         }
     }
 
-    @Test func `What is stored comes back`() throws {
+    @Test func `A network definition round-trips through its stored form`() throws {
         let network = try Self.definition(
             "a", "10.7.0.0/24", range: "10.7.0.128/25", gateway: "10.7.0.3", isInternal: true,
             options: ["com.docker.network.driver.mtu": "1400"])

@@ -16,21 +16,21 @@ import Testing
         return "\(found.listen) \(found.advertise) \(found.dataPath) \(found.interface)"
     }
 
-    @Test func whatIsNotSaidFollowsFromTheMachine() throws {
+    @Test func omittedAddressesAreDerivedFromTheInterfaces() throws {
         #expect(try addresses(of: Self.one) == "0.0.0.0:2377 10.0.0.1:2377 10.0.0.1 eth0")
         #expect(try addresses("10.1.0.1") == "10.1.0.1:2377 10.1.0.1:2377 10.1.0.1 eth1")
         #expect(try addresses("0.0.0.0:2400", "eth1") == "0.0.0.0:2400 10.1.0.1:2400 10.1.0.1 eth1")
         #expect(try addresses("", "10.1.0.1:99", "eth0") == "0.0.0.0:2377 10.1.0.1:99 10.0.0.1 eth1")
     }
 
-    @Test func anAddressBeyondANATNeedsOneOfTheMachineForContainers() throws {
+    @Test func aNATAdvertiseAddressRequiresALocalDataPathAddress() throws {
         #expect(try addresses("", "node.example", "eth0") == "0.0.0.0:2377 node.example:2377 10.0.0.1 ")
         #expect(try addresses("10.0.0.1", "192.0.2.9") == "10.0.0.1:2377 192.0.2.9:2377 10.0.0.1 ")
         let refusal = #expect(throws: Failure.self) { try addresses("", "192.0.2.9") }
         #expect(refusal?.message.contains("--data-path-addr") == true)
     }
 
-    @Test func anAddressOfIPv6StandsInBracketsWhereAPortFollows() throws {
+    @Test func anIPv6AddressIsBracketedBeforeAPort() throws {
         let both = [Interfaces.Address]("eth0 10.0.0.1", "eth0 2001:db8::1", "eth1 2001:db8:1::1")
         #expect(try addresses("", "2001:DB8:0::1", of: both) == "[::]:2377 [2001:db8::1]:2377 2001:db8::1 eth0")
         #expect(try addresses("", "[2001:db8::1]:99", of: both) == "[::]:2377 [2001:db8::1]:99 2001:db8::1 eth0")
@@ -41,7 +41,7 @@ import Testing
         #expect(try addresses(of: alone) == "[::]:2377 [2001:db8::1]:2377 2001:db8::1 eth0")
     }
 
-    @Test func aMachineWithSeveralAddressesHasToBeToldWhich() {
+    @Test func autodetectionFailsWithSeveralAddressesOrNone() {
         let refusal = #expect(throws: Failure.self) { try addresses() }
         #expect(refusal?.message.contains("10.0.0.1 on eth0, 10.1.0.1 on eth1") == true)
         let none = #expect(throws: Failure.self) { try addresses(of: .init("lo 127.0.0.1")) }
@@ -49,13 +49,13 @@ import Testing
     }
 
     @Test(arguments: ["10.0.0", "10.0.0.1:0", "10.0.0.1:70000", "a b", ":2377", "fe80::1%eth0", "[10.0.0.1]:1"])
-    func whatIsNoAddressIsRefusedByName(_ text: String) {
+    func anInvalidAdvertiseAddressIsRejectedAndQuoted(_ text: String) {
         let refusal = #expect(throws: Failure.self) { try addresses("", text) }
         #expect(refusal?.code == .invalidArgument)
         #expect(refusal?.message.contains("advertise address: \"\(text)\"") == true)
     }
 
-    @Test func containersStayOnTheNetworkThatTheyHad() throws {
+    @Test func aSeparateDataPathAddressIsKeptWhenTheAdvertiseAddressChanges() throws {
         var former = NodeMembership.manager
         #expect(try addresses("", "10.1.0.1", former: former) == "0.0.0.0:2377 10.1.0.1:2377 10.1.0.1 eth1")
         former.advertiseAddress = "192.0.2.9:2377"

@@ -18,28 +18,28 @@ import Testing
 
         """
 
-    @Test func itsFileIsAsItAlwaysWas() throws {
+    @Test func theFileFormatIsUnchanged() throws {
         #expect(NodeMembership.manager.text == NodeMembershipTests.text)
         let read = try NodeMembership(parsing: NodeMembershipTests.text)
         #expect(read.text == NodeMembershipTests.text)
         #expect(read.host == "10.0.0.1" && read.peers == [8: "10.0.0.2:2377"] && read.lineage == 5)
     }
 
-    @Test func aFileOfBeforeLacksWhatCameLater() throws {
+    @Test func anOlderFileIsReadWithoutTheNewerFields() throws {
         let lines = NodeMembershipTests.text.split(separator: "\n")
         let read = try NodeMembership(parsing: lines.prefix(6).joined(separator: "\n"))
         #expect(read.raftID == 7 && read.managers.count == 2)
         #expect(read.peers.isEmpty && read.interface.isEmpty && read.lineage == nil)
     }
 
-    @Test func aPortIsToldWhereItIsNotTheUsualOne() {
+    @Test func theAgentPortIsSetOnlyIfItIsNotTheDefault() {
         var membership = NodeMembership.manager
         #expect(membership.agentPort == nil)
         membership.advertiseAddress = "[2001:db8::1]:2378"
         #expect(membership.agentPort == 2378)
     }
 
-    @Test func aWorkerKnowsNoRaft() throws {
+    @Test func aWorkersFileHasNoRaftState() throws {
         var worker = NodeMembership.manager
         (worker.raftID, worker.managers, worker.peers, worker.lineage) = (0, [], [:], nil)
         let read = try NodeMembership(parsing: worker.text)
@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test(arguments: ["listen", "advertise", "data-path", "data-path-port", "raft-id", "managers"])
-    func aLineThatIsMissingIsDamage(_ name: String) throws {
+    func aMissingRequiredLineIsReportedAsDataLoss(_ name: String) throws {
         let rest = NodeMembershipTests.text.split(separator: "\n").filter { !$0.hasPrefix(name + "=") }
         let refusal = #expect(throws: Failure.self) { try NodeMembership(parsing: rest.joined(separator: "\n")) }
         #expect(refusal?.code == .dataLoss)

@@ -4,7 +4,7 @@ import Testing
 @testable import NodeDaemon
 
 @Suite struct OverlayKeyFileTests {
-    @Test func theKeyLastsAsLongAsItsFile() throws {
+    @Test func theKeyIsReusedUntilItsFileIsCorrupt() throws {
         let place = try TemporaryFolder()
         let file = OverlayKeyFile(path: place.path + "/network/overlay.key")
         let first = try file.load().publicKey

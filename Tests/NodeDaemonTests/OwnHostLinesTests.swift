@@ -17,7 +17,7 @@ import WorkerNode
         #expect(OwnHostLines.names(hostname: "db.shop") == "db.shop db")
     }
 
-    @Test func `Networks that come and go change its own lines alone`() {
+    @Test func `Connecting and disconnecting change only the container's own lines`() {
         let text = Self.head + "10.0.0.5\tdb.shop db\n10.0.9.9\tother\n"
         func changed(_ text: String, _ former: [IPv4Address], _ current: [IPv4Address]) -> String {
             OwnHostLines.changed(text, from: former, to: current, names: "new")
@@ -33,7 +33,7 @@ import WorkerNode
         #expect(changed("127.0.0.1 localhost", [], [first]) == "127.0.0.1 localhost\n10.0.0.5\tnew\n")
     }
 
-    @Test func `The file stays the one that is mounted`() throws {
+    @Test func `The hosts file is rewritten in place`() throws {
         let folder = "/tmp/own-host-lines-\(UInt64.random(in: 0 ... .max))"
         try File.createFolders(folder + "/etc")
         defer { try? File.removeTree(folder) }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct ProcessTableTests {
     /// The output of ps for `swarmctl top web -o pid,user,args`.
-    @Test func aCommandBeginsInItsColumnHoweverLongTheNameBeforeItIs() throws {
+    @Test func psOutputIsSplitIntoColumnsEvenWithALongUserName() throws {
         let text = """
                 PID USER     COMMAND
                   7 root     sleep  10

@@ -29,7 +29,7 @@ import Testing
         #expect(!place.exists("identity/node.conf"))
     }
 
-    @Test func allThatWasAtTheOldAddressIsAtTheNewOne() throws {
+    @Test func anAddressChangeUpdatesAllStoredAddressesOfTheNode() throws {
         var known = NodeMembership.manager
         known.listenAddress = "10.0.0.1:2377"
         let settled = try settle(known, of: .init("eth0 10.9.0.1", "eth1 10.8.0.1"))
@@ -43,7 +43,7 @@ import Testing
         #expect(try settle(of: .init("eth1 10.0.0.1")).interface == "eth1")
     }
 
-    @Test func anInterfaceThatIsGoneIsFollowedByTheOnlyOther() throws {
+    @Test func aMissingInterfaceIsReplacedOnlyByASingleCandidate() throws {
         var known = NodeMembership.manager
         known.interface = "gone0"
         #expect(try settle(known, of: .init("lo 127.0.0.1", "eth1 10.9.0.1")).host == "10.9.0.1")
@@ -66,7 +66,7 @@ import Testing
     }
 
     /// The other nodes may have only IPv6.
-    @Test func anAddressOfIPv6IsFollowedByOneOfIPv6() throws {
+    @Test func anIPv6AddressIsReplacedByAnotherIPv6Address() throws {
         var known = NodeMembership.manager
         (known.advertiseAddress, known.dataPathAddress) = ("[2001:db8::1]:2377", "2001:db8::1")
         (known.listenAddress, known.managers) = ("[2001:db8::1]:2377", ["[2001:db8::1]:2377"])
@@ -76,7 +76,7 @@ import Testing
         #expect(settled.managers == ["[2001:db8::2]:2377"])
     }
 
-    @Test func whatIsToldCounts() throws {
+    @Test func anExplicitAdvertiseAddressOverridesTheStoredOne() throws {
         let interfaces = [Interfaces.Address]("eth0 10.0.0.1", "eth1 10.9.0.1")
         let byInterface = try settle(told: "eth1:99", of: interfaces)
         #expect(byInterface.advertiseAddress == "10.9.0.1:99" && byInterface.interface == "eth1")

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct RemoteContainersTests {
     /// An old node would mistake the tunnel request for the start of HTTP/2, and answer in HTTP/2.
-    @Test func nodesThatKnowNoTunnelsAreNamed() throws {
+    @Test func aNodeTooOldForTunnelsIsReportedWithItsVersion() throws {
         func refusal(_ version: String?) -> String? {
             var node = Node(id: NodeID(value: 1), spec: NodeSpec(role: .worker))
             node.description = version.map {

@@ -15,7 +15,7 @@ import Testing
         #expect(pace.allows(now + .seconds(seconds * 1.26)))
     }
 
-    @Test func anAnswerThatFailsIsAskedForEverMoreSeldom() {
+    @Test func failedRenewalsBackOffExponentially() {
         var pace = RenewalBackoff()
         #expect(pace.allows(begin))
         for seconds in [1.0, 2, 4, 8, 16, 32, 60, 60, 60] {
@@ -29,7 +29,7 @@ import Testing
     }
 
     /// This can happen only if a clock is wrong.
-    @Test func aNewCertificateThatIsDueAtOnceMakesNoStorm() {
+    @Test func aNewCertificateThatIsAlreadyDueDelaysTheNextRenewal() {
         var pace = RenewalBackoff()
         pace.onSuccess(begin, isStillDue: true)
         #expect(!pace.allows(begin + .seconds(59)))
@@ -42,7 +42,7 @@ import Testing
         Admission(certificate: certificate, rootCertificates: try member.credentials.rootsPEM())
     }
 
-    @Test func anAnswerGivesAnotherCertificateForTheSameKey() throws {
+    @Test func renewalReplacesTheCertificateAndKeepsTheKey() throws {
         let member = try TestMember()
         let certificate = try member.certificate()
         let renewed = try member.credentials.renewed(by: answer(certificate, member), at: TestMember.now)
@@ -60,7 +60,7 @@ import Testing
     }
 
     /// Such a certificate would be worse than the node's current one.
-    @Test func r27aCertificateThatDoesNotCountByTheClockHereIsRefused() throws {
+    @Test func r27aCertificateNotYetValidByTheLocalClockIsRejected() throws {
         let member = try TestMember()
         let answer = try answer(member.certificate(at: TestMember.now + .seconds(86_400)), member)
         let refusal = #expect(throws: Failure.self) { try member.credentials.renewed(by: answer, at: TestMember.now) }

@@ -10,7 +10,7 @@ import Testing
     private let now = Instant(nanoseconds: 1_000_000_000)
 
     /// A range serves one container per port, for example `-p 8000-8001:80` twice.
-    @Test func `A container gets at its start the port that it got when it was made`() {
+    @Test func `A port stays reserved for its container until it is released or expires`() {
         var ports = ReservedPorts()
         ports.promise(8000, to: first, now: now)
         #expect(ports.taken(besides: first, now: now) == [])

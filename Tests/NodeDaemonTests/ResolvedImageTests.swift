@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct ResolvedImageTests {
     /// For `GET /distribution/{name}/json`.
-    @Test func anIndexIsDescribedAsWhatItIs() {
+    @Test func anIndexIsDescribedWithItsOwnDigestAndItsPlatforms() {
         let digest = "sha256:" + String(repeating: "a", count: 64)
         func entry(_ platform: String) -> String {
             #"{"mediaType":"application/vnd.oci.image.manifest.v1+json","digest":"\#(digest)","size":7,"platform":\#(platform)}"#

@@ -22,7 +22,7 @@ import Testing
     }
 
     @Test(arguments: ["0.0.0.0", "::", "::1", "127.0.0.1"])
-    func othersAreShownAsTheyWereAskedFor(address: String) {
+    func aPortWithAnExplicitAddressIsShownOnce(address: String) {
         #expect(shown(address) == ["80/tcp": [address + " 8080"]])
     }
 }

@@ -21,7 +21,7 @@ import Testing
         try parent.write(name, to: "state/\(name)/segment")
     }
 
-    @Test func oneDaemonAtATimeHasIt() throws {
+    @Test func theStateDirectoryIsLockedByOneDaemonAtATime() throws {
         var first: StateFolder? = try StateFolder(path)
         let refusal = #expect(throws: Failure.self) { try StateFolder(path) }
         #expect(refusal?.code == .alreadyExists)
@@ -30,14 +30,14 @@ import Testing
         _ = try StateFolder(path)
     }
 
-    @Test func aFileInItsPlaceIsNamed() throws {
+    @Test func aFileInPlaceOfTheDirectoryIsReported() throws {
         try parent.write("", to: "state")
         let refusal = #expect(throws: Failure.self) { try StateFolder(path) }
         #expect(refusal?.code == .failedPrecondition)
         #expect(refusal?.message.contains("\(path): it is not a folder") == true)
     }
 
-    @Test func whatIsWrittenIsReadAndNothingLiesBesideIt() throws {
+    @Test func aWriteReplacesTheFileAndLeavesNoTemporaryFile() throws {
         let folder = try StateFolder(path)
         try folder.write("first", to: "identity/keys")
         try folder.write("second", to: "identity/keys")
@@ -47,7 +47,7 @@ import Testing
         #expect(refusal?.message.contains("\(path)/missing/keys") == true)
     }
 
-    @Test func aManagersLogGoesAndTheOneThatWasSetAsideStays() throws {
+    @Test func removingTheLogKeepsTheSetAsideLogUnlessAllAreRemoved() throws {
         let folder = try StateFolder(path)
         try makeLog("raft")
         try folder.setLogAside()
@@ -60,7 +60,7 @@ import Testing
     }
 
     /// An earlier removal was interrupted between its two steps.
-    @Test func whatIsLeftOfARemovedLogGoesWithTheNextOne() throws {
+    @Test func leftoversOfAnInterruptedLogRemovalAreRemovedWithTheNext() throws {
         let folder = try StateFolder(path)
         try makeLog("raft")
         try makeLog("raft.gone")
@@ -78,7 +78,7 @@ import Testing
     }
 
     /// An operator has moved the identity away: the logs may be the last copy of a cluster's state.
-    @Test func logsWithoutTheirKeyAreKeptWhereANewMemberBegins() throws {
+    @Test func logsWithoutTheirKeyAreMovedAsideForANewMember() throws {
         let folder = try StateFolder(path)
         try makeLog("raft")
         try makeLog("raft.aside")
@@ -88,7 +88,7 @@ import Testing
         #expect(!has("raft") && !has("raft.aside"))
     }
 
-    @Test func aLogBesideItsKeyIsOfAMembershipThatWasCutOff() throws {
+    @Test func aLogLeftWithItsKeyIsRemovedForANewMember() throws {
         let folder = try StateFolder(path)
         try folder.write("", to: StateFolder.keyFile)
         try makeLog("raft")

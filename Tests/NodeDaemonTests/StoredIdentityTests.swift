@@ -38,7 +38,7 @@ import Testing
         if case .locked(let node) = try folder.loadIdentity() { node } else { nil }
     }
 
-    @Test func aNodeIsFoundAgainAsItWas() throws {
+    @Test func aSavedIdentityIsLoadedUnchanged() throws {
         #expect(try opened() == nil && locked() == nil)
         try ring().save(lock: nil)
         try folder.save(.manager, member.credentials)
@@ -52,7 +52,7 @@ import Testing
         #expect(try opened() == nil && locked() == nil)
     }
 
-    @Test(arguments: ["node.pem", "roots.pem", "keys"]) func whatIsMissingIsNotGuessed(_ name: String) throws {
+    @Test(arguments: ["node.pem", "roots.pem", "keys"]) func aMissingIdentityFileIsDataLoss(_ name: String) throws {
         try ring().save(lock: nil)
         try folder.save(.manager, member.credentials)
         folder.remove("identity/\(name)")
@@ -60,7 +60,7 @@ import Testing
         #expect(refusal?.code == .dataLoss)
     }
 
-    @Test func whatCannotBeKeptIsNotSaidEither() throws {
+    @Test func anUpdateThatCannotBeSavedLeavesTheValueUnchanged() throws {
         let record = MembershipRecord(.manager, folder: folder)
         try record.update { $0.raftID = 8 }
         try place.moveAway("identity")
@@ -109,7 +109,7 @@ import Testing
         #expect(try again.follow(cluster(nil, version: 5)))
     }
 
-    @Test func aWorkersKeysLieOpen() throws {
+    @Test func releasedKeysAreStoredUnlocked() throws {
         let ring = ring()
         try ring.save(lock: lock)
         try folder.save(.manager, member.credentials)
@@ -119,7 +119,7 @@ import Testing
 
     // MARK: Log
 
-    @Test func aLogThatWasBegunAndIsGoneIsALoss() throws {
+    @Test func aMissingOrEmptyLogOfAStartedMemberIsDataLoss() throws {
         let mark = LogMark(folder)
         #expect(try mark.loss(of: 7) == nil)
         try mark.write(7)

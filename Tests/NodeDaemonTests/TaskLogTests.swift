@@ -38,7 +38,7 @@ import Testing
         #expect(times(none.take()) == [99])
     }
 
-    @Test func linesOfThePastAreWrittenAsSoonAsTheyAreTheOldest() {
+    @Test func backlogLinesAreEmittedOnceNoOlderLineCanArrive() {
         var merge = merge(tail: nil)
         #expect(times(merge.take()) == Array(0..<58), "node 0 may have one before 58")
         merge.add([line(60, of: 0), line(70, of: 0)], from: 0)
@@ -49,7 +49,7 @@ import Testing
     }
 
     /// Only a limited number of lines is buffered per node.
-    @Test func aNodeThatIsAheadWaits() {
+    @Test func aNodeThatIsAheadGetsBackpressure() {
         var merge = LineMerge(tail: nil)
         merge.open(0)
         merge.open(1)
@@ -61,7 +61,7 @@ import Testing
     }
 
     /// R34: while one node is dead, the lines of the others arrive as they are written.
-    @Test func r34ADeadNodeHoldsNobodyUpAndIsNamed() {
+    @Test func r34ADeadNodeIsReportedAndDoesNotBlockOtherNodes() {
         var merge = merge(tail: nil, nodes: 2, lines: 1)
         merge.open(2)
         #expect(merge.take().isEmpty)
@@ -79,7 +79,7 @@ import Testing
         #expect(Set(times(merge.take())) == [8, 9])
     }
 
-    @Test func r43WhatWasReadLeavesNothingBehind() {
+    @Test func r43ClosedSourcesLeaveNoStateInTheMerge() {
         func size(_ merge: LineMerge) -> Int {
             var text = ""
             dump(merge, to: &text)
@@ -113,7 +113,7 @@ import Testing
     }
 
     /// R34: following continues with a task's replacement, and with the tasks of a node that reconnects.
-    @Test func r34WhatTakesATasksPlaceIsFollowedToo() throws {
+    @Test func r34ReplacementTasksAndReconnectedNodesAreFollowed() throws {
         var tables = ClusterTables()
         var index: UInt64 = 0
         func apply(_ changes: [Change]) throws {
@@ -140,7 +140,7 @@ import Testing
         #expect(!isOver)
     }
 
-    @Test func aServiceOfWhichNothingRunsIsFollowedForAWhile() throws {
+    @Test func aServiceWithoutRunningTasksIsFollowedUntilTheIdleTimeout() throws {
         var tables = ClusterTables()
         let spec = ServiceSpec(name: "job", task: TaskSpec(container: ContainerSpec(image: "job:1")))
         let changes = [.create(.service(Service(id: service, spec: spec))), task(1, on: 1, .complete)]

@@ -50,7 +50,7 @@ import Testing
     }
 
     #if arch(x86_64)
-        @Test func whatDockerAllowsIsAllowedAndTheRestRefused() throws {
+        @Test func theDefaultProfileAllowsAndDeniesSyscallsAsDockerDoes() throws {
             let names = Set(Capabilities.containerDefault.memberNames)
             let filter = try SeccompProfile.containerDefault(capabilities: names).compiled()
             let (read, mount, unshare, keyctl, chroot, personality, clone, clone3) =
@@ -70,7 +70,7 @@ import Testing
         private static let x86: UInt32 = 0x4000_0003
         private static let x32Mark = 1 << 30
 
-        @Test func socketsOfTheKernelsCryptographyAndOfHypervisorsAreRefused() throws {
+        @Test func cryptoAndVsockSocketsAreDenied() throws {
             let filter = try SeccompProfile.containerDefault(capabilities: []).compiled()
             let refused = Answer.fail(UInt32(EPERM))
             let expected: [(Answer, [UInt64])] = [
@@ -96,7 +96,7 @@ import Testing
             }
         }
 
-        @Test func whatIsNewerThanTheProfileIsNotThere() throws {
+        @Test func syscallsNewerThanTheProfileReturnENOSYS() throws {
             let filter = try SeccompProfile.containerDefault(capabilities: []).compiled()
             let (cachestat, futexWait, statmount, lsmListModules, mseal, removexattrat) = (451, 455, 457, 461, 462, 466)
             let modes: [(UInt32, Int)] = [(0xc000_003e, 0), (0xc000_003e, Self.x32Mark), (Self.x86, 0)]
@@ -119,7 +119,7 @@ import Testing
 
         /// Custom profiles list denied calls next to allowed ones, and compare an argument more than once, which runc
         /// accepts.
-        @Test func rulesThatSayWhatTheDefaultDoesAreLeftOut() throws {
+        @Test func redundantRulesAndRepeatedArgumentConditionsCompile() throws {
             let (read, mount, socket) = (0, 165, 41)
             let refused = Answer.fail(UInt32(EPERM))
             let profile = SeccompProfile(rules: [
@@ -136,7 +136,7 @@ import Testing
             }
         }
 
-        @Test func aCapabilityBringsItsCalls() throws {
+        @Test func aCapabilityAllowsItsSyscalls() throws {
             let filter = try SeccompProfile.containerDefault(capabilities: ["CAP_SYS_ADMIN"]).compiled()
             for call in [165, 272, 56, 435, 461] { #expect(try answer(filter, call: call) == .allow) }
             #expect(try answer(filter, call: 161) == .fail(UInt32(EPERM)))

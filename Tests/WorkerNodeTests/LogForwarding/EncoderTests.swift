@@ -77,7 +77,7 @@ import Testing
         #expect(text(try gelf(["gelf-address": "tcp://h:1"]).encode(last)).contains(#""_partial_last":"true""#))
     }
 
-    @Test func theJournalTakesLinesWithNewlinesByTheirLength() throws {
+    @Test func journalMessagesWithNewlinesAreLengthPrefixed() throws {
         let encoder = JournalEncoder(tag: "t", source: source, extra: ["_my.label": "v"])
         let bytes = try #require(encoder.encode(line("a\nb")).first)
         #expect(

@@ -98,7 +98,7 @@ import Testing
         await forwarding.finish("c1")
     }
 
-    @Test func linesGoOnWhereTheyWereLeft() async throws {
+    @Test func forwardingResumesWhereItStopped() async throws {
         let folder = "/tmp/log-forwarding-\(getpid())"
         try File.createFolders(folder, mode: 0o700)
         defer { try? File.removeTree(folder) }

@@ -25,7 +25,7 @@ import Testing
         } catch { return error.code == .conflict ? error.message : "\(error.code)" }
     }
 
-    @Test func whoAsksForNothingInParticularGetsWhatThereIs() throws {
+    @Test func aRequestWithoutOptionsKeepsTheExistingVolume() throws {
         let share = VolumeDefinition(options: Self.nfs, labels: ["a": "b"])
         for known in [VolumeDefinition(), share, VolumeDefinition(driver: "nas")] {
             #expect(try judge(known, VolumeDefinition(labels: ["c": "d"])) == .keep)
@@ -33,7 +33,7 @@ import Testing
         #expect(try judge(share, VolumeDefinition(options: Self.nfs)) == .keep)
     }
 
-    @Test func aFolderWithDataIsNoShareAndTheWayThereIsNamed() {
+    @Test func redefiningALocalVolumeIsRejectedWithMigrationSteps() {
         let folder = VolumeDefinition()
         let text = refusal(folder, VolumeDefinition(options: Self.nfs), isFree: true)
         #expect(
@@ -46,7 +46,7 @@ import Testing
     }
 
     /// The data is on the server, so nothing is lost. A mounted volume keeps its options.
-    @Test func aSharesOptionsChangeWhileNobodyUsesIt() throws {
+    @Test func aSharesOptionsCanChangeOnlyWhileItIsUnused() throws {
         let share = VolumeDefinition(options: Self.nfs)
         #expect(try judge(share, VolumeDefinition(options: Self.other), isFree: true) == .redefine)
         #expect(refusal(share, VolumeDefinition(options: Self.other)).contains("exists with other options"))

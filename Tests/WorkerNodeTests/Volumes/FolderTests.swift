@@ -8,7 +8,7 @@ import Testing
 
 /// Volumes that are plain directories. These tests do not need root.
 @Suite struct FolderTests {
-    @Test func whatIsKeptOfAVolumeIsThereAfterARestart() async throws {
+    @Test func volumeDefinitionsSurviveARestart() async throws {
         let fixture = try Fixture()
         let made = try await fixture.start().create("data", VolumeDefinition(labels: ["a": "b"]))
         #expect(made.mountpoint == fixture.data("data") && File.isDirectory(made.mountpoint) && made.created != nil)
@@ -30,7 +30,7 @@ import Testing
         #expect(await refusal { try await volumes.remove("..") }?.code == .notFound)
     }
 
-    @Test func contradictionsOfClaimsAreFound() {
+    @Test func twoClaimsOnOneTargetAreReportedAsAnInconsistency() {
         let claim = VolumeClaim(volume: "data", target: "/data", copiesImageContent: false, isAnonymous: false)
         var record = ContainerVolumes(user: .container("web"), claims: [claim])
         #expect([record.user.id: record].contradiction == nil)
@@ -39,7 +39,7 @@ import Testing
     }
 
     /// Managers schedule tasks on the nodes that have their volumes.
-    @Test func whoUsedAVolumeLastIsKnownAfterARestart() async throws {
+    @Test func aVolumesLastTaskIsKnownAfterARestart() async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
         #expect(volumes.reported.isEmpty)
@@ -85,7 +85,7 @@ import Testing
     }
 
     /// A private copy of a volume's mount would keep the volume mounted after its last user.
-    @Test func aBindThatMayShowVolumesFollowsTheirMounts() throws {
+    @Test func aBindPathThatMayContainVolumeMountsIsDetected() throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
         for (path, follows) in [
@@ -95,7 +95,7 @@ import Testing
     }
 
     /// A daemon that is killed during a write leaves the temporary file next to the real one.
-    @Test func aClaimThatWasBeingWrittenKeepsNoVolume() async throws {
+    @Test func aLeftoverTemporaryClaimFileDoesNotBlockRemoval() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
         _ = try await volumes.claim([VolumeRequest(name: "data", target: "/data")], for: .container("db"))
@@ -108,7 +108,7 @@ import Testing
     }
 
     /// A container keeps its volumes until it is removed, a task until it has ended.
-    @Test func whatIsUsedIsNotRemovedAndWhoUsesItIsNamed() async throws {
+    @Test func removingAVolumeInUseFailsAndNamesItsUsers() async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
         let wishes = [VolumeRequest(name: "data", target: "/data"), VolumeRequest(name: "", target: "/own")]
@@ -129,7 +129,7 @@ import Testing
     }
 
     /// Also holds for a daemon that started while the container was running.
-    @Test(arguments: [false, true]) func theEndOfAMountIsToldOnce(hasNewDaemon: Bool) async throws {
+    @Test(arguments: [false, true]) func theUnmountEventIsEmittedOnce(hasNewDaemon: Bool) async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
         _ = try await volumes.claim([VolumeRequest(name: "data", target: "/data")], for: .container("db"))
@@ -143,7 +143,7 @@ import Testing
         #expect(fixture.events.withLock { $0 } == ["create data", "mount data", "unmount data"])
     }
 
-    @Test func containersThatAreGoneHoldNothing() async throws {
+    @Test func claimsOfMissingContainersAreReleasedAfterARestart() async throws {
         let fixture = try Fixture()
         _ = try await fixture.start().claim([VolumeRequest(name: "", target: "/own")], for: .container("gone"))
         let volumes = try fixture.start()

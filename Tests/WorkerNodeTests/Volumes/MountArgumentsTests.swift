@@ -15,7 +15,7 @@ import Testing
         return MountArguments(try #require(try LocalVolumeMount(all)), isFile: isFile)
     }
 
-    @Test func optionsBecomeFlagsOrAreTheFileSystems() throws {
+    @Test func optionsAreSplitIntoMountFlagsAndFileSystemData() throws {
         let nfs = try arguments("nfs", ":/export", "addr=10.0.0.9,vers=4.2,ro,noatime,_netdev,x-systemd.automount,soft")
         #expect(nfs.flags == [.readOnly, .noAccessTimes])
         #expect(nfs.data == ["addr=10.0.0.9", "vers=4.2", "soft"])

@@ -50,7 +50,7 @@ import Testing
         #expect(try File.names(in: "\(fixture.folder)/volumes").filter { !$0.hasPrefix(".") } == [])
     }
 
-    @Test func whatCannotBeMountedIsNamedWithTheKernelsAnswer() async throws {
+    @Test func aFailedMountReportsTheKernelsError() async throws {
         let fixture = try Fixture(in: Lane.folder)
         let volumes = try fixture.start()
         let options = ["type": "none", "o": "bind", "device": "/no/such"]

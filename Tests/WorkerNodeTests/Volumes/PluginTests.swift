@@ -11,7 +11,7 @@ import Testing
     private static let definition = VolumeDefinition(driver: "nas", options: ["size": "1"])
     private static let wish = VolumeRequest(name: "data", target: "/data", definition: definition)
 
-    @Test func itMakesMountsAndRemovesVolumes() async throws {
+    @Test func aPluginCreatesMountsAndRemovesVolumes() async throws {
         let fixture = try Fixture(in: Lane.folder)
         // The plugin takes a moment to start listening.
         try fixture.startPlugin()
@@ -54,7 +54,7 @@ import Testing
         ("refuse", "the disk is on fire"), ("nonsense", "invalid plugin response"), ("lie", "which is not there"),
         ("close", "closed the connection"), ("hang", "no answer within"),
     ])
-    func whatItAnswersIsChecked(fault: String, reason: String) async throws {
+    func aFaultyMountResponseIsReported(fault: String, reason: String) async throws {
         let fixture = try Fixture(in: Lane.folder)
         try fixture.startPlugin()
         try await eventually("the plugin listens") { File.exists("\(fixture.folder)/plugins/nas.sock") }
@@ -67,7 +67,7 @@ import Testing
         #expect(try fixture.pairs().count == (fault == "refuse" ? 1 : 2))
     }
 
-    @Test func onePluginThatIsAwayHidesNoOthersVolumes() async throws {
+    @Test func anUnreachablePluginDoesNotHideOtherVolumes() async throws {
         let fixture = try Fixture(in: Lane.folder)
         try fixture.write("tcp://127.0.0.1:1\n", to: "\(fixture.folder)/files/away.spec")
         let volumes = try fixture.start(longestCall: .milliseconds(300))

@@ -51,7 +51,7 @@ import Testing
         #expect(try await volumes.claim([other], for: .task("shop_db.2.x"))[0].name == "other")
     }
 
-    @Test func managersHearWhereAnImageKeepsItsData() async throws {
+    @Test func aVolumeWithTheImagesDataIsReportedWithItsService() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
         let user = VolumeUser.task("shop_db.1.a")
@@ -82,7 +82,7 @@ import Testing
 
     /// A task that was rejected or cancelled before its start has filled its own volume, while the old volume has no
     /// written data yet.
-    @Test func aTaskThatNeverRanTakesNothingAway() async throws {
+    @Test func aTaskThatNeverRanDoesNotDisplaceTheSlotsVolume() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
         try await start("a", volumes)
@@ -132,7 +132,7 @@ import Testing
         #expect(!volumes.isAwaited(volume))
     }
 
-    @Test func whatNoSlotHasAnyMoreStaysForAWeek() async throws {
+    @Test func anAbandonedSlotVolumeIsKeptForAWeek() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()
         let mark = "\(fixture.folder)/volumes/of-a/abandoned"
