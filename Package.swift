@@ -37,7 +37,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Network": ["OverlayProtocol", "NameService", "NodeNetwork"],
     "Node": [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
-        "ContainerFiles", "ImageBuild", "WorkerNode",
+        "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "WorkerNode",
     ],
     "API": ["EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
@@ -200,6 +200,11 @@ let drivers: [Target] = [
             "Primitives", "LinuxSystem", "LaunchProtocol", "Dockerfile", "ImageStore", "ContainerFiles", logging,
             nioCore, nioHTTP1, nioPosix,
         ]),
+    module("DockerSchema", ["Primitives", "ClusterModel"]),
+    module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
+    tests("TreeSync", ["Primitives", "LinuxSystem"]),
+    module("Restic", ["Primitives", "ClusterModel", "LinuxSystem", "DockerSchema"]),
+    tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
     systemLibrary("CNftables", pkgConfig: "libnftables", providers: [.apt(["libnftables-dev"])]),
     // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
     // CNftables is not part of LinuxSystem, which container-init links statically: there is no static libnftables.
@@ -231,7 +236,6 @@ let drivers: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "LinuxSystem", grpc, grpcTransport, nioCore, nioEmbedded,
             nioPosix, x509, asn1, crypto,
         ]),
-    module("DockerSchema", ["Primitives", "ClusterModel"]),
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", yams]),
     tests("Compose", ["Primitives", "ClusterModel"]),
     module(
@@ -288,7 +292,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
-            "ConnectionFaults", "CArchive", grpc, logging, nioCore, nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
+            "ConnectionFaults", "CArchive", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
         ]),
     tests(
         "WorkerNode",
@@ -316,7 +320,7 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
-            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", grpc, logging, nioCore, nioPosix, x509,
+            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", grpc, logging, nioCore, nioPosix, x509,
         ]),
     tests(
         "NodeDaemon",

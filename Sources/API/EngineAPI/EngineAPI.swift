@@ -26,6 +26,10 @@ public struct EngineAPI: Sendable {
     let builds: any BuildPort
     /// Set by the daemon after initialization, because the BuildKit server itself needs this API to push.
     public var buildKit: (any BuildKitPort)?
+    /// Set by the daemon. If nil, a manager knows of other nodes' volumes only what is stored.
+    public var clusterVolumes: (any ClusterVolumePort)?
+    /// Set by the daemon. If nil, the routes of backups answer that they are not supported.
+    public var backups: (any BackupPort)?
     let metrics: (any MetricsPort)?
     let registry: any RegistryPort
     let uploads = RegistryUploads()

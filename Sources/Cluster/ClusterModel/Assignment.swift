@@ -1,7 +1,7 @@
 public import Primitives
 
-/// One item that a manager sends to a node: a task to run, a dependency of a task, or the location of an endpoint or
-/// peer. Boxed, like ``ClusterObject``.
+/// One item that a manager sends to a node: a task to run, a dependency of a task, the location of an endpoint or
+/// peer, or work on a volume. Boxed, like ``ClusterObject``.
 public indirect enum AssignmentItem: Hashable, Sendable {
     case task(ClusterTask)
     case secret(Secret)
@@ -10,6 +10,7 @@ public indirect enum AssignmentItem: Hashable, Sendable {
     case endpoint(NetworkEndpoint)
     case service(ServiceEndpoint)
     case peer(OverlayPeer)
+    case volume(VolumeOrder)
 
     public var key: AssignmentKey {
         switch self {
@@ -20,6 +21,7 @@ public indirect enum AssignmentItem: Hashable, Sendable {
         case .endpoint(let endpoint): .endpoint(endpoint.network, endpoint.task)
         case .service(let service): .service(service.network, service.service)
         case .peer(let peer): .peer(peer.node)
+        case .volume(let order): .volume(order.key)
         }
     }
 }
@@ -34,6 +36,7 @@ extension AssignmentItem: ChoiceMessage {
         case .endpoint(let endpoint): coder.write(5, endpoint)
         case .peer(let peer): coder.write(6, peer)
         case .service(let service): coder.write(7, service)
+        case .volume(let order): coder.write(8, order)
         }
     }
 
@@ -46,6 +49,7 @@ extension AssignmentItem: ChoiceMessage {
         case 5: .endpoint(try coder.next("endpoint"))
         case 6: .peer(try coder.next("peer"))
         case 7: .service(try coder.next("service"))
+        case 8: .volume(try coder.next("volume"))
         default: nil
         }
     }
@@ -59,6 +63,7 @@ public enum AssignmentKey: Hashable, Comparable, Sendable {
     case endpoint(NetworkID, TaskID)
     case service(NetworkID, ServiceID)
     case peer(NodeID)
+    case volume(String)
     case task(TaskID)
 }
 
@@ -72,6 +77,7 @@ extension AssignmentKey: ChoiceMessage {
         case .endpoint(let network, let task): coder.write(5, network, task)
         case .peer(let id): coder.write(6, id)
         case .service(let network, let service): coder.write(7, network, service)
+        case .volume(let key): coder.write(8, key)
         }
     }
 
@@ -88,6 +94,7 @@ extension AssignmentKey: ChoiceMessage {
         case 7:
             let (network, service): (NetworkID, ServiceID) = try coder.next("service", "network", "service")
             return .service(network, service)
+        case 8: return .volume(try coder.next("volume"))
         default: return nil
         }
     }

@@ -23,12 +23,17 @@ public struct Cluster: Hashable, Sendable {
     public var logins: [RegistryLogin]
     /// Images pushed to the cluster itself, most recent last.
     public var images: [ClusterImage]
+    /// Moves and standby copies of volumes, oldest first.
+    public var transfers: [VolumeTransfer]
+    /// Repositories for backups, sorted by name.
+    public var repositories: [BackupRepository]
 
     public init(
         id: ClusterID, meta: Meta = Meta(), spec: ClusterSpec = ClusterSpec(), authority: Authority = Authority(),
         tokens: JoinTokens = JoinTokens(), addressPools: [IPv4Network], subnetPrefixLength: UInt8 = 24,
         dataPathPort: UInt16 = 4789, revocations: [Revocation] = [], unlockKey: UnlockKey? = nil,
-        lineage: UInt64 = 0, logins: [RegistryLogin] = [], images: [ClusterImage] = []
+        lineage: UInt64 = 0, logins: [RegistryLogin] = [], images: [ClusterImage] = [],
+        transfers: [VolumeTransfer] = [], repositories: [BackupRepository] = []
     ) {
         self.id = id
         self.meta = meta
@@ -43,6 +48,8 @@ public struct Cluster: Hashable, Sendable {
         self.lineage = lineage
         self.logins = logins
         self.images = images
+        self.transfers = transfers
+        self.repositories = repositories
     }
 }
 
@@ -70,8 +77,12 @@ extension Cluster: StructMessage {
         try coder.fixed(16, "lineage", &lineage)
         try coder.list(110, "logins", &logins)
         try coder.list(111, "images", &images)
+        try coder.list(112, "transfers", &transfers)
+        try coder.list(113, "repositories", &repositories)
         coder.uses(.registryLogin, if: !logins.isEmpty)
         coder.uses(.clusterImage, if: !images.isEmpty)
+        coder.uses(.volumeTransfer, if: !transfers.isEmpty)
+        coder.uses(.backupRepository, if: !repositories.isEmpty)
     }
 }
 

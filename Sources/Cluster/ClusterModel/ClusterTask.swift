@@ -28,6 +28,7 @@ public struct ClusterTask: Sendable {
         public var logins: [RegistryLogin]
         public var isOfJob: Bool
         public var handsOnVolumes: Bool
+        public var dataTime: Timestamp?
     }
 
     @usableFromInline final class Box: Sendable {
@@ -155,6 +156,11 @@ public struct ClusterTask: Sendable {
         get { box.fields.handsOnVolumes }
         set { change { $0.handsOnVolumes = newValue } }
     }
+    /// Set if the task continues with a standby copy of its volumes: the moment that the copy shows.
+    @inlinable public var dataTime: Timestamp? {
+        get { box.fields.dataTime }
+        set { change { $0.dataTime = newValue } }
+    }
 
     /// - Parameter sharedSpec: a spec shared with other tasks. If given, `spec` is not evaluated.
     public init(
@@ -165,7 +171,7 @@ public struct ClusterTask: Sendable {
         status: TaskStatus = TaskStatus(state: .new), notBefore: Timestamp? = nil,
         genericResources: [GenericResource] = [], preferredNode: NodeID? = nil, awaitsSuccessor: Bool = false,
         stopsAfter: Duration? = nil, reportsUsage: Bool = false, logins: [RegistryLogin] = [], isOfJob: Bool = false,
-        handsOnVolumes: Bool = false
+        handsOnVolumes: Bool = false, dataTime: Timestamp? = nil
     ) {
         box = Box(
             Fields(
@@ -175,7 +181,7 @@ public struct ClusterTask: Sendable {
                 status: status, notBefore: notBefore, genericResources: genericResources,
                 preferredNode: preferredNode, awaitsSuccessor: awaitsSuccessor, stopsAfter: stopsAfter,
                 reportsUsage: reportsUsage, logins: logins, isOfJob: isOfJob,
-                handsOnVolumes: handsOnVolumes))
+                handsOnVolumes: handsOnVolumes, dataTime: dataTime))
     }
 
     @inlinable public var spec: TaskSpec {
@@ -237,6 +243,8 @@ extension ClusterTask.Fields: StructMessage {
         try coder.field(110, "reports_usage", &reportsUsage)
         try coder.list(111, "logins", &logins)
         try coder.field(112, "hands_on_volumes", &handsOnVolumes)
+        try coder.field(113, "data_time", &dataTime)
+        coder.uses(.volumeTransfer, if: dataTime != nil)
         coder.uses(.genericResource, if: !genericResources.isEmpty)
         coder.uses(.rebalance, if: awaitsSuccessor || preferredNode != nil)
         coder.uses(.job, if: isOfJob)

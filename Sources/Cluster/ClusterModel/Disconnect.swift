@@ -23,3 +23,12 @@ public enum Disconnect: String, Hashable, Sendable, CaseIterable {
         labels[label].flatMap { Duration(goNotation: $0) }
     }
 }
+
+extension ServiceSpec {
+    /// The duration in the service's label; without one, the default for a service with a standby copy.
+    public func disconnect(_ setting: Disconnect) -> Duration? {
+        if let duration = setting.duration(in: labels) { return duration }
+        guard standbyInterval != nil else { return nil }
+        return setting == .stopAfter ? Standby.stopAfter : Standby.replaceAfter
+    }
+}

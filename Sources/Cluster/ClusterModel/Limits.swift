@@ -5,6 +5,21 @@ public enum ModelLimits {
     /// volumes. Each list must fit into one object.
     static let volumesPerNode = 1_000
     public static let homesPerService: UInt64 = 1_000
+    /// Maximum moves and standby copies in a cluster, volumes in one of them, and backup repositories. All of them are
+    /// stored in the cluster's object.
+    public static let transfers = 1_000
+    public static let volumesPerTransfer = 32
+    public static let repositories = 32
+    /// Maximum size of a repository with its credentials.
+    public static let repositoryBytes = 16 << 10
+    /// Maximum length of a fault that a node reports for a volume.
+    static let volumeFaultBytes = 400
+    static let standbyIntervals = Duration.seconds(1)...Duration.seconds(24 * 3600)
+    /// Default and maximum time for which containers are frozen while their changed files are read.
+    public static let freeze = Duration.seconds(10)
+    static let freezeMaximum = Duration.seconds(600)
+    /// How long after its scheduled time a missing backup counts as overdue.
+    public static let backupGrace = Duration.seconds(3600)
     /// Minimum interval between readiness probes.
     public static let readinessIntervalMinimum = Duration.milliseconds(100)
     /// Maximum interval between the probes of a new task, and the number of probes it gets before an update can count

@@ -28,6 +28,17 @@ public struct Node: Hashable, Sendable {
 
     public var hostname: String { description?.hostname ?? "" }
 
+    /// The default port on which nodes listen.
+    public static let usualPort: UInt16 = 2377
+
+    /// `HOST:PORT` of the node's listener.
+    public var agentAddress: String? {
+        if let manager { return manager.address }
+        if status.address.isEmpty { return nil }
+        let host = status.address.contains(":") ? "[\(status.address)]" : status.address
+        return "\(host):\(description?.agentPort ?? Node.usualPort)"
+    }
+
     /// The IPv4 addresses at which other nodes reach this one.
     public var addresses: Set<IPv4Address> {
         let endpoints = [manager?.address, description?.overlayEndpoint].compactMap { $0 }

@@ -44,6 +44,9 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     case nodeVolume
     /// Several `Service.virtualIPs` in one network.
     case stableName
+    /// `Cluster.transfers` and `ClusterTask.dataTime`.
+    case volumeTransfer
+    case backupRepository
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -53,7 +56,8 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
             .slotHome, .revision, .hostSettings, .partialMount, .containerHook, .job, .macvlan,
             .readiness, .autoscaling, .registryLogin, .payloadTemplate, .nodeKey, .clusterImage, .agentPort:
             EngineVersion(0, 2, 0)
-        case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName: EngineVersion(0, 3, 0)
+        case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository:
+            EngineVersion(0, 3, 0)
         }
     }
 
@@ -97,6 +101,8 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .nodeSlot: "a global service whose slots are named after their nodes"
         case .nodeVolume: "the volumes of a node"
         case .stableName: "a service with two virtual IPs in a network"
+        case .volumeTransfer: "a move or standby copy of a volume"
+        case .backupRepository: "a repository for backups"
         }
     }
 }

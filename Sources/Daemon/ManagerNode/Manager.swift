@@ -364,12 +364,3 @@ extension Manager {
             })
     }
 }
-
-extension Node {
-    /// `HOST:PORT` of the node's listener.
-    public var agentAddress: String? {
-        if let manager { return manager.address }
-        if status.address.isEmpty { return nil }
-        return HostPort.join(status.address, description?.agentPort.map { Int($0) } ?? HostPort.usualPort)
-    }
-}

@@ -88,6 +88,8 @@ public actor Daemon {
             folder: "\(settings.run)/builder"
         ) { [api] in try await api.push($0, progress: $1) }
         api.buildKit = buildKit
+        api.clusterVolumes = ClusterVolumeAdapter(daemon: self)
+        api.backups = BackupAdapter(daemon: self)
         let server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
             await machine.renewSockets()
             ServiceNotice.ready()

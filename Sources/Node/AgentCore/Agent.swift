@@ -49,6 +49,8 @@ public struct Agent: Sendable {
     public private(set) var endpoints: [AssignmentKey: NetworkEndpoint] = [:]
     public private(set) var services: [AssignmentKey: ServiceEndpoint] = [:]
     public private(set) var peers: [NodeID: OverlayPeer] = [:]
+    /// By key; nil until the first complete assignments have arrived.
+    public private(set) var volumeOrders: [String: VolumeOrder]?
 
     public init() {}
 
@@ -147,6 +149,7 @@ public struct Agent: Sendable {
             incoming = (incoming ?? []) + message.updates
             guard message.isLast, let items = incoming else { return [] }
             incoming = nil
+            volumeOrders = [:]
             let keys = Set(items.map(\.key))
             let gone = heldKeys.filter { !keys.contains($0) }
             return take(items, removals: gone, now: now, wallClock: wallClock)
@@ -177,6 +180,7 @@ public struct Agent: Sendable {
             case .endpoint(let endpoint): endpoints[item.key] = endpoint
             case .service(let service): services[item.key] = service
             case .peer(let peer): peers[peer.node] = peer
+            case .volume(let order): volumeOrders?[order.key] = order
             case .task: break
             }
         }
@@ -192,6 +196,7 @@ public struct Agent: Sendable {
             case .endpoint: endpoints[key] = nil
             case .service: services[key] = nil
             case .peer(let id): peers[id] = nil
+            case .volume(let key): volumeOrders?[key] = nil
             case .task(let id):
                 records[id]?.isForgotten = true
                 touched.append(id)

@@ -32,9 +32,14 @@ public enum AuthorizationTable {
         "swarm.v1.Control/FindNetwork": [.worker, .demoted, .manager],
         "swarm.v1.Control/Attach": [.worker, .demoted, .manager],
         "swarm.v1.Control/FindImage": [.worker, .demoted, .manager],
+        "swarm.v1.Control/NamedVolumes": [.worker, .demoted, .manager],
         "swarm.v1.Control/ActiveManagers": [.manager],
         "swarm.v1.Images/Read": [.worker, .demoted, .manager],
         "swarm.v1.Agent/Logs": [.manager],
+        "swarm.v1.Volumes/Copy": [.worker, .demoted, .manager],
+        "swarm.v1.Volumes/Survey": [.manager],
+        "swarm.v1.Volumes/Backup": [.manager],
+        "swarm.v1.Volumes/Restore": [.manager],
     ]
 
     /// Pseudo-methods for the table; links and tunnels are not gRPC calls.

@@ -35,11 +35,18 @@ public enum NodeCalls {
         "Control", "Attach", .unary)
     /// Takes an image reference as users write it: `web:1`, `registry:5000/web@sha256:…`.
     public static let findImage = NodeCall<ValueMessage<String>, ImageLocation>("Control", "FindImage", .unary)
+    /// Answers with those of the calling node's volumes that a service names, which `volume prune` must keep.
+    public static let namedVolumes = NodeCall<EmptyMessage, ListMessage<String>>("Control", "NamedVolumes", .unary)
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)
 
     // From nodes to nodes.
     public static let readBlob = NodeCall<BlobRequest, ValueMessage<[UInt8]>>("Images", "Read", .serverStreaming)
     public static let logs = NodeCall<LogsRequest, LogFrames>("Agent", "Logs", .serverStreaming)
+    /// From the source of a ``VolumeTransfer`` to its target.
+    public static let copyVolumes = NodeCall<CopyMessage, CopyAnswer>("Volumes", "Copy", .bidirectionalStreaming)
+    /// The request says whether the volumes are measured, which reads all their directories.
+    public static let surveyVolumes = NodeCall<ValueMessage<Bool>, ListMessage<VolumeUsage>>(
+        "Volumes", "Survey", .unary)
 
     // Between managers, for data that is too large for a link.
     public static let installSnapshot = NodeCall<RaftSnapshotPiece, EmptyMessage>(

@@ -1,3 +1,4 @@
+internal import ClusterModel
 public import GRPCCore
 public import GRPCNIOTransportHTTP2Posix
 internal import NIOCore
@@ -121,7 +122,7 @@ public final class AcceptedConnections: Sendable {
 /// `HOST:PORT`, with IPv6 addresses in brackets.
 public enum HostPort {
     /// The default port on which nodes listen.
-    public static let usualPort = 2377
+    public static let usualPort = Int(Node.usualPort)
 
     /// - Parameter host: an IPv6 address must come without brackets.
     public static func join(_ host: String, _ port: Int) -> String {

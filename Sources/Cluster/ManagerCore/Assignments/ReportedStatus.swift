@@ -28,11 +28,3 @@ extension TaskStatus {
         return status
     }
 }
-
-extension String {
-    fileprivate func cut(to bytes: Int) -> String {
-        if utf8.count <= bytes { return self }
-        // A character split by the cut becomes U+FFFD.
-        return String(decoding: utf8.prefix(bytes - 3), as: UTF8.self) + "…"
-    }
-}

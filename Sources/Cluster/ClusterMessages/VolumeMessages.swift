@@ -1,0 +1,151 @@
+public import ClusterModel
+public import Primitives
+
+/// A message from the source of a transfer to its target: `begin`, then any number of rounds. A round is one or more
+/// passes of `changes`, each closed by `endOfPass`, and a `commit`.
+public enum CopyMessage: Hashable, Sendable {
+    case begin(CopyStart)
+    /// A batch of differences between directory trees.
+    case changes([UInt8])
+    case endOfPass
+    /// The state that the copy has once the round is applied.
+    case commit(VolumeCopy)
+}
+
+extension CopyMessage: ChoiceMessage {
+    public func writeCase(to coder: inout MessageCoder) {
+        switch self {
+        case .begin(let start): coder.write(1, start)
+        case .changes(let bytes): coder.write(2, bytes)
+        case .endOfPass: coder.write(3, EmptyMessage())
+        case .commit(let copy): coder.write(4, copy)
+        }
+    }
+
+    public static func readCase(_ number: Int, from coder: inout MessageCoder) throws(MessageError) -> Self? {
+        switch number {
+        case 1: return .begin(try coder.next("begin"))
+        case 2: return .changes(try coder.next("changes"))
+        case 3:
+            let _: EmptyMessage = try coder.next("end_of_pass")
+            return .endOfPass
+        case 4: return .commit(try coder.next("commit"))
+        default: return nil
+        }
+    }
+}
+
+/// Opens a session of a transfer.
+public struct CopyStart: Hashable, Sendable {
+    /// The record of a volume on the source.
+    public struct Volume: Hashable, Sendable {
+        public var name: String
+        public var labels: [String: String]
+        public var createdAt: Timestamp?
+        /// See ``NodeVolume/usedBy``.
+        public var usedBy: String
+
+        public init(name: String, labels: [String: String], createdAt: Timestamp?, usedBy: String) {
+            self.name = name
+            self.labels = labels
+            self.createdAt = createdAt
+            self.usedBy = usedBy
+        }
+    }
+
+    public var transfer: TransferID
+    /// In the order of ``VolumeTransfer/volumes``.
+    public var volumes: [Volume]
+    /// The disk space that the volumes take on the source.
+    public var bytes: UInt64
+    /// The session's random key for the hashes of blocks.
+    public var key: [UInt8]
+
+    public init(transfer: TransferID, volumes: [Volume], bytes: UInt64, key: [UInt8]) {
+        self.transfer = transfer
+        self.volumes = volumes
+        self.bytes = bytes
+        self.key = key
+    }
+}
+
+extension CopyStart: StructMessage {
+    public static let blank = CopyStart(transfer: TransferID(value: 0), volumes: [], bytes: 0, key: [])
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "transfer", &transfer)
+        try coder.list(2, "volumes", &volumes)
+        try coder.field(3, "bytes", &bytes)
+        try coder.field(4, "key", &key)
+    }
+}
+
+extension CopyStart.Volume: StructMessage {
+    public static let blank = CopyStart.Volume(name: "", labels: [:], createdAt: nil, usedBy: "")
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "name", &name)
+        try coder.map(2, "labels", &labels)
+        try coder.field(3, "created_at", &createdAt)
+        try coder.field(4, "used_by", &usedBy)
+    }
+}
+
+/// A message from the target of a transfer to its source.
+public enum CopyAnswer: Hashable, Sendable {
+    /// A batch of the files that the copy has already.
+    case inventory([UInt8])
+    /// The copy's state, which is on the disk: after the inventory, and after each commit.
+    case state(VolumeCopy)
+}
+
+extension CopyAnswer: ChoiceMessage {
+    public func writeCase(to coder: inout MessageCoder) {
+        switch self {
+        case .inventory(let bytes): coder.write(1, bytes)
+        case .state(let copy): coder.write(2, copy)
+        }
+    }
+
+    public static func readCase(_ number: Int, from coder: inout MessageCoder) throws(MessageError) -> Self? {
+        switch number {
+        case 1: .inventory(try coder.next("inventory"))
+        case 2: .state(try coder.next("state"))
+        default: nil
+        }
+    }
+}
+
+/// The facts about a volume that change too often to be stored, and that a manager asks its node for.
+public struct VolumeUsage: Hashable, Sendable {
+    public var name: String
+    /// The disk space it takes; nil if it was not measured, or is not a directory of the node.
+    public var bytes: UInt64?
+    /// The names of the tasks and containers that use it now.
+    public var users: [String]
+    /// On the source of a move: the bytes of all its volumes that the present pass has read, and their total.
+    public var copiedBytes: UInt64
+    public var totalBytes: UInt64
+
+    public init(
+        name: String, bytes: UInt64? = nil, users: [String] = [], copiedBytes: UInt64 = 0, totalBytes: UInt64 = 0
+    ) {
+        self.name = name
+        self.bytes = bytes
+        self.users = users
+        self.copiedBytes = copiedBytes
+        self.totalBytes = totalBytes
+    }
+}
+
+extension VolumeUsage: StructMessage {
+    public static let blank = VolumeUsage(name: "")
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "name", &name)
+        try coder.field(2, "bytes", &bytes)
+        try coder.list(3, "users", &users)
+        try coder.field(4, "copied_bytes", &copiedBytes)
+        try coder.field(5, "total_bytes", &totalBytes)
+    }
+}

@@ -1,0 +1,86 @@
+public import Primitives
+
+/// An assignment about a node's volumes.
+public enum VolumeOrder: Hashable, Sendable {
+    case transfer(TransferOrder)
+    case backup(BackupOrder)
+
+    /// Unique among a node's orders.
+    public var key: String {
+        switch self {
+        case .transfer(let order): "transfer/\(order.transfer.id)"
+        case .backup(let order): "backup/\(order.volume)/\(order.service)"
+        }
+    }
+}
+
+extension VolumeOrder: ChoiceMessage {
+    public func writeCase(to coder: inout MessageCoder) {
+        switch self {
+        case .transfer(let order): coder.write(1, order)
+        case .backup(let order): coder.write(2, order)
+        }
+    }
+
+    public static func readCase(_ number: Int, from coder: inout MessageCoder) throws(MessageError) -> Self? {
+        switch number {
+        case 1: .transfer(try coder.next("transfer"))
+        case 2: .backup(try coder.next("backup"))
+        default: nil
+        }
+    }
+}
+
+/// A transfer as its source and its target get it.
+public struct TransferOrder: Hashable, Sendable {
+    public var transfer: VolumeTransfer
+    /// The other node's host name; its id if it was removed.
+    public var peerName: String
+    /// `HOST:PORT` of the other node's listener; empty if unknown.
+    public var peerAddress: String
+
+    public init(transfer: VolumeTransfer, peerName: String, peerAddress: String) {
+        self.transfer = transfer
+        self.peerName = peerName
+        self.peerAddress = peerAddress
+    }
+}
+
+extension TransferOrder: StructMessage {
+    public static let blank = TransferOrder(transfer: .blank, peerName: "", peerAddress: "")
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "transfer", &transfer)
+        try coder.field(2, "peer_name", &peerName)
+        try coder.field(3, "peer_address", &peerAddress)
+    }
+}
+
+/// Tells a node to back up a volume that a task of its own mounts. Only such nodes learn a repository's credentials.
+public struct BackupOrder: Hashable, Sendable {
+    /// With placeholders expanded.
+    public var volume: String
+    /// The service that mounts the volume. Its task runs ``BackupPolicy/before``.
+    public var service: ServiceID
+    /// The volume's labels for ``BackupPolicy``.
+    public var labels: [String: String]
+    public var repository: BackupRepository
+
+    public init(volume: String, service: ServiceID, labels: [String: String], repository: BackupRepository) {
+        self.volume = volume
+        self.service = service
+        self.labels = labels
+        self.repository = repository
+    }
+}
+
+extension BackupOrder: StructMessage {
+    public static let blank = BackupOrder(volume: "", service: ServiceID(value: 0), labels: [:], repository: .blank)
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "volume", &volume)
+        try coder.field(2, "service_id", &service)
+        try coder.map(3, "labels", &labels)
+        try coder.field(4, "repository", &repository)
+    }
+}
