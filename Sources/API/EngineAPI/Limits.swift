@@ -92,6 +92,14 @@ public enum EngineLimits {
     static let rememberedEvents = 256
     /// Maximum moves listed in a rebalance response. It does not limit the number of tasks that are moved.
     static let listedMoves = 100
+    /// Timeouts for all nodes to tell the users of their volumes, and to measure the sizes too.
+    static let volumeSurveyTimeout = Duration.seconds(5)
+    static let volumeSizeTimeout = Duration.seconds(30)
+    static let surveyedNodesAtOnce = 50
+    /// A standby copy is stale once it is this much older than two intervals: a refresh and its report take time.
+    static let standbyGrace = Duration.seconds(60)
+    /// Maximum problems of volumes among the warnings of `/info`.
+    static let volumeWarnings = 10
     /// Maximum events buffered for one reader of a node's events.
     static let waitingEvents = 1024
 }

@@ -1,0 +1,136 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HTTPTypes
+import Hummingbird
+import Orchestration
+import Primitives
+
+/// The volumes of all nodes, and their moves. An extension of Docker's API.
+enum ClusterVolumeRoute: SubjectRoute {
+    case list, drain, move, cancel
+
+    init?(_ method: HTTPRequest.Method, _ path: [String]) {
+        switch (method, Array(path.dropFirst())) {
+        case (.get, ["volumes"]): self = .list
+        case (.get, ["volumes", "drain"]): self = .drain
+        case (.post, ["volumes", "move"]): self = .move
+        case (.post, ["volumes", "cancel"]): self = .cancel
+        default: return nil
+        }
+    }
+
+    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        switch self {
+        case .list: try await api.clusterVolumeList(exchange.query)
+        case .drain: try await api.drainMoves(exchange.query)
+        case .move: try await api.volumeMove(exchange.query)
+        case .cancel: try await api.cancelMove(exchange.query)
+        }
+    }
+}
+
+extension EngineAPI {
+    fileprivate func clusterVolumeList(_ query: Query) async throws -> Response {
+        let tables = try await managerTables()
+        let filters = try Filters(query, allowed: ["name", "node", "problems", "transfer"])
+        let detail = query["detail"] ?? "size"
+        guard ["stored", "users", "size"].contains(detail) else {
+            throw Failure(.invalidArgument, "detail: \"\(detail)\" is not one of stored, users, size")
+        }
+        let (isNamed, hasProblems) = (filters.pattern("name"), try filters.boolean("problems"))
+        let nodes = try filters["node"].map { try Lookup.node($0, in: tables).id }
+        let wanted = tables.transfers.filter { filters["transfer"].contains($0.id.description) }
+        let entries = VolumeEntry.all(in: tables, now: cluster.now()).filter { entry in
+            isNamed(entry.volume.name) && (nodes.isEmpty || nodes.contains(entry.node.id))
+                && (hasProblems == nil || hasProblems == !entry.problems.isEmpty)
+                && (filters["transfer"].isEmpty || wanted.contains { $0.id == entry.transfer?.id })
+        }
+        let asked = Set(entries.map(\.node.id)).sorted().compactMap { tables.nodes[$0] }
+        let survey = detail == "stored" ? VolumeSurvey() : await survey(asked, measures: detail == "size")
+        // A transfer that is asked for by its id is listed even if a newer one has its volumes.
+        let ids = Set(entries.compactMap(\.transfer?.id) + wanted.map(\.id))
+        return try Reply.json(
+            Docker.ClusterVolumeList(
+                Volumes: entries.map { Docker.ClusterVolume($0, survey, tables) },
+                Transfers: tables.transfers.filter { ids.contains($0.id) }.map {
+                    Docker.VolumeTransfer($0, survey, tables)
+                }, Warnings: survey.warnings.sorted()))
+    }
+
+    fileprivate func drainMoves(_ query: Query) async throws -> Response {
+        let tables = try await managerTables()
+        let node = try Lookup.node(try query.required("node"), in: tables)
+        let tasks = tables.tasks(on: node.id).filter { $0.desiredState == .running && tables.takesVolumesAlong($0) }
+        return try Reply.json(
+            tasks.map {
+                Docker.DrainMove(ServiceID: $0.serviceID.description, Volumes: tables.volumeNames(of: $0, on: node))
+            })
+    }
+
+    /// Starts a move. With `dry-run`, only describes it, with the size of its volumes.
+    fileprivate func volumeMove(_ query: Query) async throws -> Response {
+        let (volume, target) = (try query.required("volume"), try query.required("to"))
+        guard let rate = UInt64(query["bwlimit"] ?? "0") else {
+            throw Failure(.invalidArgument, "bwlimit: not a number of bytes per second")
+        }
+        let (id, isTrial) = (TransferID(value: cluster.freshID()), query.flag("dry-run"))
+        var started: (transfer: VolumeTransfer, tables: ClusterTables)?
+        try await write { tables in
+            if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
+            let (name, source) = try Lookup.volume(volume, in: tables)
+            let result = try VolumeMoves.start(
+                name, from: source.id, to: try Lookup.node(target, in: tables).id, bytesPerSecond: rate,
+                isForced: query.flag("force"), id: id, in: tables, now: cluster.now())
+            started = (result.transfer, tables)
+            return isTrial ? [] : [.update(.cluster(result.cluster), bySpec: false)]
+        }
+        guard let (transfer, tables) = started else { throw Failure(.internal, "the move of \(volume) has no record") }
+        let asked = isTrial ? [tables.nodes[transfer.source]].compactMap { $0 } : []
+        return try Reply.json(Docker.VolumeTransfer(transfer, await survey(asked, measures: true), tables))
+    }
+
+    fileprivate func cancelMove(_ query: Query) async throws -> Response {
+        let volume = try query.required("volume")
+        try await write { tables in
+            // A name that several nodes have needs no node if only one of them is moving it.
+            let moving = tables.transfers.filter { $0.phase.isMoving && $0.volumes.contains(volume) }
+            let text = moving.count == 1 ? "\(moving[0].source)/\(volume)" : volume
+            let (name, source) = try Lookup.volume(text, in: tables)
+            let changed = try VolumeMoves.cancel(name, on: source.id, in: tables, now: cluster.now())
+            return [.update(.cluster(changed), bySpec: false)]
+        }
+        return Reply.empty(.noContent)
+    }
+}
+
+extension Query {
+    fileprivate func required(_ name: String) throws(Failure) -> String {
+        guard let value = self[name], !value.isEmpty else {
+            throw Failure(.invalidArgument, "the parameter \(name) is missing")
+        }
+        return value
+    }
+}
+
+extension Lookup {
+    /// Finds a volume by `NAME`, or by `NODE/NAME` if several nodes have that name.
+    fileprivate static func volume(
+        _ text: String, in tables: ClusterTables
+    ) throws(Failure) -> (name: String, node: Node) {
+        if let slash = text.firstIndex(of: "/") {
+            return (String(text[slash...].dropFirst()), try node(String(text[..<slash]), in: tables))
+        }
+        let holders = tables.holders(ofVolume: text)
+        guard let holder = holders.first else {
+            throw Failure(
+                .notFound,
+                "no node has a volume \(text) in a folder of its own: see `swarmctl volume ls --cluster`")
+        }
+        guard holders.count == 1 else {
+            let names = holders.map { "\(tables.shownName(of: $0.id))/\(text)" }.sorted().joined(separator: ", ")
+            throw Failure(.invalidArgument, "several nodes have a volume \(text): write one of \(names)")
+        }
+        return (text, holder)
+    }
+}

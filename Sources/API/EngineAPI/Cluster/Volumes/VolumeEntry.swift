@@ -1,0 +1,211 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Orchestration
+import Primitives
+
+/// A node's volume with the state of its backups and copies, for the list, the metrics and the warnings of `/info`.
+struct VolumeEntry {
+    let node: Node
+    let volume: NodeVolume
+    /// The transfer that sends the volume, or else the newest one that has ended with the volume on this node.
+    let transfer: VolumeTransfer?
+    /// Whether a running task or a transfer says that the volume should have a standby copy.
+    let wantsStandby: Bool
+    let isBackupOverdue: Bool
+    /// nil unless a standby copy shows one moment.
+    private(set) var standbyAge: Duration?
+    /// Why a failover would lose more than the interval; nil if it would not.
+    private(set) var standbyProblem: String?
+    private(set) var problems: [String] = []
+
+    private struct Place: Hashable {
+        var node: NodeID
+        var name: String
+    }
+
+    /// The volumes of all nodes without copies, sorted by node id and name.
+    static func all(in tables: ClusterTables, now: Timestamp) -> [VolumeEntry] {
+        var transfers: [Place: VolumeTransfer] = [:]
+        for transfer in tables.transfers {
+            for name in transfer.volumes {
+                let place = Place(node: transfer.phase.isHandedOver ? transfer.target : transfer.source, name: name)
+                if transfers[place]?.phase.isSending != true || transfer.phase.isMoving { transfers[place] = transfer }
+            }
+        }
+        let protected = placesWithStandby(in: tables)
+        return tables.nodes.sorted.flatMap { node in
+            let mounted = (node.description?.volumes ?? []).filter(\.isMounted)
+            return (tables.ownVolumes(of: node) + mounted).sorted { $0.name < $1.name }.map { volume in
+                let place = Place(node: node.id, name: volume.name)
+                return VolumeEntry(
+                    node, volume, transfers[place], isProtected: !volume.isMounted && protected.contains(place), tables,
+                    now)
+            }
+        }
+    }
+
+    private static func placesWithStandby(in tables: ClusterTables) -> Set<Place> {
+        var places: Set<Place> = []
+        tables.services.forEachUnordered { service in
+            guard service.spec.standbyInterval != nil else { return }
+            for task in tables.tasks(of: service.id) where task.desiredState == .running && task.status.state == .running {
+                guard let node = task.nodeID.flatMap({ tables.nodes[$0] }) else { continue }
+                places.formUnion(tables.volumeNames(of: task, on: node).map { Place(node: node.id, name: $0) })
+            }
+        }
+        return places
+    }
+
+    private init(
+        _ node: Node, _ volume: NodeVolume, _ transfer: VolumeTransfer?, isProtected: Bool, _ tables: ClusterTables,
+        _ now: Timestamp
+    ) {
+        (self.node, self.volume, self.transfer) = (node, volume, transfer)
+        wantsStandby = isProtected || transfer?.phase == .standby
+        isBackupOverdue = volume.backup?.isOverdue(at: now) ?? false
+        if let backup = volume.backup {
+            let last = backup.savedAt.map { "the last one is from \($0.rfc3339)" } ?? "there is none yet"
+            if isBackupOverdue { problems.append("its backup is overdue: \(last)") }
+            if !backup.fault.isEmpty { problems.append("its backup fails: \(backup.fault)") }
+        }
+        if let transfer, transfer.phase == .standby {
+            noteStandby(transfer, tables, now)
+        } else if let transfer, transfer.phase.isMoving {
+            if let fault = tables.fault(of: transfer) {
+                problems.append("its move to \(tables.shownName(of: transfer.target)) waits: \(fault)")
+            }
+        } else if isProtected {
+            standbyProblem = "it has no standby copy: that needs another active node on which its task may run"
+        }
+        if let standbyProblem { problems.append(standbyProblem) }
+    }
+
+    private mutating func noteStandby(_ transfer: VolumeTransfer, _ tables: ClusterTables, _ now: Timestamp) {
+        // The copy's time is from the source's clock, which may be ahead.
+        standbyAge = tables.dataTime(of: transfer).map { max(.zero, now - $0) }
+        let copy = "its standby copy on \(tables.shownName(of: transfer.target))"
+        if let fault = tables.fault(of: transfer) {
+            standbyProblem = "\(copy) is not refreshed: \(fault)"
+        } else if let standbyAge, standbyAge > transfer.interval * 2 + EngineLimits.standbyGrace {
+            standbyProblem = "\(copy) is stale: it is \(standbyAge.inWords.lowercased()) old"
+        }
+    }
+
+    /// The problems of all volumes, as warnings of `/info`.
+    static func warnings(in tables: ClusterTables, now: Timestamp) -> [String] {
+        let all = all(in: tables, now: now).flatMap { entry in
+            entry.problems.map { "WARNING: volume \(tables.shownName(of: entry.node.id))/\(entry.volume.name): \($0)" }
+        }
+        let rest = all.count - EngineLimits.volumeWarnings
+        guard rest > 0 else { return all }
+        return all.dropLast(rest) + ["WARNING: \(rest) more problems of volumes: see `swarmctl volume ls --cluster`"]
+    }
+}
+
+extension ClusterTables {
+    /// The host name; the id for a node that has none or was removed.
+    func shownName(of id: NodeID) -> String {
+        nodes[id].flatMap { $0.hostname.isEmpty ? nil : $0.hostname } ?? id.description
+    }
+
+    /// The moment that the target's data shows; nil while the copy is incomplete.
+    fileprivate func dataTime(of transfer: VolumeTransfer) -> Timestamp? {
+        if let time = transfer.dataTime { return time }
+        guard let copy = nodes[transfer.target]?.copy(for: transfer), copy.stage >= .consistent else { return nil }
+        return copy.dataTime
+    }
+
+    /// Why a transfer makes no progress or was cancelled; nil if nothing is wrong.
+    fileprivate func fault(of transfer: VolumeTransfer) -> String? {
+        if !transfer.fault.isEmpty { return transfer.fault }
+        guard transfer.phase != .cancelled, transfer.phase != .finished else { return nil }
+        let needed = transfer.phase.isSending ? [transfer.source, transfer.target] : [transfer.target]
+        if let lost = needed.first(where: { nodes[$0]?.status.state != .ready }) {
+            return "node \(shownName(of: lost)) is down"
+        }
+        guard transfer.phase.isSending else { return transfer.slots.lazy.compactMap { fault(of: $0, transfer) }.first }
+        let volumes = nodes[transfer.source]?.description?.volumes ?? []
+        return transfer.volumes.lazy.compactMap { volumes.named($0)?.transferFault }.first { !$0.isEmpty }
+    }
+
+    /// The newest error of a slot that has no running task on the target yet.
+    private func fault(of slot: VolumeTransfer.Slot, _ transfer: VolumeTransfer) -> String? {
+        let tasks = tasks(in: slot)
+        if tasks.contains(where: { $0.runs(on: transfer.target) }) { return nil }
+        let failed = tasks.filter { !$0.status.error.isEmpty && ($0.nodeID == transfer.target || $0.nodeID == nil) }
+        return failed.max { $0.meta.createdAt < $1.meta.createdAt }.map {
+            "task \($0.name) does not run: \($0.status.error)"
+        }
+    }
+
+    fileprivate func tasks(in slot: VolumeTransfer.Slot) -> [ClusterTask] {
+        tasks(of: slot.service).filter { $0.slot == slot.number }
+    }
+}
+
+extension ClusterTask {
+    fileprivate func runs(on node: NodeID) -> Bool {
+        nodeID == node && desiredState == .running && status.state == .running
+    }
+}
+
+extension Docker.ClusterVolume {
+    init(_ entry: VolumeEntry, _ survey: VolumeSurvey, _ tables: ClusterTables) {
+        let (node, volume) = (entry.node, entry.volume)
+        self.init(Name: volume.name, NodeID: node.id.description, Node: tables.shownName(of: node.id))
+        let reading = survey.readings[node.id]?[volume.name]
+        Services = tables.services(naming: volume, on: node).map(\.spec.name).sorted()
+        Size = reading?.bytes.map { Int64(clamping: $0) }
+        Users = reading?.users
+        Backup = volume.backup.map {
+            Docker.VolumeBackupState(
+                SavedAt: $0.savedAt?.rfc3339, DueAt: $0.dueAt?.rfc3339, Overdue: entry.isBackupOverdue,
+                Fault: $0.fault.isEmpty ? nil : $0.fault)
+        }
+        TransferID = entry.transfer?.id.description
+        Problems = entry.problems
+    }
+}
+
+extension Docker.VolumeTransfer {
+    init(_ transfer: VolumeTransfer, _ survey: VolumeSurvey, _ tables: ClusterTables) {
+        self.init(
+            ID: transfer.id.description, Volumes: transfer.volumes, Source: tables.shownName(of: transfer.source),
+            Target: tables.shownName(of: transfer.target), Phase: .init(transfer.phase))
+        (SourceID, TargetID) = (transfer.source.description, transfer.target.description)
+        Since = transfer.since.rfc3339
+        Interval = transfer.interval == .zero ? nil : transfer.interval.wholeNanoseconds
+        DataTime = tables.dataTime(of: transfer)?.rfc3339
+        Fault = tables.fault(of: transfer)
+        Tasks = transfer.slots.compactMap { slot in
+            guard let service = tables.services[slot.service] else { return nil }
+            if case .replicated(0) = service.spec.mode { return nil }
+            return Task(
+                Name: "\(service.spec.name).\(slot.number)",
+                RunsOnTarget: tables.tasks(in: slot).contains { $0.runs(on: transfer.target) })
+        }
+        let readings = transfer.volumes.compactMap { survey.readings[transfer.source]?[$0] }
+        if let pass = readings.first(where: { $0.totalBytes > 0 }), transfer.phase.isMoving {
+            (CopiedBytes, TotalBytes) = (Int64(clamping: pass.copiedBytes), Int64(clamping: pass.totalBytes))
+        } else if case let sizes = readings.compactMap(\.bytes), sizes.count == transfer.volumes.count {
+            // The sizes come from another node, and their sum must not overflow.
+            TotalBytes = Int64(clamping: sizes.reduce(UInt128(0)) { $0 + UInt128($1) })
+        }
+    }
+}
+
+extension Docker.VolumeTransfer.Phase {
+    fileprivate init(_ phase: VolumeTransfer.Phase) {
+        self =
+            switch phase {
+            case .standby: .standby
+            case .copying: .copying
+            case .switching: .switching
+            case .switched: .switched
+            case .finished: .finished
+            case .takenOver: .takenOver
+            case .cancelled: .cancelled
+            }
+    }
+}

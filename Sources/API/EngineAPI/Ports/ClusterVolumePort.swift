@@ -1,0 +1,41 @@
+public import ClusterModel
+
+/// The calls about volumes between this node and others. The daemon implements it.
+public protocol ClusterVolumePort: Sendable {
+    /// Asks a node for the users, the progress of moves and, with `measures`, the sizes of its volumes.
+    ///
+    /// - Throws: if the node does not answer within `timeout`.
+    func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading]
+
+    /// Asks a manager which volumes of this node the services name.
+    func claims() async -> VolumeClaims
+}
+
+/// A node's report of one volume, which the managers do not store.
+public struct VolumeReading: Hashable, Sendable {
+    public var name: String
+    /// nil if it was not measured.
+    public var bytes: UInt64?
+    public var users: [String]
+    /// On the source of a move: the bytes of all its volumes that the present pass has read, and their total.
+    public var copiedBytes: UInt64
+    public var totalBytes: UInt64
+
+    public init(
+        name: String, bytes: UInt64? = nil, users: [String] = [], copiedBytes: UInt64 = 0, totalBytes: UInt64 = 0
+    ) {
+        self.name = name
+        self.bytes = bytes
+        self.users = users
+        self.copiedBytes = copiedBytes
+        self.totalBytes = totalBytes
+    }
+}
+
+/// The volumes of this node that pruning keeps although no container uses them.
+public enum VolumeClaims: Hashable, Sendable {
+    /// Empty outside a cluster, and if the managers are too old to tell.
+    case named(Set<String>)
+    /// No manager has answered, so any volume that a task has used may still be named.
+    case unknown(reason: String)
+}

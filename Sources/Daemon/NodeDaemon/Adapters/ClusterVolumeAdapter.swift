@@ -1,0 +1,51 @@
+import ClusterMessages
+import ClusterModel
+import ClusterWire
+import EngineAPI
+import GRPCCore
+import Primitives
+
+/// The API's calls about volumes to other nodes and to the managers.
+struct ClusterVolumeAdapter: ClusterVolumePort {
+    let daemon: Daemon
+
+    /// Timeout for one manager to tell which volumes the services name.
+    private static let claimsTimeout = Duration.seconds(10)
+
+    func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading] {
+        guard let runtime = daemon.runtime else { throw Failure(.unavailable, "this node is no longer a manager") }
+        guard let address = node.agentAddress else { throw Failure(.unavailable, "its address is unknown") }
+        var options = CallOptions.defaults
+        options.timeout = timeout
+        options.waitForReady = false
+        do {
+            let client = try runtime.connections.client(to: address, of: node.id)
+            return try await client.ask(NodeCalls.surveyVolumes, ValueMessage(measures), options: options).elements.map {
+                VolumeReading(
+                    name: $0.name, bytes: $0.bytes, users: $0.users, copiedBytes: $0.copiedBytes,
+                    totalBytes: $0.totalBytes)
+            }
+        } catch let error as RPCError {
+            throw error.code == .unimplemented ? Failure(.unimplemented, "it runs an earlier version") : error.failure
+        }
+    }
+
+    func claims() async -> VolumeClaims {
+        switch daemon.state {
+        case .outside: return .named([])
+        case .locked: return .unknown(reason: "this manager is locked")
+        case .member(let runtime, _, _):
+            let managers = AnyManager(runtime: runtime, subject: "the volumes of services", timeout: Self.claimsTimeout)
+            do {
+                let names = try await managers.ask { client, options in
+                    try await client.ask(NodeCalls.namedVolumes, EmptyMessage(), options: options)
+                }
+                return .named(Set(names.elements))
+            } catch let failure as Failure where failure.code == .unimplemented {
+                return .named([])
+            } catch {
+                return .unknown(reason: (error as? Failure)?.message ?? "\(error)")
+            }
+        }
+    }
+}
