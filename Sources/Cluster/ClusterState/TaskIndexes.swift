@@ -11,6 +11,12 @@ public struct TaskSlot: Hashable, Comparable, Sendable {
     /// Set only in a global service.
     public var node: NodeID?
 
+    /// A slot of a replicated service.
+    public init(service: ServiceID, number: UInt64) {
+        self.service = service
+        self.number = number
+    }
+
     public init(of task: ClusterTask) {
         service = task.serviceID
         number = task.slot

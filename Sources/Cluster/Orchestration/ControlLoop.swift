@@ -16,8 +16,9 @@ public import Primitives
 /// | the successor of an outdated task; `Service.update`; `spec` in an automatic rollback | Updates |
 /// | `desiredState` shutdown of tasks whose node is lost, drained or unfit; `status` orphaned | Nodes |
 /// | the successor of a task that still serves on a drained node | Nodes |
+/// | `Cluster.transfers`; the successor and the shutdown of a task whose volumes move | Volumes |
 /// | the successor of a task that is moved to a better node; `Service.rebalance` | Rebalance |
-/// | `nodeID`; `status` from pending to assigned | Scheduling |
+/// | `nodeID`; `dataTime`; `status` from pending to assigned | Scheduling |
 /// | `status` pending of a new task that needs no allocation | the loop that creates it |
 /// | `status` from new to pending; addresses; `Service.ports`; `Network.allocation` | Allocation |
 /// | the deletion of networks that are marked as removed | Allocation |
@@ -49,7 +50,7 @@ public struct LoopOutput: Hashable, Sendable {
 
 /// The loops that a leader runs.
 public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
-    case nodes, autoscaling, replicas, jobs, restarts, updates, rebalance, allocation, scheduling, reaping
+    case volumes, nodes, autoscaling, replicas, jobs, restarts, updates, rebalance, allocation, scheduling, reaping
 
     /// A fresh loop for a term of leadership.
     ///
@@ -58,6 +59,7 @@ public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
         hostRoutes: [IPv4Network], mtu: UInt16, zones: @escaping TimeZones = { _ in .utc }
     ) -> any ControlLoop {
         switch self {
+        case .volumes: VolumesLoop()
         case .nodes: NodesLoop()
         case .autoscaling: AutoscalingLoop()
         case .replicas: ReplicasLoop()

@@ -60,6 +60,23 @@ public enum OrchestrationLimits {
     /// Minimum time without managers before tasks stop by themselves. Longer than a leader election or an update of
     /// swarmd.
     static let stopAfterMinimum = Duration.seconds(30)
+    /// How long the tasks of a moved volume must have run on its new node before the old node deletes its data.
+    public static let runBeforeDeletion = Duration.seconds(10)
+    /// How long the target of a transfer may be down before another node is chosen, or the move is cancelled.
+    static let targetAbsence = Duration.seconds(300)
+    /// How long a move may fail to send its last changes before its tasks return to their old node.
+    static let switchFaultTime = Duration.seconds(60)
+    /// How long a failed move stays in the state.
+    static let transferMemory = Duration.seconds(600)
+    static let transferFaultBytes = 500
+    /// Failed moves after which a drain stops the task instead.
+    static let drainMoveAttempts = 3
+    /// How often a drained node's task is checked while its volumes are copied.
+    static let movingTaskInterval = Duration.seconds(5)
+    /// How much older than its interval a standby copy may be at the loss of its source, and still take over by itself.
+    static let standbyLag = Duration.seconds(300)
+    /// How often a node is searched for a standby copy that has none, or for tasks that cannot run on theirs.
+    static let standbySearchInterval = Duration.seconds(30)
     /// Interval between two evaluations of an autoscaled service's usage.
     static let autoscaleInterval = Duration.seconds(15)
     /// Replicas that a small service may gain in one step; a larger one at most doubles.

@@ -89,10 +89,11 @@ extension ClusterTables {
         return node.status.state != .down
     }
 
-    /// Whether the task keeps running only until a successor serves, because its node is drained or it is being
-    /// rebalanced.
+    /// Whether the task keeps running only until a successor serves, because its node is drained, it is being
+    /// rebalanced, or its volumes are changing nodes.
     func isLeaving(_ task: ClusterTask) -> Bool {
-        isDrained(task) || (task.awaitsSuccessor && task.isActive && !task.status.state.isTerminal)
+        guard task.isActive, !task.status.state.isTerminal else { return false }
+        return isDrained(task) || task.awaitsSuccessor || transfer(moving: task)?.phase == .switching
     }
 
     /// Whether the task is still running on a drained node.

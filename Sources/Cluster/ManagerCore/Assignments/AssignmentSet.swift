@@ -1,8 +1,10 @@
 import ClusterModel
 import ClusterState
+import Orchestration
+import Primitives
 
-/// Assignments specific to one node: its tasks with their secrets, configs and networks, and the networks of its plain
-/// containers.
+/// Assignments specific to one node: its tasks with their secrets, configs and networks, the networks of its plain
+/// containers, and the orders for its volumes.
 struct OwnAssignments: Hashable, Sendable {
     var items: [AssignmentKey: AssignmentItem] = [:]
     /// Networks whose endpoints the node needs. If there is any, it also needs the overlay peers.
@@ -37,7 +39,7 @@ struct OwnAssignments: Hashable, Sendable {
         let spec = tables.services[task.serviceID]?.spec
         let logins = task.status.state.isTerminal ? nil : tables.cluster?.logins(for: task.spec.container)
         let assigned = task.asAssigned {
-            $0.stopsAfter = Disconnect.stopAfter.duration(in: spec?.labels ?? [:])
+            $0.stopsAfter = spec?.disconnect(.stopAfter)
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
             if let logins { $0.logins = logins }
@@ -53,7 +55,15 @@ struct OwnAssignments: Hashable, Sendable {
             if let config = tables.configs[reference.id] { news += add(.config(config)) }
         }
         for attachment in task.networks { news += enter(attachment.network, tables) }
+        for order in tables.backupOrders(for: task, spec) { news += add(.volume(.backup(order))) }
         return news
+    }
+
+    fileprivate mutating func add(_ transfer: VolumeTransfer, with id: NodeID, _ tables: ClusterTables) {
+        let peer = tables.nodes[id]
+        let order = TransferOrder(
+            transfer: transfer, peerName: peer?.hostname ?? id.description, peerAddress: peer?.agentAddress ?? "")
+        add(.volume(.transfer(order)))
     }
 }
 
@@ -77,7 +87,24 @@ extension ClusterTables {
             own.enter(attachment.network, self)
         }
         for network in ingress { own.enter(ingress: network) }
+        for transfer in transfers where transfer.source == node || transfer.target == node {
+            own.add(transfer, with: transfer.source == node ? transfer.target : transfer.source, self)
+        }
         return own
+    }
+
+    /// The backups of the task's volumes, by its service's current spec. A task that has ended counts too, as long as
+    /// it is kept: a job's volumes are saved between its runs.
+    fileprivate func backupOrders(for task: ClusterTask, _ spec: ServiceSpec?) -> [BackupOrder] {
+        guard let volumes = spec?.backupLabels, !volumes.isEmpty, let node = task.nodeID else { return [] }
+        return volumes.sorted { $0.key < $1.key }.compactMap { name, labels in
+            let location = labels[BackupPolicy.Label.repository.rawValue] ?? ""
+            return cluster?.repository(at: location).map { repository in
+                BackupOrder(
+                    volume: task.expanded(name, on: NodeNames(node, nodes[node]?.description)), service: task.serviceID,
+                    labels: labels, repository: repository)
+            }
+        }
     }
 
     /// The task's address and names in each of its networks; empty once its node was removed.
@@ -118,16 +145,19 @@ extension ClusterTables {
             return .some([node])
         case (.node(let before), .node(let after)):
             if before.manager != after.manager { return .everybody }
+            if before.agentAddress != after.agentAddress, !transfers.isEmpty { return .everybody }
             let isSame = before.wantedRole == after.wantedRole && before.attachments == after.attachments
             return isSame ? .nobody : .some([after.id])
         case (.node(let node), nil), (nil, .node(let node)): return node.manager == nil ? .nobody : .everybody
         case (.service(let before), .service(let after)):
-            let label = Disconnect.stopAfter.label
             let isTold =
-                before.spec.labels[label] == after.spec.labels[label]
+                before.spec.disconnect(.stopAfter) == after.spec.disconnect(.stopAfter)
+                && before.spec.backupLabels == after.spec.backupLabels
                 && before.spec.handsOnVolumes == after.spec.handsOnVolumes
             if isTold, before.spec.isAutoscaled == after.spec.isAutoscaled { return .nobody }
             return .some(Set(tasks(of: after.id).compactMap(\.nodeID)))
+        case (.service(let removed), nil) where !removed.spec.backupLabels.isEmpty:
+            return .some(Set(tasks(of: removed.id).compactMap(\.nodeID)))
         case (.service, _), (_, .service): return .nobody
         case _ where change.isUnused: return .nobody
         default: return .everybody

@@ -6,7 +6,7 @@ extension Node {
     /// Until when the service leaves its tasks on this down node; nil if it does not wait.
     func patience(of service: ServiceSpec?, now: Timestamp) -> Timestamp? {
         guard status.state == .down, spec.availability != .drain, let service,
-            let patience = Disconnect.replaceAfter.duration(in: service.labels)
+            let patience = service.disconnect(.replaceAfter)
         else { return nil }
         return status.since.past(at: now) + patience
     }
@@ -31,8 +31,8 @@ extension ClusterTables {
     func endOfFencing(in slot: [ClusterTask], of task: TaskID?, now: Timestamp) -> Timestamp? {
         let ends = slot.compactMap { other -> Timestamp? in
             guard other.id != task, !other.isActive, !other.isGone, let spec = services[other.serviceID]?.spec,
-                let replacement = Disconnect.replaceAfter.duration(in: spec.labels),
-                let stop = Disconnect.stopAfter.duration(in: spec.labels), stop < replacement
+                let replacement = spec.disconnect(.replaceAfter),
+                let stop = spec.disconnect(.stopAfter), stop < replacement
             else { return nil }
             return other.nodeID.flatMap { nodes[$0] }?.patience(of: spec, now: now)
         }

@@ -6,7 +6,7 @@ public import Primitives
 ///
 /// This is the only writer of the desired state `shutdown` for these reasons, and of the state `orphaned`.
 /// `ReplicasLoop` creates the successors, except when a task keeps running until its successor is ready or serves: see
-/// ``Departures``.
+/// ``Departures``. A task that takes its volumes along from a drained node is left to `VolumesLoop`.
 public struct NodesLoop: ControlLoop {
     private var agenda = Agenda<NodeID>()
     /// For each node, the slots whose task waits for a successor, and since when.
@@ -38,6 +38,11 @@ public struct NodesLoop: ControlLoop {
             }
             for task in tables.tasks(on: id) where !task.status.state.isTerminal {
                 isOccupied = true
+                if tables.isDrained(task), tables.transfer(moving: task) != nil || tables.takesVolumesAlong(task) {
+                    // `VolumesLoop` stops the task, unless the move ends or never begins.
+                    agenda.wake(id, at: now + OrchestrationLimits.movingTaskInterval)
+                    continue
+                }
                 if departures?.keep(task, &outlook, &batch, &random) == true { continue }
                 let service = tables.services[task.serviceID]?.spec
                 if task.isActive, let end = node?.patience(of: service, now: now), min(end, orphaning ?? end) > now {
@@ -80,7 +85,8 @@ public struct NodesLoop: ControlLoop {
             case (nil, .task(let task)):
                 if let node = task.nodeID, NodesLoop.mayHaveToLeave(task, tables.nodes[node]) { touched.insert(node) }
             case (.service(let old), .service(let new))
-            where old.spec.labels != new.spec.labels || old.spec.volumeTie != new.spec.volumeTie:
+            where old.spec.labels != new.spec.labels || old.spec.volumeTie != new.spec.volumeTie
+                || old.spec.standbyInterval != new.spec.standbyInterval:
                 // These settings determine how long to wait for a down node.
                 touched.formUnion(tables.tasks(of: new.id).compactMap(\.nodeID))
             default: break

@@ -83,6 +83,8 @@ public struct RestartsLoop: ControlLoop {
             agenda.wake(TaskSlot(of: task), at: tables.endOfFencing(in: slot, of: task.id, now: now))
             return
         }
+        // The last changes to its volumes have not arrived yet.
+        if tables.transfer(leading: task)?.phase == .switching { return }
         if tables.isVolumeInUse(for: task) {
             agenda.wake(TaskSlot(of: task), at: now + OrchestrationLimits.volumeUseInterval)
             return

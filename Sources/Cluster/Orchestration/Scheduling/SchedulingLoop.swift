@@ -79,6 +79,8 @@ public struct SchedulingLoop: ControlLoop {
                 pending.remove(task.id)
                 mayHaveRoom = true
             case (.node, _), (_, .node), (.service, nil), (nil, .service): mayHaveRoom = true
+            case (.cluster(let before), .cluster(let after)):
+                if before.transfers != after.transfers { mayHaveRoom = true }
             case (.service(let before), .service(let after)):
                 // These settings determine the tasks' affinities and their ties to volumes.
                 if before.spec.labels != after.spec.labels || before.spec.volumeTie != after.spec.volumeTie {
@@ -103,6 +105,8 @@ struct SchedulingRound {
     private var companies: [ServiceID: Company] = [:]
     /// The nodes that tasks must run on because their volumes are there.
     private var homes: [TaskID: NodeID] = [:]
+    /// For tasks that continue with a standby copy: the moment that it shows.
+    private var dataTimes: [TaskID: Timestamp] = [:]
     /// The nodes that replicas prefer because their volumes are there.
     private var preferredHomes: [TaskID: NodeID] = [:]
     /// The nodes on which tasks assigned in this round will create their volumes.
@@ -146,7 +150,13 @@ struct SchedulingRound {
     private mutating func findHomes(of tasks: [ClusterTask]) {
         var ties: [ServiceID: VolumeTie] = [:]
         var users: VolumeUsers?
+        let hasTransfers = !tables.transfers.isEmpty
         for task in tasks where task.nodeID == nil {
+            if hasTransfers, let transfer = tables.transfer(leading: task) {
+                homes[task.id] = transfer.target
+                dataTimes[task.id] = transfer.dataTime
+                continue
+            }
             if ties[task.serviceID] == VolumeTie.none { continue }
             guard let spec = tables.services[task.serviceID]?.spec, spec.localVolumeTie != .none else { continue }
             let known = users ?? VolumeUsers(tables)
@@ -362,6 +372,7 @@ struct SchedulingRound {
         var task = task
         let former = predecessors.of(task, on: loads[index].node.id)
         let resources = loads[index].without(former).share(for: task.spec.reservations.generic)
+        let dataTime = dataTimes[task.id]
         task.change {
             $0.nodeID = loads[index].node.id
             $0.status.state = .assigned
@@ -369,6 +380,7 @@ struct SchedulingRound {
             $0.status.message = "scheduler assigned task to node"
             $0.status.error = ""
             $0.genericResources = resources
+            $0.dataTime = dataTime
         }
         loads[index].add(task)
         shareRoom(of: task)

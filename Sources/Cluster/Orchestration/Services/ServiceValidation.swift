@@ -22,6 +22,7 @@ public enum ServiceValidation {
         try checkAffinity(spec, existing?.spec, tables)
         try checkRebalance(spec, existing?.spec)
         try checkDisconnect(spec, existing?.spec)
+        try checkVolumePolicies(spec, existing?.spec, tables)
         try checkHomes(spec, existing?.spec, tables)
         try checkNames(spec, existing?.spec)
         try checkAutoscaling(spec, existing?.spec, tables)

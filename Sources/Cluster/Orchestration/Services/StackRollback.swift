@@ -86,13 +86,6 @@ extension ClusterTables {
     }
 }
 
-extension NodeVolume {
-    /// `usedBy` has the form `SERVICE.SLOT`.
-    fileprivate func isOf(service name: String) -> Bool {
-        usedBy.split(separator: ".").dropLast().joined(separator: ".") == name
-    }
-}
-
 extension ServiceSpec {
     /// This spec with the present registry credentials, since only the newest are valid, and the present force counter,
     /// since a different one would replace the tasks.

@@ -34,12 +34,18 @@ extension ClusterTables {
         #if MUTANT_VOLUME_LEFT_BEHIND
             return nil
         #endif
+        if let transfer = transfer(leading: task) { return transfer.target }
         guard task.slot > 0, let service = services[task.serviceID], volumeTie(of: service) == .firm else { return nil }
         let spec = service.spec
         if spec.isSticky {
             // Use the home that `ReplicasLoop` is about to record.
             let home = lastContainer(in: TaskSlot(of: task))?.nodeID ?? services[task.serviceID]?.homes[task.slot]
-            if let home, nodes[home] != nil { return home }
+            if let home = home.flatMap({ nodes[$0] }) {
+                // The volumes may have moved, or the last container may have been prepared for a move that failed.
+                let hasVolumes = volumeNames(of: task, on: home).compactMap(home.volumes.named)
+                    .contains { isOwn($0, of: home.id) }
+                return hasVolumes ? home.id : placeOfVolumes(of: task, among: users ?? VolumeUsers(self)) ?? home.id
+            }
         }
         return placeOfVolumes(of: task, among: spec.mode == .replicated(1) ? nil : users ?? VolumeUsers(self))
     }
@@ -74,7 +80,7 @@ extension ClusterTables {
         return places.min()
     }
 
-    private func lastContainer(in slot: TaskSlot) -> ClusterTask? {
+    func lastContainer(in slot: TaskSlot) -> ClusterTask? {
         tasks(in: slot).filter { $0.status.container != nil }
             .max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
     }
@@ -93,13 +99,15 @@ extension ClusterTables {
             place.isFormer = node.id == former?.nodeID
             if let volumes = node.description?.volumes {
                 let names = hasTemplates ? task.expanded(names, on: node) : names
-                for volume in names.compactMap({ volumes.folder(named: $0) }) {
+                for volume in names.compactMap(volumes.named) where isOwn(volume, of: node.id) {
                     place.count += 1
                     place.usedAt = max(place.usedAt, volume.usedAt)
                     if volume.usedBy == slotName { place.isOwn = true }
                 }
                 for volume in volumes
-                where volume.service == task.serviceID && volume.usedBy == slotName && !names.contains(volume.name) {
+                where volume.service == task.serviceID && volume.usedBy == slotName && !names.contains(volume.name)
+                    && isOwn(volume, of: node.id)
+                {
                     place.count += 1
                     place.usedAt = max(place.usedAt, volume.usedAt)
                     place.isOwn = true
@@ -107,11 +115,11 @@ extension ClusterTables {
             } else if place.isFormer {
                 place.count = names.count { formerNames.contains($0) }
             }
-            let isOwn = place.isFormer || place.isOwn
-            guard place.count > 0, users == nil || isOwn else { return }
+            let isOfSlot = place.isFormer || place.isOwn
+            guard place.count > 0, users == nil || isOfSlot else { return }
             place.isFit = node.satisfies(task.spec.placement)
             // A node that violates the placement counts only if it has the slot's own data.
-            guard place.isFit || isOwn else { return }
+            guard place.isFit || isOfSlot else { return }
             best = best.map { max($0, place) } ?? place
         }
         if let users {
@@ -169,17 +177,5 @@ extension ClusterTask {
     fileprivate func expanded(_ names: [String], on node: Node) -> [String] {
         let place = NodeNames(node.id, node.description)
         return names.map { expanded($0, on: place) }
-    }
-}
-
-extension [NodeVolume] {
-    /// The volume with this name, if it is a local directory. Uses binary search: the volumes are sorted by name.
-    fileprivate func folder(named name: String) -> NodeVolume? {
-        var range = indices
-        while let middle = range.isEmpty ? nil : range.lowerBound + range.count / 2 {
-            if self[middle].name == name { return self[middle].isMounted ? nil : self[middle] }
-            range = self[middle].name < name ? middle + 1..<range.upperBound : range.lowerBound..<middle
-        }
-        return nil
     }
 }

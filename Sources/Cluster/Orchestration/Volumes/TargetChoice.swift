@@ -1,0 +1,82 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// Finds nodes that can take a group's volumes and tasks.
+struct TargetChoice {
+    private let tables: ClusterTables
+    private let now: Timestamp
+    /// Created on demand, because it counts the tasks of all nodes.
+    private var round: SchedulingRound?
+
+    init(_ tables: ClusterTables, now: Timestamp) {
+        self.tables = tables
+        self.now = now
+    }
+
+    private mutating func scheduling() -> SchedulingRound {
+        if let round { return round }
+        var tied: [ClusterTask] = []
+        // The round needs one task of each service whose affinities it is to know.
+        tables.services.forEachUnordered { service in
+            if service.spec.localVolumeTie != .none, let task = tables.activeTasks(of: service.id).first {
+                tied.append(task)
+            }
+        }
+        let fresh = SchedulingRound(tables, for: tied, now: now)
+        round = fresh
+        return fresh
+    }
+
+    /// Why the group's tasks cannot run on the target with their volumes; nil if they can.
+    mutating func obstacle(to group: VolumeGroup, from source: Node, on target: Node) -> String? {
+        guard target.isAvailable else {
+            return
+                "node \(target.hostname) \(PlacementObstacle.unavailable(target.status.state, target.spec.availability))"
+        }
+        var round = scheduling()
+        var seen: Set<VolumeTransfer.Slot> = []
+        for task in group.tasks where seen.insert(.init(of: task)).inserted {
+            if let name = task.nodeSpecificVolume(between: source, and: target) {
+                return "the volume \(name) of \(task.serviceName) has another name on each node"
+            }
+            if let refusal = round.explanation(of: Demand(task), of: task.serviceID, on: target.id) {
+                return "a task of \(task.serviceName) cannot run on node \(target.hostname): \(refusal)"
+            }
+            round.expect(task, on: target.id)
+        }
+        return nil
+    }
+
+    /// The node that the scheduler would choose for the group's tasks, among those that have no volume of its names.
+    ///
+    /// - Parameter excluded: nodes that are not considered.
+    mutating func best(for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>) -> NodeID? {
+        guard let first = group.tasks.first else { return nil }
+        let cancelled = Set(tables.transfers.filter { $0.phase == .cancelled }.map(\.id))
+        for candidate in scheduling().outlook(for: first).compactMap(\.candidate).sorted() {
+            guard candidate.node != source.id, !excluded.contains(candidate.node),
+                let node = tables.nodes[candidate.node],
+                group.volumes.compactMap({ node.volumes.named($0) })
+                    .allSatisfy({ $0.copy.map { cancelled.contains($0.transfer) } ?? false }),
+                obstacle(to: group, from: source, on: node) == nil
+            else { continue }
+            // Count the tasks there, so that the next group goes elsewhere.
+            for task in group.tasks { round?.expect(task, on: node.id) }
+            return node.id
+        }
+        return nil
+    }
+}
+
+extension ClusterTask {
+    /// A volume's name as the spec has it, if its placeholders give the next task on the other node another volume.
+    fileprivate func nodeSpecificVolume(between source: Node, and target: Node) -> String? {
+        var next = self
+        next.change { ($0.id, $0.name) = (TaskID(value: 0), "") }
+        let (here, there) = (NodeNames(source.id, source.description), NodeNames(target.id, target.description))
+        return spec.container.mounts.compactMap(\.folderName).first {
+            expanded($0, on: here) != next.expanded($0, on: there)
+        }
+    }
+}

@@ -1,0 +1,233 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// One run of ``VolumesLoop``: decides about the transfers of one source node at a time.
+struct TransferPass {
+    struct Outcome {
+        var wakeAt: Timestamp?
+        /// The node has volumes for whose standby copy no node was found.
+        var lacksStandby = false
+    }
+
+    let tables: ClusterTables
+    let now: Timestamp
+    private(set) var transfers: [VolumeTransfer]
+    var batch = ChangeBatch()
+    var choice: TargetChoice
+    private var outcome = Outcome()
+
+    init(_ tables: ClusterTables, now: Timestamp) {
+        self.tables = tables
+        self.now = now
+        transfers = tables.transfers
+        choice = TargetChoice(tables, now: now)
+    }
+
+    mutating func visit(_ id: NodeID, _ random: inout SeededRandom) -> Outcome {
+        outcome = Outcome()
+        let source = tables.nodes[id].map { (node: $0, residents: Residents(of: $0, tables)) }
+        for transfer in transfers where transfer.source == id {
+            let next = step(transfer, from: source?.node, source?.residents.group(around: transfer.volumes), &random)
+            if next != transfer { transfers = transfers.compactMap { $0.id == transfer.id ? next : $0 } }
+        }
+        if let (node, residents) = source, node.status.state == .ready {
+            if node.spec.availability == .drain { evacuate(node, residents, &random) }
+            protect(node, residents, &random)
+        }
+        return outcome
+    }
+
+    /// Whether the time has come; if not, the loop runs again then.
+    mutating func hasPassed(_ duration: Duration, since start: Timestamp) -> Bool {
+        let end = start.past(at: now) + duration
+        if end > now { outcome.wakeAt = min(end, outcome.wakeAt ?? end) }
+        return end <= now
+    }
+
+    /// The transfer's next state; nil removes it.
+    ///
+    /// - Parameter group: the source's volumes that go with those of the transfer now; nil if it has none of them.
+    private mutating func step(
+        _ transfer: VolumeTransfer, from source: Node?, _ group: VolumeGroup?, _ random: inout SeededRandom
+    ) -> VolumeTransfer? {
+        let target = tables.nodes[transfer.target]
+        if transfer.phase.isHandedOver { return conclude(transfer, from: source, to: target) }
+        if transfer.phase == .cancelled { return clear(transfer, on: target) }
+        guard let target else {
+            return transfer.phase == .standby ? nil : transfer.cancelled("its target was removed", at: now)
+        }
+        // Another transfer has taken the volumes away.
+        if transfers.contains(where: { $0.phase.isHandedOver && $0.overlaps(transfer) }) {
+            return transfer.cancelled(transfer.phase == .standby ? "" : "a standby copy has taken over", at: now)
+        }
+        return switch transfer.phase {
+        case .standby: standby(transfer, from: source, to: target, group)
+        case .copying: copying(transfer, from: source, to: target, group, &random)
+        default: switching(transfer, from: source, to: target, group, &random)
+        }
+    }
+
+    // MARK: Ends of transfers
+
+    /// Lets the source delete its volumes once their tasks have run elsewhere, and removes the transfer once both nodes
+    /// have done their part.
+    private mutating func conclude(_ transfer: VolumeTransfer, from source: Node?, to target: Node?) -> VolumeTransfer?
+    {
+        let isPromoted = target?.hasAnyCopy(for: transfer) != true
+        guard let source else {
+            // Stay for a while, so that the slots' next tasks learn the time of their data.
+            return isPromoted && hasPassed(OrchestrationLimits.transferMemory, since: transfer.since) ? nil : transfer
+        }
+        if isPromoted, !transfer.volumes.contains(where: source.hasOriginal) { return nil }
+        // The target is gone, or no longer has the volumes. The source's are all that is left, unless they have moved on.
+        if transfer.volumes.contains(where: { tables.holders(ofVolume: $0).isEmpty }), transfer.phase == .switched {
+            return nil
+        }
+        if target == nil {
+            let hasMovedOn = transfer.volumes.contains { !tables.holders(ofVolume: $0).isEmpty }
+            guard hasMovedOn else { return nil }
+            return transfer.phase == .switched ? transfer.entering(.takenOver, at: now) : transfer
+        }
+        guard transfer.phase == .switched, isPromoted, target?.status.state == .ready else { return transfer }
+        for slot in transfer.slots {
+            let active = tables.tasks(in: slot).filter(\.isActive)
+            let hasRun = active.contains { task in
+                task.status.state == .complete
+                    || task.status.state == .running
+                        && hasPassed(OrchestrationLimits.runBeforeDeletion, since: task.status.stateSince)
+            }
+            if !active.isEmpty, !hasRun { return transfer }
+        }
+        return transfer.entering(.finished, at: now)
+    }
+
+    /// Stops the tasks that were prepared for a cancelled move, and removes the transfer once its copy is deleted.
+    private mutating func clear(_ transfer: VolumeTransfer, on target: Node?) -> VolumeTransfer? {
+        let isTargetAgain = transfers.contains {
+            $0.phase != .cancelled && $0.overlaps(transfer) && $0.target == target?.id
+        }
+        if let target, !isTargetAgain, target.hasAnyCopy(for: transfer) {
+            for task in transfer.slots.flatMap(tables.tasks(in:)) where task.isActive && task.nodeID == target.id {
+                batch.add(.update(task.desiring(.shutdown)))
+            }
+        }
+        if target?.hasAnyCopy(for: transfer) == true { return transfer }
+        // Users are still to learn why it failed, and a drain is not to try the same node again at once.
+        return transfer.fault.isEmpty || hasPassed(OrchestrationLimits.transferMemory, since: transfer.since)
+            ? nil : transfer
+    }
+
+    // MARK: New transfers
+
+    private var hasRoom: Bool {
+        transfers.count < ModelLimits.transfers && StoredFeature.refusal(of: [.volumeTransfer], in: tables) == nil
+    }
+
+    /// Starts a move for each task that takes its volumes along, or stops the task if it has nowhere to go.
+    private mutating func evacuate(_ node: Node, _ residents: Residents, _ random: inout SeededRandom) {
+        for (task, volumes) in residents.tasks where task.nodeID == node.id && tables.takesVolumesAlong(task) {
+            guard let group = residents.group(around: volumes) else { continue }
+            var move = VolumeTransfer(
+                id: TransferID(value: 0), volumes: group.volumes, source: node.id, target: node.id, phase: .copying,
+                since: now, slots: group.slots, isOfDrain: true)
+            let related = transfers.filter { $0.overlaps(move) }
+            if related.contains(where: { $0.phase.isMoving || $0.phase.isHandedOver }) { continue }
+            if let standby = related.first(where: { $0.phase == .standby && $0.volumes == group.volumes }),
+                let target = tables.nodes[standby.target], choice.obstacle(to: group, from: node, on: target) == nil
+            {
+                var next = standby.entering(.copying, at: now)
+                (next.interval, next.isOfDrain) = (.zero, true)
+                transfers = transfers.map { $0.id == standby.id ? next : $0 }
+                continue
+            }
+            let failed = related.filter { $0.phase == .cancelled && !$0.fault.isEmpty }.map(\.target)
+            let taken = related.filter { $0.phase == .standby }.map(\.target)
+            guard hasRoom, failed.count < OrchestrationLimits.drainMoveAttempts,
+                let target = choice.best(for: group, from: node, without: Set(failed + taken))
+            else {
+                batch.add(.update(task.desiring(.shutdown)))
+                continue
+            }
+            (move.id, move.target) = (TransferID(using: &random), target)
+            transfers.append(move)
+        }
+    }
+
+    /// Gives each group of volumes that asks for it a standby copy, and another one if its node is no longer of use.
+    private mutating func protect(_ node: Node, _ residents: Residents, _ random: inout SeededRandom) {
+        for (task, volumes) in residents.tasks where tables.services[task.serviceID]?.spec.standbyInterval != nil {
+            guard let group = residents.group(around: volumes), group.obstacle == nil,
+                let interval = tables.standbyInterval(of: group)
+            else { continue }
+            var standby = VolumeTransfer(
+                id: TransferID(value: 0), volumes: group.volumes, source: node.id, target: node.id, phase: .standby,
+                since: now, slots: group.slots, interval: interval)
+            let related = transfers.filter { $0.overlaps(standby) && $0.phase != .cancelled }
+            if related.contains(where: { $0.phase != .standby }) { continue }
+            let present = related.first
+            var target = present.flatMap { tables.nodes[$0.target] }.flatMap { isOfUse($0, for: group) ? $0.id : nil }
+            if target != nil, present?.volumes == group.volumes { continue }
+            if target == nil, hasRoom {
+                target = choice.best(for: group, from: node, without: Set(related.map(\.target)))
+            }
+            guard let target else {
+                outcome.lacksStandby = true
+                _ = hasPassed(OrchestrationLimits.standbySearchInterval, since: now)
+                continue
+            }
+            // A node that stays the target uses its present copies as the base of the new ones.
+            transfers = transfers.compactMap { other in
+                guard related.contains(other) else { return other }
+                return other.target == target ? nil : other.cancelled("", at: now)
+            }
+            (standby.id, standby.target) = (TransferID(using: &random), target)
+            transfers.append(standby)
+        }
+    }
+
+    /// Whether a standby copy should stay on its node. A restart of that node is no reason to copy everything again.
+    private mutating func isOfUse(_ target: Node, for group: VolumeGroup) -> Bool {
+        target.spec.availability != .drain && group.tasks.allSatisfy { target.satisfies($0.spec.placement) }
+            && (target.status.state == .ready
+                || !hasPassed(OrchestrationLimits.targetAbsence, since: target.status.since))
+    }
+}
+
+extension ClusterTables {
+    func tasks(in slot: VolumeTransfer.Slot) -> [ClusterTask] {
+        tasks(in: TaskSlot(service: slot.service, number: slot.number)).sorted { $0.id < $1.id }
+    }
+
+    /// The shortest interval that the group's services ask for.
+    func standbyInterval(of group: VolumeGroup) -> Duration? {
+        group.tasks.compactMap { services[$0.serviceID]?.spec.standbyInterval }.min()
+    }
+}
+
+extension VolumeTransfer {
+    /// Whether both transfers concern the same volume of the same node.
+    func overlaps(_ other: VolumeTransfer) -> Bool {
+        source == other.source && volumes.contains(where: other.volumes.contains)
+    }
+
+    func entering(_ phase: Phase, at now: Timestamp) -> VolumeTransfer {
+        var next = self
+        (next.phase, next.since, next.fault) = (phase, now, "")
+        return next
+    }
+
+    func cancelled(_ fault: String, at now: Timestamp) -> VolumeTransfer { entering(.cancelled, at: now).with(fault) }
+
+    func with(_ fault: String) -> VolumeTransfer {
+        var next = self
+        next.fault = fault.cut(to: OrchestrationLimits.transferFaultBytes)
+        return next
+    }
+
+    func takenOver(withDataOf time: Timestamp, at now: Timestamp) -> VolumeTransfer {
+        var next = entering(.takenOver, at: now)
+        next.dataTime = time
+        return next
+    }
+}

@@ -1,0 +1,173 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// The steps of transfers whose source still owns the volumes. Each returns the transfer's next state.
+extension TransferPass {
+    mutating func standby(
+        _ transfer: VolumeTransfer, from source: Node?, to target: Node, _ group: VolumeGroup?
+    ) -> VolumeTransfer? {
+        let dataTime = target.copy(for: transfer)?.dataTime
+        guard let source else {
+            return dataTime.map { transfer.takenOver(withDataOf: $0, at: now) } ?? transfer.cancelled("", at: now)
+        }
+        // The source has lost its volumes. Without an order, the target keeps a complete copy under another name.
+        guard let group, transfer.volumes.allSatisfy(group.volumes.contains) else { return nil }
+        var next = transfer.with("")
+        if !group.slots.isEmpty { next.slots = group.slots }
+        if source.status.state == .down { return failover(next, from: source, to: target, group, dataTime) }
+        if let interval = tables.standbyInterval(of: group) {
+            next.interval = interval
+            return next
+        }
+        // A service that is scaled to 0 keeps its copy.
+        return services(of: transfer, on: source).isEmpty ? transfer.cancelled("", at: now) : next
+    }
+
+    /// The services that ask for the standby copy.
+    private func services(of transfer: VolumeTransfer, on source: Node) -> [Service] {
+        transfer.volumes.compactMap(source.volumes.named).flatMap { tables.services(naming: $0, on: source) }
+            .filter { $0.spec.standbyInterval != nil }
+    }
+
+    /// Hands the volumes of a down node over to their copy, once its tasks must have stopped.
+    private mutating func failover(
+        _ transfer: VolumeTransfer, from source: Node, to target: Node, _ group: VolumeGroup, _ dataTime: Timestamp?
+    ) -> VolumeTransfer {
+        let waiting = services(of: transfer, on: source).filter { !tables.activeTasks(of: $0.id).isEmpty }
+        guard let patience = waiting.compactMap({ $0.spec.disconnect(.replaceAfter) }).max() else { return transfer }
+        #if !MUTANT_STANDBY_UNFENCED
+            guard hasPassed(patience, since: source.status.since) else { return transfer }
+        #endif
+        guard let dataTime, group.volumes == transfer.volumes else {
+            return transfer.with("the copy on node \(target.hostname) was not complete when its source was lost")
+        }
+        guard source.status.since - dataTime <= transfer.interval + OrchestrationLimits.standbyLag else {
+            return transfer.with(
+                "the copy on node \(target.hostname) has the data of \(dataTime.rfc3339), which is too old to take over by "
+                    + "itself: `swarmctl volume move --force \(source.hostname)/\(transfer.volumes[0]) \(target.hostname)` uses it"
+            )
+        }
+        if let obstacle = choice.obstacle(to: group, from: source, on: target) {
+            _ = hasPassed(OrchestrationLimits.standbySearchInterval, since: now)
+            return transfer.with(PlacementExplanation.isSame(transfer.fault, obstacle) ? transfer.fault : obstacle)
+        }
+        return transfer.takenOver(withDataOf: dataTime, at: now)
+    }
+
+    mutating func copying(
+        _ transfer: VolumeTransfer, from source: Node?, to target: Node, _ group: VolumeGroup?,
+        _ random: inout SeededRandom
+    ) -> VolumeTransfer {
+        guard let source else { return lost(transfer, on: target) }
+        if transfer.isOfDrain, source.spec.availability != .drain { return transfer.cancelled("", at: now) }
+        guard let group, transfer.volumes.allSatisfy(group.volumes.contains) else {
+            return transfer.cancelled("node \(source.hostname) no longer has the volume", at: now)
+        }
+        if let obstacle = group.obstacle { return transfer.cancelled(obstacle, at: now) }
+        var next = transfer.with("")
+        next.slots = group.slots
+        if group.volumes != transfer.volumes {
+            // The target's copies are the base for those of the new transfer.
+            (next.id, next.volumes) = (TransferID(using: &random), group.volumes)
+            return next
+        }
+        if target.status.state != .ready {
+            let fault = "node \(target.hostname) is down"
+            return hasPassed(OrchestrationLimits.targetAbsence, since: target.status.since)
+                ? transfer.cancelled(fault, at: now) : next.with(fault)
+        }
+        if source.status.state != .ready { return next.with("node \(source.hostname) is down") }
+        let isCaughtUp = target.copy(for: transfer).map { $0.stage >= .caughtUp } ?? false
+        guard isCaughtUp || !target.isAvailable else { return next }
+        if let obstacle = choice.obstacle(to: group, from: source, on: target) {
+            return transfer.cancelled(obstacle, at: now)
+        }
+        if let job = group.job { return next.with("the job \(job.serviceName) uses the volume: waiting for its end") }
+        let isUpdating = group.tasks.count { !$0.isUnassigned && !$0.status.state.isTerminal } > group.slots.count
+        return isUpdating || source.fault(of: transfer) != nil ? next : next.entering(.switching, at: now)
+    }
+
+    /// The source was removed during a move. A copy that began as a standby copy is complete.
+    private func lost(_ transfer: VolumeTransfer, on target: Node) -> VolumeTransfer {
+        target.copy(for: transfer)?.dataTime.map { transfer.takenOver(withDataOf: $0, at: now) }
+            ?? transfer.cancelled("its source was removed", at: now)
+    }
+
+    mutating func switching(
+        _ transfer: VolumeTransfer, from source: Node?, to target: Node, _ group: VolumeGroup?,
+        _ random: inout SeededRandom
+    ) -> VolumeTransfer {
+        guard let source else { return lost(transfer, on: target) }
+        let tasks = transfer.slots.flatMap(tables.tasks(in:))
+        let needed = tasks.filter(\.isActive).flatMap { tables.volumeNames(of: $0, on: source) }
+        if let name = needed.first(where: { source.hasOriginal($0) && !transfer.volumes.contains($0) }) {
+            return transfer.cancelled("the tasks began to use the volume \(name) during the move", at: now)
+        }
+        #if MUTANT_SWITCHED_EARLY
+            let isComplete = !tasks.contains { $0.nodeID == source.id && $0.isActive }
+        #else
+            let isComplete = target.copy(for: transfer)?.stage == .final
+        #endif
+        if isComplete, target.isAvailable { return transfer.entering(.switched, at: now) }
+        if let fault = reasonToGiveUp(transfer, from: source, to: target, tasks) {
+            return transfer.cancelled(fault, at: now)
+        }
+        var next = transfer
+        // A task that was placed on the source just before this phase follows too.
+        next.slots = Set(transfer.slots + (group?.slots ?? []).filter { $0.number > 0 }).sorted()
+        if next.slots == transfer.slots, source.fault(of: transfer) == nil, replace(tasks, on: source, &random) {
+            next.since = now
+        }
+        return next
+    }
+
+    private mutating func reasonToGiveUp(
+        _ transfer: VolumeTransfer, from source: Node, to target: Node, _ tasks: [ClusterTask]
+    ) -> String? {
+        if source.status.state != .ready { return "node \(source.hostname) is down" }
+        if !target.isAvailable {
+            return
+                "node \(target.hostname) \(PlacementObstacle.unavailable(target.status.state, target.spec.availability))"
+        }
+        let failed = tasks.first { $0.nodeID == target.id && $0.hasFailed && $0.meta.createdAt >= transfer.since }
+        if let failed { return "\(failed.serviceName) cannot start on node \(target.hostname): \(failed.status.error)" }
+        if let fault = source.fault(of: transfer), hasPassed(OrchestrationLimits.switchFaultTime, since: transfer.since)
+        {
+            return fault
+        }
+        guard hasPassed(OrchestrationLimits.moveTimeout, since: transfer.since) else { return nil }
+        let waiting = tasks.first { $0.isActive && $0.isUnassigned }.map { ": \($0.status.error)" } ?? ""
+        return "the tasks have not changed nodes within \(OrchestrationLimits.moveTimeout.inWords)\(waiting)"
+    }
+
+    /// Gives each task on the source a successor, and stops them all once all successors are ready to start: the last
+    /// changes can be copied only after all of them have exited.
+    ///
+    /// - Returns: whether the tasks are stopped now.
+    private mutating func replace(_ tasks: [ClusterTask], on source: Node, _ random: inout SeededRandom) -> Bool {
+        let active = tasks.filter { $0.isActive && !$0.status.state.isTerminal }
+        let leaving = active.filter { $0.nodeID == source.id }
+        var isPrepared = !leaving.isEmpty
+        var seen: Set<VolumeTransfer.Slot> = []
+        for task in leaving where seen.insert(.init(of: task)).inserted {
+            let successors = active.filter { TaskSlot(of: $0) == TaskSlot(of: task) && $0.nodeID != source.id }
+            if successors.contains(where: { $0.status.state >= .ready }) { continue }
+            isPrepared = false
+            guard successors.isEmpty, let service = tables.services[task.serviceID] else { continue }
+            let successor = TaskFactory.successor(
+                of: task, service, on: source, desired: .preparing, now: now, random: &random)
+            // Write the old task unchanged so that its version is checked: another loop may have replaced it.
+            batch.add(.update(task), .create(.task(successor)))
+        }
+        if isPrepared { for task in leaving { batch.add(.update(task.desiring(.shutdown))) } }
+        return isPrepared
+    }
+}
+
+extension Node {
+    /// Why this source cannot send the transfer's volumes; nil if it reports no fault.
+    fileprivate func fault(of transfer: VolumeTransfer) -> String? {
+        transfer.volumes.compactMap { volumes.named($0)?.transferFault }.first { !$0.isEmpty }
+    }
+}

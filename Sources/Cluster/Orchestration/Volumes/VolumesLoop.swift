@@ -1,0 +1,83 @@
+import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// Leads moves of volumes through their phases, starts them for drained nodes, keeps a standby copy of the volumes that
+/// ask for one, and hands the volumes of lost nodes over to these copies.
+///
+/// Besides users' requests (``VolumeMoves``), this is the only writer of `Cluster.transfers`. It also writes the
+/// successors of tasks whose volumes move, and stops those tasks.
+public struct VolumesLoop: ControlLoop {
+    /// By source node.
+    private var agenda = Agenda<NodeID>()
+    /// The services that ask for a standby copy.
+    private var protected: Set<ServiceID> = []
+    /// Nodes with volumes for whose standby copy no node was found.
+    private var unprotected: Set<NodeID> = []
+
+    public init() {}
+
+    public mutating func run(
+        _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
+    ) -> LoopOutput {
+        let due = agenda.take(touched(tables, changes), now: now)
+        guard !due.isEmpty, var cluster = tables.cluster else { return LoopOutput(wakeAt: agenda.nextWake) }
+        var pass = TransferPass(tables, now: now)
+        for id in due {
+            let before = (pass.transfers, pass.batch.count)
+            let outcome = pass.visit(id, &random)
+            agenda.wake(id, at: outcome.wakeAt)
+            if outcome.lacksStandby { unprotected.insert(id) } else { unprotected.remove(id) }
+            if before != (pass.transfers, pass.batch.count) { agenda.repeatNextRun(id) }
+        }
+        var transactions = pass.batch.transactions(at: now)
+        if pass.transfers != cluster.transfers {
+            cluster.transfers = pass.transfers
+            transactions.append(Transaction([.update(.cluster(cluster), bySpec: false)], time: now))
+        }
+        return LoopOutput(transactions: transactions, wakeAt: agenda.nextWake)
+    }
+
+    private mutating func touched(_ tables: ClusterTables, _ changes: [StateChange]?) -> Set<NodeID> {
+        let transfers = tables.transfers
+        guard let changes else {
+            protected = []
+            tables.services.forEachUnordered { if $0.spec.standbyInterval != nil { protected.insert($0.id) } }
+            var all = Set(transfers.map(\.source))
+            tables.nodes.forEachUnordered { if !$0.volumes.isEmpty { all.insert($0.id) } }
+            return all
+        }
+        var touched: Set<NodeID> = []
+        var sources: [ServiceID: [NodeID]] = [:]
+        for transfer in transfers {
+            for slot in transfer.slots { sources[slot.service, default: []].append(transfer.source) }
+        }
+        let moving = Set(transfers.filter(\.phase.isMoving).map(\.source))
+        for change in changes {
+            switch change.after ?? change.before {
+            case .task(let task):
+                if let nodes = sources[task.serviceID] { touched.formUnion(nodes) }
+                if let node = task.nodeID, protected.contains(task.serviceID) || moving.contains(node) {
+                    touched.insert(node)
+                }
+            case .node(let node):
+                if !node.volumes.isEmpty { touched.insert(node.id) }
+                touched.formUnion(transfers.filter { $0.source == node.id || $0.target == node.id }.map(\.source))
+                if case .node(let before) = change.before, before.takesTasks(like: node) { continue }
+                touched.formUnion(unprotected)
+            case .service(let service):
+                touched.formUnion(sources[service.id] ?? [])
+                guard tables.services[service.id]?.spec.standbyInterval != nil else {
+                    protected.remove(service.id)
+                    continue
+                }
+                protected.insert(service.id)
+                touched.formUnion(tables.tasks(of: service.id).compactMap(\.nodeID) + transfers.map(\.source))
+            case .cluster(let cluster):
+                touched.formUnion(cluster.transfers.map(\.source))
+            default: break
+            }
+        }
+        return touched
+    }
+}
