@@ -72,6 +72,13 @@ import Testing
         Checked("LinkHello", LinkHello.self), Checked("RaftMessage", Consensus.Message.Stored.self),
         Checked("RaftEntry", LogEntry.self), Checked("RaftMembership", Membership.self),
         Checked("RaftSnapshotMetadata", SnapshotMetadata.self), Checked("SnapshotHeader", SnapshotHeader.self),
+        Checked("VolumeTransfer", VolumeTransfer.self), Checked("VolumeTransfer.Slot", VolumeTransfer.Slot.self),
+        Checked("BackupRepository", BackupRepository.self), Checked("VolumeCopy", VolumeCopy.self),
+        Checked("BackupStatus", BackupStatus.self), Checked("VolumeOrder", VolumeOrder.self),
+        Checked("TransferOrder", TransferOrder.self), Checked("BackupOrder", BackupOrder.self),
+        Checked("CopyMessage", CopyMessage.self), Checked("CopyStart", CopyStart.self),
+        Checked("CopyStart.Volume", CopyStart.Volume.self), Checked("CopyAnswer", CopyAnswer.self),
+        Checked("VolumeUsage", VolumeUsage.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
@@ -121,7 +128,7 @@ import Testing
             "FindNetworkRequest", "FindNetworkAnswer", "AttachRequest", "AttachAnswer", "FindImageRequest",
             "ActiveManagersRequest", "BlobPiece", "RaftSnapshotPiece", "RaftStreamEnd", "SnapshotRecord",
             "SnapshotObjects", "SnapshotTrailer", "LinkFrame", "LinkWelcome", "RaftMessages", "Proposals", "Proposal",
-            "Outcomes", "Outcome",
+            "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
     }
@@ -151,6 +158,8 @@ import Testing
         try check("InterProcess", HostSettings.InterProcess.self)
         try check("DevicePermission.Kind", DevicePermission.Kind.self)
         try check("BlockLimit.Kind", BlockLimit.Kind.self)
+        try check("VolumeTransfer.Phase", VolumeTransfer.Phase.self)
+        try check("VolumeCopy.Stage", VolumeCopy.Stage.self)
     }
 
     /// Converts a name to the style of protocol files: `startFirst` becomes `START_FIRST`.

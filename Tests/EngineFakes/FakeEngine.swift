@@ -18,6 +18,7 @@ public struct FakeEngine: Sendable {
         files: any ContainerFilePort = FakeFiles(), builds: any BuildPort = FakeBuilds(),
         metrics: (any MetricsPort)? = nil,
         scope: EngineServer.Scope = .all, node: FakeNode = FakeNode(),
+        clusterVolumes: (any ClusterVolumePort)? = nil,
         endContainers: @escaping MachineEnd = {}, check: @escaping ServiceCheck = { _, _ in [] },
         _ body: @Sendable (FakeEngine) async throws -> Result
     ) async throws -> Result {
@@ -29,10 +30,11 @@ public struct FakeEngine: Sendable {
             cluster: FakeCluster(member: member, lines: lines), images: images, registry: FakeRegistry(),
             volumes: FakeVolumes(),
             containers: FakeContainers(images: images), socketPath: folder.appendingPathComponent("s.sock").path)
-        let api = EngineAPI(
+        var api = EngineAPI(
             cluster: engine.cluster, images: engine.images, volumes: engine.volumes, node: node,
             containers: engine.containers, files: files, networks: FakeNetworks(), builds: builds, metrics: metrics,
             registry: engine.registry, endContainers: endContainers, check: check)
+        api.clusterVolumes = clusterVolumes
         var logger = Logger(label: "engine")
         logger.logLevel = .error
         let (listening, continuation) = AsyncStream.makeStream(of: Void.self)

@@ -240,6 +240,9 @@ public actor FakeVolumes: VolumePort {
     /// Marks the volume as used by a container.
     public func use(_ name: String) { volumes[name]?.users += 1 }
 
+    /// Marks the volume as once used by a task.
+    public func noteTask(in name: String) { volumes[name]?.wasUsedByTask = true }
+
     public func list() -> (volumes: [VolumeRecord], warnings: [String]) {
         whenListed?()
         return (volumes.values.sorted { $0.name < $1.name }, [])

@@ -67,6 +67,9 @@ import Testing
             (NodeCalls.findImage.descriptor, "swarm.v1.Control/FindImage"),
             (NodeCalls.activeManagers.descriptor, "swarm.v1.Control/ActiveManagers"),
             (NodeCalls.readBlob.descriptor, "swarm.v1.Images/Read"),
+            (NodeCalls.namedVolumes.descriptor, "swarm.v1.Control/NamedVolumes"),
+            (NodeCalls.copyVolumes.descriptor, "swarm.v1.Volumes/Copy"),
+            (NodeCalls.surveyVolumes.descriptor, "swarm.v1.Volumes/Survey"),
             (NodeCalls.logs.descriptor, "swarm.v1.Agent/Logs"),
             (NodeCalls.installSnapshot.descriptor, "swarm.v1.Raft/InstallSnapshot"),
         ]

@@ -39,6 +39,13 @@ import Testing
         #expect(DrainNotice.text([], services) == nil)
     }
 
+    @Test func `A service that takes its volumes along is reported as moving, and as nothing else`() throws {
+        let services = try [service("db", #"{"Replicated":{"Replicas":1}}"#)]
+        let moves = [Docker.DrainMove(ServiceID: "id-db", Volumes: ["data", "wal"])]
+        let text = try #require(DrainNotice.text([try task(of: "db")], services, ["id-db"], moves: moves))
+        #expect(text.hasPrefix("moving with their volumes") && text.contains("db (data, wal)") && !text.contains("\n"))
+    }
+
     @Test func `Sticky services are reported as stopped, even with start-first`() throws {
         let services = try [
             service("files", #"{"Replicated":{"Replicas":3}}"#, order: "start-first", isSticky: true)

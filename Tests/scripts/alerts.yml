@@ -145,3 +145,18 @@ tests:
           - {labels: '{alertname="ContainerNearItsLimit", node="n1"}', value: 1}
           - {labels: '{alertname="OutOfMemory", node="n1"}', value: 1}
           - {labels: '{alertname="ForeignPackets", node="n1"}', value: 1}
+
+  - name: volumes
+    interval: 1m
+    input_series:
+      - {series: 'swarm_volume_backup_overdue{hostname="n1",volume="late",node="n1"}', values: "1x60"}
+      - {series: 'swarm_volume_backup_overdue{hostname="n1",volume="saved",node="n1"}', values: "0x60"}
+      - {series: 'swarm_volume_standby_stale{hostname="n1",volume="stale",node="n1"}', values: "1x60"}
+      # A short interruption of a copy is no alert.
+      - {series: 'swarm_volume_standby_stale{hostname="n1",volume="brief",node="n1"}', values: "0x27 1x3 0x28"}
+    promql_expr_test:
+      - expr: 'count by (alertname, volume) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="BackupOverdue", volume="late"}', value: 1}
+          - {labels: '{alertname="StandbyStale", volume="stale"}', value: 1}

@@ -50,6 +50,16 @@ groups:
         expr: max by (service) (swarm_service_update_info{state="paused",mode=~"replicated-job|global-job"}) == 1
         annotations: {summary: "The job {{ $labels.service }} has failed and is not tried again: `swarmctl service ps {{ $labels.service }}`."}
 
+  - name: volumes
+    rules:
+      - alert: BackupOverdue
+        expr: max by (hostname, volume) (swarm_volume_backup_overdue) == 1
+        annotations: {summary: "The backup of {{ $labels.hostname }}/{{ $labels.volume }} is over an hour late: `swarmctl volume ls --cluster`."}
+      - alert: StandbyStale
+        expr: max by (hostname, volume) (swarm_volume_standby_stale) == 1
+        for: 5m
+        annotations: {summary: "The standby copy of {{ $labels.hostname }}/{{ $labels.volume }} is missing, too old or failing: `swarmctl volume ls --cluster`."}
+
   - name: nodes
     rules:
       - alert: DiskFull

@@ -4,6 +4,7 @@ public enum ClusterMetric: Metric, CaseIterable {
     case nodeUp
     case wantedTasks, runningTasks, endedTasks, updates
     case sessions, startDelay
+    case backupTime, backupOverdue, standbyAge, standbyStale
 
     public var definition: MetricDefinition {
         switch self {
@@ -32,6 +33,17 @@ public enum ClusterMetric: Metric, CaseIterable {
         case .sessions: .gauge("swarm_dispatcher_sessions", "Agents connected to this manager while it is the leader.")
         case .startDelay:
             .histogram("swarm_dispatcher_scheduling_delay_seconds", "Time from the creation of a task until it runs.")
+        case .backupTime:
+            .gauge("swarm_volume_backup_timestamp_seconds", "Unix time of the data in a volume's last backup.")
+        case .backupOverdue:
+            .gauge(
+                "swarm_volume_backup_overdue",
+                "Whether a volume's scheduled backup is over an hour late (1) or not (0).")
+        case .standbyAge: .gauge("swarm_volume_standby_age_seconds", "Age of the data in a volume's standby copy.")
+        case .standbyStale:
+            .gauge(
+                "swarm_volume_standby_stale",
+                "Whether a volume's standby copy is missing, too old or failing (1) or not (0).")
         }
     }
 }

@@ -9,4 +9,6 @@ public enum TelemetryLimits {
     /// Maximum number of services, and of nodes, with their own series.
     public static let services = 1_000
     public static let nodes = 1_000
+    /// Maximum number of volumes with series for their backups and standby copies.
+    public static let volumes = 2_000
 }

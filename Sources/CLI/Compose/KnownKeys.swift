@@ -44,7 +44,8 @@ enum KnownKeys {
         ],
         "networks.ipam": ["config", "driver", "options"],
         "networks.ipam.config[]": ["aux_addresses", "gateway", "ip_range", "subnet"],
-        "volumes": ["driver", "driver_opts", "external", "labels", "name"],
+        "volumes": ["driver", "driver_opts", "external", "labels", "name"] + VolumePolicy.keys,
+        "volumes.x-backup": BackupPolicy.Label.allCases.map(\.composeKey),
         "secrets": [
             "content", "driver", "driver_opts", "environment", "external", "file", "labels", "name", "template_driver",
         ],

@@ -9,6 +9,9 @@ enum CommandLimits {
     static let imageSilenceSeconds = 1
     /// Poll interval while a command waits for a service.
     static let pollMilliseconds = 200
+    /// Poll interval of `volume move`, and how long it waits for a fault to pass.
+    static let movePollMilliseconds = 500
+    static let moveFaultSeconds = 60
     /// How long a service or stack must stay converged before the command reports success.
     static let settleMilliseconds = 1000
     /// How long a command waits unless `--timeout` says otherwise.

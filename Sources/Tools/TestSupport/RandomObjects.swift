@@ -49,7 +49,28 @@ public struct RandomObjects: Sendable {
                 ClusterImage(
                     repository: $0.text(), tag: $0.text(), digest: $0.text(),
                     platform: Platform(architecture: $0.text(), os: $0.text()))
-            })
+            }, transfers: list { $0.volumeTransfer() }, repositories: list { $0.backupRepository() })
+    }
+
+    public mutating func volumeTransfer() -> VolumeTransfer {
+        VolumeTransfer(
+            id: id(), volumes: texts(), source: id(), target: id(), phase: pick(), since: timestamp(),
+            slots: list { VolumeTransfer.Slot(service: $0.id(), number: $0.number()) }, interval: duration(),
+            bytesPerSecond: number(), isOfDrain: flag(), fault: text(), dataTime: maybe { $0.timestamp() })
+    }
+
+    public mutating func backupRepository() -> BackupRepository {
+        BackupRepository(
+            location: text(), password: text(), environment: pairs(), sshKey: text(), knownHosts: text(),
+            authorities: text(), addedAt: timestamp())
+    }
+
+    public mutating func volumeCopy() -> VolumeCopy {
+        VolumeCopy(transfer: id(), stage: pick(), dataTime: maybe { $0.timestamp() })
+    }
+
+    private mutating func backupStatus() -> BackupStatus {
+        BackupStatus(savedAt: maybe { $0.timestamp() }, dueAt: maybe { $0.timestamp() }, fault: text())
     }
 
     public mutating func registryLogin() -> RegistryLogin {
@@ -87,7 +108,8 @@ public struct RandomObjects: Sendable {
                 $0.list {
                     NodeVolume(
                         name: $0.text(), usedAt: $0.timestamp(), usedBy: $0.text(), isMounted: $0.flag(),
-                        service: $0.maybe { $0.id() })
+                        service: $0.maybe { $0.id() }, copy: $0.maybe { $0.volumeCopy() }, transferFault: $0.text(),
+                        backup: $0.maybe { $0.backupStatus() })
                 }
             })
     }
@@ -140,7 +162,7 @@ public struct RandomObjects: Sendable {
             desiredState: pick(), status: taskStatus(), notBefore: maybe { $0.timestamp() },
             genericResources: list { $0.genericResource() }, preferredNode: maybe { $0.id() }, awaitsSuccessor: flag(),
             stopsAfter: maybe { $0.duration() }, reportsUsage: flag(), logins: list { $0.registryLogin() },
-            isOfJob: flag(), handsOnVolumes: flag())
+            isOfJob: flag(), handsOnVolumes: flag(), dataTime: maybe { $0.timestamp() })
     }
 
     public mutating func taskStatus() -> TaskStatus {
@@ -212,7 +234,7 @@ extension RandomObjects {
     }
 
     public mutating func assignmentItem() -> AssignmentItem {
-        switch Int.random(in: 0..<7, using: &random) {
+        switch Int.random(in: 0..<9, using: &random) {
         case 0: .task(task())
         case 1: .secret(secret())
         case 2: .config(config())
@@ -229,6 +251,10 @@ extension RandomObjects {
                 ServiceEndpoint(
                     network: id(), service: id(), virtualIPs: list { $0.address() }, name: text(),
                     aliases: texts(), stack: text()))
+        case 6: .volume(.transfer(TransferOrder(transfer: volumeTransfer(), peerName: text(), peerAddress: text())))
+        case 7:
+            .volume(
+                .backup(BackupOrder(volume: text(), service: id(), labels: pairs(), repository: backupRepository())))
         default: .peer(OverlayPeer(node: id(), key: bytes(count: 32), endpoint: text()))
         }
     }

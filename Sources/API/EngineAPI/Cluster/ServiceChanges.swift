@@ -59,6 +59,15 @@ enum ServiceChanges {
             .withRuns(of: service, in: tables, now: now)
     }
 
+    /// Refuses backups and standby copies while some nodes are too old for them, so that their labels are never dropped
+    /// with the others.
+    static func checkPolicyLabels(of spec: ServiceSpec, in tables: ClusterTables) throws(Failure) {
+        var features: [StoredFeature] = []
+        if !spec.backupLabels.isEmpty { features.append(.backupRepository) }
+        if spec.standbyInterval != nil { features.append(.volumeTransfer) }
+        if let refusal = StoredFeature.refusal(of: features, in: tables) { throw refusal }
+    }
+
     /// Drops volume labels while some nodes are too old to read them. `docker stack deploy` labels every volume, and
     /// must keep working during an upgrade.
     ///

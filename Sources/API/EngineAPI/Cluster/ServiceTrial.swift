@@ -50,6 +50,8 @@ struct ServiceTrial {
         let spec = try ServiceSpec(docker, resolving: ServiceChanges.references(in: tables, locals: locals))
         do {
             try ServiceValidation.validateAlone(spec)
+            try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
+            try expectRepositories(of: spec)
             tables = try PortRelease(for: spec, among: services, in: tables).applied(for: spec, to: tables, now: now)
             _ = try check(spec, tables)
             guard let service = tables.service(named: spec.name) else {
@@ -85,6 +87,15 @@ struct ServiceTrial {
     private mutating func apply(_ change: Change) throws(Failure) {
         if case .failure(let refusal) = tables.apply(Transaction([change], time: now), at: tables.index + 1) {
             throw Failure(refusal)
+        }
+    }
+
+    /// Creates placeholders for missing backup repositories, which `stack deploy` adds before its services.
+    private mutating func expectRepositories(of spec: ServiceSpec) throws(Failure) {
+        for location in spec.backupLabels.values.compactMap({ $0[BackupPolicy.Label.repository.rawValue] }).sorted() {
+            guard var cluster = tables.cluster, cluster.repository(at: location) == nil else { continue }
+            cluster.repositories.append(BackupRepository(location: location, password: ""))
+            try apply(.update(.cluster(cluster), bySpec: false))
         }
     }
 

@@ -77,6 +77,7 @@ extension Service: UpdatableKind {
         var spec = try ServiceSpec(
             body.value, resolving: ServiceChanges.references(in: tables, locals: try await api.localNetworks()))
         try ServiceValidation.validateAlone(spec)
+        try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
         let current = try Lookup.service(name, in: tables)
         // docker-py sends the mode only to change it. Falling back to the default replica count would stop replicas.
@@ -163,6 +164,7 @@ extension EngineAPI {
         if picksName { spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
         try ServiceValidation.validateAlone(spec)
         ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
+        try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
         ServiceChanges.nameSlots(in: &spec, in: tables)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)

@@ -29,6 +29,42 @@ extension Exposition {
         add(services: services, reading)
     }
 
+    /// Adds the metrics of volumes with backups or a standby copy.
+    mutating func add(volumesOf tables: ClusterTables, now: Timestamp, _ omitted: inout Omissions) {
+        let watched = VolumeEntry.all(in: tables, now: now, isForProblems: true).filter {
+            $0.volume.backup != nil || $0.wantsStandby
+        }
+        if watched.isEmpty { return }
+        let entries = omitted.first(TelemetryLimits.volumes, "volume", of: watched) {
+            ($0.node.id, $0.volume.name) < ($1.node.id, $1.volume.name)
+        }
+        func labels(_ entry: VolumeEntry) -> MetricLabels {
+            ["volume": entry.volume.name, "node_id": entry.node.id.description, "hostname": entry.node.hostname]
+        }
+        add(ClusterMetric.backupTime) { samples in
+            for entry in entries {
+                guard let time = entry.volume.backup?.savedAt else { continue }
+                samples.add(nanoseconds: UInt64(clamping: time.nanoseconds), labels(entry))
+            }
+        }
+        add(ClusterMetric.backupOverdue) { samples in
+            for entry in entries where entry.volume.backup != nil {
+                samples.add(entry.isBackupOverdue ? 1 : 0, labels(entry))
+            }
+        }
+        add(ClusterMetric.standbyAge) { samples in
+            for entry in entries {
+                guard let age = entry.standbyAge else { continue }
+                samples.add(nanoseconds: UInt64(clamping: age.wholeNanoseconds), labels(entry))
+            }
+        }
+        add(ClusterMetric.standbyStale) { samples in
+            for entry in entries where entry.wantsStandby {
+                samples.add(entry.standbyProblem == nil ? 0 : 1, labels(entry))
+            }
+        }
+    }
+
     private mutating func add(nodes: [Node]) {
         add(ClusterMetric.nodeUp) { samples in
             for node in nodes {

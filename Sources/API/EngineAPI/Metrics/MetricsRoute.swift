@@ -50,7 +50,10 @@ actor Scrapes {
         if let facts { exposition.add(facts) }
         api.requests.write(to: &exposition)
         var omitted = Omissions()
-        if let reading = api.metrics?.cluster() { exposition.add(reading, &omitted) }
+        if let reading = api.metrics?.cluster() {
+            exposition.add(reading, &omitted)
+            exposition.add(volumesOf: reading.tables, now: api.cluster.now(), &omitted)
+        }
         await api.metrics?.write(to: &exposition)
         await addContainers(to: &exposition, api, &omitted)
         exposition.add(EngineMetric.omitted) { omitted.write(to: &$0) }

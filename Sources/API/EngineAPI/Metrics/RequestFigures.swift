@@ -94,6 +94,7 @@ final class RequestFigures: Sendable {
         guard path.count > 1, let last = path.last else { return "/" + path.joined() }
         if path[0] == "v2" { return registryName(of: path) }
         let end = words.contains(last) ? last : "{name}"
+        if path[0] == "swarm", path.count == 3, words.contains(path[1]) { return "/swarm/\(path[1])/\(end)" }
         return "/\(path[0])/" + (path.count > 2 && end != "{name}" ? "{name}/" : "") + end
     }
 
@@ -114,9 +115,13 @@ final class RequestFigures: Sendable {
     /// The words that end routes, as opposed to object names. An object with such a name is counted under that word,
     /// which is harmless.
     private static let words: Set<String> = [
-        "archive", "attach", "backup", "changes", "check", "connect", "create", "df", "disconnect", "exec", "export",
-        "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "pause", "placement",
-        "prune", "push", "rebalance", "recover", "remove", "rename", "resize", "restart", "restore", "revisions",
-        "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "wait", "ws",
+        "archive", "attach", "backup", "backups", "cancel", "changes", "check", "connect", "create", "df", "disconnect",
+        "drain", "exec", "export",
+        "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "move", "pause",
+        "placement",
+        "prune", "push", "rebalance", "recover", "remove", "rename", "repositories", "resize", "restart", "restore",
+        "revisions",
+        "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
+        "wait", "ws",
     ]
 }

@@ -62,7 +62,8 @@ extension EngineAPI {
         let facts = await node.facts()
         let states = try await containers.containers().map(\.state.phase)
         var info = Docker.Info()
-        info.Swarm = try await swarmInfo()
+        let (swarm, volumeWarnings) = try await swarmInfo()
+        info.Swarm = swarm
         info.ID = facts.engineID
         info.Name = facts.hostname
         info.Containers = states.count
@@ -75,7 +76,7 @@ extension EngineAPI {
         info.Plugins.Network = ["bridge", "host", "null", "overlay"]
         info.Plugins.Log = ["fluentd", "gelf", "journald", "json-file", "local", "none", "syslog"]
         info.takeLimits(missing: facts.missingLimits, cgroupVersion: facts.cgroupVersion)
-        info.Warnings += await cluster.membership().warnings.map { "WARNING: \($0)" }
+        info.Warnings += await cluster.membership().warnings.map { "WARNING: \($0)" } + volumeWarnings
         info.IPv4Forwarding = true
         info.LoggingDriver = facts.logDriver
         info.CgroupDriver = "cgroupfs"
@@ -99,7 +100,7 @@ extension EngineAPI {
         return try Reply.json(try JSONValue(encoding: info).completed(with: Docker.Info.defaults))
     }
 
-    private func swarmInfo() async throws -> Docker.SwarmInfo {
+    private func swarmInfo() async throws -> (info: Docker.SwarmInfo, volumeWarnings: [String]) {
         let membership = await cluster.membership()
         var info = Docker.SwarmInfo()
         info.NodeID = membership.nodeID?.description ?? ""
@@ -113,7 +114,7 @@ extension EngineAPI {
             peer.Addr = address
             return peer
         }
-        guard info.ControlAvailable else { return info }
+        guard info.ControlAvailable else { return (info, []) }
         // A manager without a leader still responds, and reports the error.
         do {
             let tables = try await tablesWithTimeout()
@@ -122,10 +123,11 @@ extension EngineAPI {
             info.Cluster = try tables.cluster.map {
                 Docker.Swarm($0, issuer: try cluster.issuer(of: $0), tokens: nil)
             }
+            return (info, VolumeEntry.warnings(in: tables, now: cluster.now()))
         } catch {
             info.Error = "\(error)"
+            return (info, [])
         }
-        return info
     }
 
     /// Reads the cluster state with a short timeout, for requests that must not hang while the managers have no leader.

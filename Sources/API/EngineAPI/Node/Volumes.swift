@@ -55,6 +55,12 @@ extension EngineAPI {
         let definition = VolumeDefinition(
             driver: body.Driver ?? "", options: body.DriverOpts ?? [:], labels: body.Labels ?? [:])
         let name = body.Name ?? ""
+        if let label = definition.policyLabels.keys.min() {
+            throw Failure(
+                .invalidArgument,
+                "the label \(label) has no effect on a node's volume: it belongs to a service's mount, as in "
+                    + "`--mount source=NAME,target=PATH,volume-label=\(label)=…`, or x-backup and x-standby in a stack")
+        }
         let volume = try await volumes.create(name, definition)
         // A client that explicitly asks for `local` must not get another driver's volume of the same name.
         if body.Driver == VolumeDefinition.localDriver, !volume.definition.driver.isEmpty {
@@ -67,18 +73,21 @@ extension EngineAPI {
     }
 
     /// Removes unused directory volumes: by default only anonymous ones that are not kept for a service's next task,
-    /// with `all` every one.
+    /// with `all` every one. Volumes that a service names always stay.
     fileprivate func volumePrune(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["label", "label!", "all"])
         // Before API 1.42, prune removed named volumes too.
         let takesAll = try filters.boolean("all") ?? exchange.target.isOlder(thanMinor: 42)
         var result = Docker.VolumesPruned(VolumesDeleted: [], SpaceReclaimed: 0)
-        for volume in try await volumes.list().volumes where volume.definition.isFolder && volume.users == 0 {
+        let unused = try await volumes.list().volumes.filter { volume in
             let labels = volume.definition.labels
             let isLeft = volume.isAwaited || labels["com.docker.volume.anonymous"] == nil
-            guard takesAll || !isLeft, filters.allowsLabels("label", labels),
-                filters.lacksLabels("label!", labels)
-            else { continue }
+            return volume.definition.isFolder && volume.users == 0 && (takesAll || !isLeft)
+                && filters.allowsLabels("label", labels) && filters.lacksLabels("label!", labels)
+        }
+        let (free, warning) = await unclaimed(unused)
+        result.Warnings = warning.map { [$0] }
+        for volume in free {
             let bytes = (try? await volumes.size(of: volume)) ?? 0
             do {
                 try await volumes.remove(volume.name, force: false)
@@ -93,6 +102,23 @@ extension EngineAPI {
             result.SpaceReclaimed += bytes
         }
         return try Reply.json(result)
+    }
+
+    /// - Returns: the volumes that no service names, and a warning if others are kept for that reason.
+    private func unclaimed(_ unused: [VolumeRecord]) async -> (volumes: [VolumeRecord], warning: String?) {
+        guard !unused.isEmpty, let claims = await clusterVolumes?.namedVolumes() else { return (unused, nil) }
+        func split(_ why: String, keeping isKept: (VolumeRecord) -> Bool) -> ([VolumeRecord], String?) {
+            let kept = unused.filter(isKept).map(\.name).joined(separator: ", ")
+            return (unused.filter { !isKept($0) }, kept.isEmpty ? nil : "\(why): \(kept)")
+        }
+        switch claims {
+        case .named(let names): return split("kept, since services name them") { names.contains($0.name) }
+        case .unknown(let reason):
+            return split("kept, since tasks have used them and \(reason)") { volume in
+                let isAnonymous = volume.definition.labels["com.docker.volume.anonymous"] != nil
+                return volume.isAwaited || volume.wasUsedByTask && !isAnonymous
+            }
+        }
     }
 
     /// The volumes for `GET /system/df`. As in Docker, only directory volumes, since mounted ones take no space here.

@@ -8,7 +8,7 @@ public protocol ClusterVolumePort: Sendable {
     func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading]
 
     /// Asks a manager which volumes of this node the services name.
-    func claims() async -> VolumeClaims
+    func namedVolumes() async -> NamedVolumes
 }
 
 /// A node's report of one volume, which the managers do not store.
@@ -33,7 +33,7 @@ public struct VolumeReading: Hashable, Sendable {
 }
 
 /// The volumes of this node that pruning keeps although no container uses them.
-public enum VolumeClaims: Hashable, Sendable {
+public enum NamedVolumes: Hashable, Sendable {
     /// Empty outside a cluster, and if the managers are too old to tell.
     case named(Set<String>)
     /// No manager has answered, so any volume that a task has used may still be named.

@@ -114,11 +114,13 @@ public struct VolumeRecord: Hashable, Sendable {
     public var users: Int
     /// No container uses the volume, but it is kept for a service's next task.
     public var isAwaited: Bool
+    /// Set only in lists.
+    public var wasUsedByTask: Bool
 
     public init(
         name: String, definition: VolumeDefinition = VolumeDefinition(), mountpoint: String, created: Timestamp? = nil,
         scope: String = "local", status: [String: JSONValue]? = nil, users: Int = 0,
-        isAwaited: Bool = false
+        isAwaited: Bool = false, wasUsedByTask: Bool = false
     ) {
         self.name = name
         self.definition = definition
@@ -128,5 +130,6 @@ public struct VolumeRecord: Hashable, Sendable {
         self.status = status
         self.users = users
         self.isAwaited = isAwaited
+        self.wasUsedByTask = wasUsedByTask
     }
 }

@@ -17,6 +17,7 @@ struct StackReader {
     /// By key.
     private(set) var volumes: [String: (name: String, definition: VolumeDefinition)] = [:]
     private var volumeMoves: [VolumeMove] = []
+    private var policies: [VolumePolicy] = []
     /// The links of the services read so far.
     var links: [ServiceLink] = []
 
@@ -67,6 +68,9 @@ struct StackReader {
         services.sort { $0.key < $1.key }
         dropImpossibleDependencies(of: &services)
         applyLinks(to: &services)
+        for policy in policies {
+            do throws(ComposeError) { try policy.check(services, &diagnostics) } catch { try miss(error) }
+        }
         let used = Set(services.flatMap(\.networks).map(\.network))
         // A volume that no service uses is never created.
         let moves = volumeMoves.filter { move in services.contains { $0.spec.mounts(move.volume) } }
@@ -166,6 +170,7 @@ extension StackReader {
         for volume in try section.members() where !volume.key.hasPrefix("x-") {
             if let external = try externalName(volume) {
                 volumes[volume.key] = (external, VolumeDefinition())
+                try readPolicy(of: volume, named: external)
                 continue
             }
             for field in try volume.members() {
@@ -178,7 +183,15 @@ extension StackReader {
             let (definition, move) = try definition(of: volume, named: name)
             volumes[volume.key] = (name, definition)
             if let move { volumeMoves.append(move) }
+            try readPolicy(of: volume, named: name)
         }
+    }
+
+    private mutating func readPolicy(of volume: Field, named name: String) throws(ComposeError) {
+        try diagnostics.misspeltPolicies(of: volume)
+        guard let policy = try VolumePolicy(volume, named: name, stack: stack) else { return }
+        volumes[volume.key]?.definition.labels.merge(policy.labels) { $1 }
+        policies.append(policy)
     }
 
     private func optionalText(_ field: Field) throws(ComposeError) -> String? {

@@ -72,6 +72,7 @@ extension ServiceReader {
     private mutating func longMount(_ item: Field) throws(ComposeError) -> Mount {
         guard let targetField = item["target"] else { throw item.error("has no target") }
         let target = try target(try targetField.nonEmptyText(), targetField)
+        stack.diagnostics.misplacedPolicies(in: item)
         let type = try item["type"]?.text() ?? "volume"
         let source = try item["source"]?.nonEmptyText()
         var mount: Mount

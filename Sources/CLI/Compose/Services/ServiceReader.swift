@@ -35,6 +35,7 @@ struct ServiceReader {
             try readRest(field)
         }
         for field in try service.members() { stack.diagnostics.unknownEmptyKeys(in: field) }
+        stack.diagnostics.misplacedPolicies(in: service)
         try readServiceLimits()
         settleGPUs()
         try mountSocket()

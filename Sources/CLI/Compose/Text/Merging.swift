@@ -67,6 +67,7 @@ enum Merging {
     }
 
     private static func isReplaced(_ path: [String]) -> Bool {
+        if path.first == "volumes", path.dropFirst(2) == ["x-backup", "keep"] { return true }
         guard let setting = setting(path) else { return false }
         return [
             ["command"], ["entrypoint"], ["healthcheck", "test"], ["x-readiness", "exec"], ["x-pre-deploy", "command"],

@@ -32,6 +32,7 @@ struct Pruning {
     mutating func volumes() async throws {
         let query = try EngineClient.filters(parsing: filter)
         let answer = try await engine.post(["volumes", "prune"], query, as: Docker.VolumesPruned.self)
+        for warning in answer.Warnings ?? [] { Console.error(warning) }
         list(answer.VolumesDeleted, "Volumes")
         bytes += answer.SpaceReclaimed
     }

@@ -20,16 +20,27 @@ enum DrainNotice {
         let filters = try EngineClient.filters([("node", name), ("desired-state", "running")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
         let services = try await engine.get(["services"], as: [Docker.Service].self)
-        return text(tasks, services, try await engine.servicesWithVolumes())
+        let moves: [Docker.DrainMove]
+        do {
+            moves = try await engine.get(["swarm", "volumes", "drain"], [("node", name)])
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            // An older daemon moves no volumes.
+            moves = []
+        }
+        return text(tasks, services, try await engine.servicesWithVolumes(), moves: moves)
     }
 
     /// - Parameter keepers: IDs of services with anonymous volumes.
     static func text(
-        _ tasks: [Docker.Task], _ services: [Docker.Service], _ keepers: Set<String> = []
+        _ tasks: [Docker.Task], _ services: [Docker.Service], _ keepers: Set<String> = [],
+        moves: [Docker.DrainMove] = []
     ) -> String? {
         let running = tasks.filter { $0.Status.State == "running" }.compactMap(\.ServiceID)
         let counts = Dictionary(running.map { ($0, UInt64(1)) }, uniquingKeysWith: +)
-        let replicated = services.filter { counts[$0.ID] != nil && $0.Spec.Mode?.Replicated != nil }
+        let moving = Set(moves.map(\.ServiceID))
+        let replicated = services.filter {
+            counts[$0.ID] != nil && $0.Spec.Mode?.Replicated != nil && !moving.contains($0.ID)
+        }
         func isStaying(_ service: Docker.Service) -> Bool { service.volumeTie(keepers) == .firm }
         let staying = replicated.filter(isStaying)
         let interrupted = replicated.filter { service in
@@ -42,6 +53,15 @@ enum DrainNotice {
             lines.append(
                 "interrupted until the next task serves: \(names(interrupted)) "
                     + "(with `service update --update-order start-first`, tasks start elsewhere first)")
+        }
+        if !moves.isEmpty {
+            let texts = moves.map { move in
+                "\(names(services.filter { $0.ID == move.ServiceID })) (\(move.Volumes.joined(separator: ", ")))"
+            }
+            lines.append(
+                "moving with their volumes, and restarted once those are copied: \(texts.sorted().joined(separator: ", ")). "
+                    + "Keep the node up until `swarmctl volume ls --cluster` shows them elsewhere; "
+                    + "if no node can take one, its task stops")
         }
         if !staying.isEmpty {
             lines.append(

@@ -36,7 +36,17 @@ actor DashboardBackend {
         }
         let found = try await services
         return try DashboardOverview(
-            nodes: nodes, services: found, ended: try await endedTasks(of: found), usage: usage)
+            nodes: nodes, services: found, ended: try await endedTasks(of: found), usage: usage,
+            volumes: try await troubledVolumes())
+    }
+
+    private func troubledVolumes() async throws -> [Docker.ClusterVolume] {
+        do {
+            return try await engine.clusterVolumes(.stored, try EngineClient.filters([("problems", "true")])).Volumes
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            // An older daemon has neither backups nor copies.
+            return []
+        }
     }
 
     /// Counts the completed tasks of each service that does not restart them.

@@ -7,12 +7,15 @@ struct DashboardOverview: Codable, Hashable {
     var services: [[String: String]]
     /// The nodes whose usage figures are missing, and why.
     var gaps: [String]
+    /// Overdue or failing backups; missing, stale or failing copies of volumes.
+    var troubles: [String]
     /// Whether the dashboard has a login, so that users can log out.
     var hasLogin = false
 
     /// - Parameter ended: the number of completed tasks by service ID.
     init(
-        nodes: [Docker.Node], services: [Docker.Service], ended: [String: Int] = [:], usage: ClusterUsage
+        nodes: [Docker.Node], services: [Docker.Service], ended: [String: Int] = [:], usage: ClusterUsage,
+        volumes: [Docker.ClusterVolume] = []
     ) throws {
         let output = try OutputOptions.with()
         let machines = DashboardOverview.byKey("ID", usage.machines(by: .name))
@@ -20,9 +23,12 @@ struct DashboardOverview: Codable, Hashable {
             NodeList.row(node, own: "", tls: nil, forQuiet: true).merging(machines[node.ID] ?? [:]) { own, _ in own }
         }.sorted { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
         let used = DashboardOverview.byKey("Name", usage.services(by: .name))
+        troubles = volumes.flatMap { volume in volume.Problems.map { "Volume \(volume.Node)/\(volume.Name): \($0)" } }
+        let atRisk = Set(volumes.filter { !$0.Problems.isEmpty }.flatMap(\.Services))
         self.services = services.map { service in
-            DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, output)
-                .merging(used[service.Spec.Name ?? ""] ?? [:]) { own, _ in own }
+            var row = DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, output)
+            if atRisk.contains(service.Spec.Name ?? "") { row["AtRisk"] = "yes" }
+            return row.merging(used[service.Spec.Name ?? ""] ?? [:]) { own, _ in own }
         }.sorted { ($0["Stack"] ?? "", $0["Name"] ?? "") < ($1["Stack"] ?? "", $1["Name"] ?? "") }
         gaps = usage.gaps
     }
@@ -77,9 +83,11 @@ struct DashboardService: Codable, Hashable {
         let progress = ServiceProgress(service, tasks: tasks, current: current)
         (summary, problems) = (progress.summary, progress.problems)
         let output = try OutputOptions.with(format: "json", isWhole: true)
+        let notes = Dictionary(tasks.map { ($0.ID, TaskListing.dataNote($0, now: now)) }) { first, _ in first }
         self.tasks = TaskListing.rows(of: tasks, nodes: nodes, now: now, output).map { row in
             var row = row
             row["Image"] = row["Image"].map(TaskListing.withoutDigest)
+            row["Note"] = notes[row["ID"] ?? ""] ?? nil
             if !current.contains(row["ID"] ?? "") { row["Outdated"] = "yes" }
             return row
         }

@@ -8,8 +8,7 @@ enum TaskListing {
         _ tasks: [Docker.Task], _ engine: EngineClient, _ output: OutputOptions, resolves: Bool
     ) async throws {
         let names = try await engine.nodeNames()
-        let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
-        let rows = rows(of: tasks, nodes: resolves ? names : [:], now: now, output)
+        let rows = rows(of: tasks, nodes: resolves ? names : [:], now: LocalTime.now, output)
         try Listing(
             columns: [
                 ("ID", "ID"), ("NAME", "Name"), ("IMAGE", "Image"), ("NODE", "Node"),
@@ -36,6 +35,8 @@ enum TaskListing {
             last = short
             let image = task.Spec.ContainerSpec?.Image ?? ""
             let error = task.Status.Err ?? ""
+            let note = isTable ? dataNote(task, now: now) : nil
+            let quoted = error.isEmpty ? nil : isTable ? "\"\(error)\"" : error
             let ports = task.Status.PortStatus?.Ports ?? []
             return [
                 "ID": task.ID.shortID(output.isWhole || output.quiet),
@@ -45,10 +46,16 @@ enum TaskListing {
                 "DesiredState": task.DesiredState.capitalizedFirst,
                 "CurrentState": task.Status.State.capitalizedFirst + " "
                     + Humanize.ago(task.Status.Timestamp, now: now).lowercasedFirst,
-                "Error": error.isEmpty ? "" : isTable ? "\"\(error)\"" : error,
+                "Error": [quoted, note].compactMap { $0 }.joined(separator: "; "),
                 "Ports": PortText.text(ports, output),
             ]
         }
+    }
+
+    /// `continues with the data of 14:03:20`, for a task that runs on a standby copy. Only tables show it among the
+    /// errors, because programs take any text in that field for a failure.
+    static func dataNote(_ task: Docker.Task, now: Timestamp) -> String? {
+        task.Status.dataTime.map { Docker.TaskStatus.dataTimePrefix + LocalTime.text($0, now: now) }
     }
 
     /// `web.1`, and in a global service `web.NODE`: the task's name without its id.

@@ -53,6 +53,7 @@ struct StackDeployment {
         if undoes { try await remember() }
         try await buildImages()
         try await resolveImages()
+        try await addRepositories()
         let isNew = objects.services(of: plan.name).isEmpty
         if prunes { try await prune(undoes ? surplusServices.filter(isInTheWay) : surplusServices) }
         do {
@@ -195,10 +196,14 @@ extension Docker.NetworkCreate {
 }
 
 extension StackDeployment {
-    /// Warns, before the old task is stopped, if the new one would wait for the node that has its volumes.
+    /// Warns, before the old task is stopped, if the new one would wait for the node that has its volumes. Also explains
+    /// a new standby copy.
     ///
     /// - Parameter existing: the current service; nil if it is new.
     func warnOfVolumes(of spec: ServiceSpec, _ existing: Docker.Service?) async {
+        if let notice = StandbyNotice.text(of: spec, existing?.Spec) {
+            Console.error("service \(spec.name): \(notice)")
+        }
         guard spec.localVolumeTie == .firm else { return }
         if spec.volumeTie == .none {
             guard let existing, let keepers = try? await engine.servicesWithVolumes(), keepers.contains(existing.ID)

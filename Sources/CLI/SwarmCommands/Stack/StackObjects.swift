@@ -166,7 +166,8 @@ struct StackObjects {
         if current == wanted { return true }
         // Services from older versions lack volume labels. That alone does not cause an update.
         let hasLabels = current.task.container.mounts.contains { $0.volume?.labels.isEmpty == false }
-        return !hasLabels && wanted.task.removeVolumeLabels() && current == wanted
+        let hasPolicies = wanted.task.container.mounts.contains { $0.volume?.policyLabels.isEmpty == false }
+        return !hasLabels && !hasPolicies && wanted.task.removeVolumeLabels() && current == wanted
     }
 
     private var references: References {

@@ -4,10 +4,11 @@ import ClusterState
 import ClusterWire
 import GRPCCore
 import ManagerCore
+import Orchestration
 import Primitives
 
-/// Handles nodes' requests to leave, to attach plain containers and to locate images, and managers' queries for the
-/// reachable managers.
+/// Handles nodes' requests to leave, to attach plain containers, to locate images and to prune volumes, and managers'
+/// queries for the reachable managers.
 struct ControlService: RegistrableRPCService {
     let slot: ManagerSlot
 
@@ -22,12 +23,26 @@ struct ControlService: RegistrableRPCService {
         router.answer(NodeCalls.findImage) { name, caller in
             try await slot.require().findImage(name.value, for: try caller.member())
         }
+        router.answer(NodeCalls.namedVolumes) { _, caller in
+            ListMessage(try await namedVolumes(of: try caller.member()))
+        }
         router.answer(NodeCalls.activeManagers) { _, _ in
             guard let members = try slot.require().activeMembers else {
                 throw RPCError(code: .unavailable, message: "this manager does not lead")
             }
             return ActiveManagers(members: members.sorted())
         }
+    }
+
+    /// The node's volumes that a service names, or that are being sent to another node.
+    private func namedVolumes(of id: NodeID) async throws -> [String] {
+        let tables = try await slot.require().freshTables()
+        guard let node = tables.nodes[id] else {
+            throw Failure(.notFound, "node \(id) is not a member of this cluster")
+        }
+        let sent = Set(tables.transfers.filter { $0.source == id && $0.phase.isSending }.flatMap(\.volumes))
+        return (node.description?.volumes ?? [])
+            .filter { sent.contains($0.name) || !tables.services(naming: $0, on: node).isEmpty }.map(\.name)
     }
 
     private func leave(_ request: LeaveRequest, _ node: NodeID) async throws -> LeaveAnswer {

@@ -10,7 +10,7 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
     let daemon: Daemon
 
     /// Timeout for one manager to tell which volumes the services name.
-    private static let claimsTimeout = Duration.seconds(10)
+    private static let managerTimeout = Duration.seconds(10)
 
     func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading] {
         guard let runtime = daemon.runtime else { throw Failure(.unavailable, "this node is no longer a manager") }
@@ -20,7 +20,8 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
         options.waitForReady = false
         do {
             let client = try runtime.connections.client(to: address, of: node.id)
-            return try await client.ask(NodeCalls.surveyVolumes, ValueMessage(measures), options: options).elements.map {
+            return try await client.ask(NodeCalls.surveyVolumes, ValueMessage(measures), options: options).elements.map
+            {
                 VolumeReading(
                     name: $0.name, bytes: $0.bytes, users: $0.users, copiedBytes: $0.copiedBytes,
                     totalBytes: $0.totalBytes)
@@ -30,12 +31,13 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
         }
     }
 
-    func claims() async -> VolumeClaims {
+    func namedVolumes() async -> NamedVolumes {
         switch daemon.state {
         case .outside: return .named([])
         case .locked: return .unknown(reason: "this manager is locked")
         case .member(let runtime, _, _):
-            let managers = AnyManager(runtime: runtime, subject: "the volumes of services", timeout: Self.claimsTimeout)
+            let managers = AnyManager(
+                runtime: runtime, subject: "the volumes of services", timeout: Self.managerTimeout)
             do {
                 let names = try await managers.ask { client, options in
                     try await client.ask(NodeCalls.namedVolumes, EmptyMessage(), options: options)

@@ -11,7 +11,13 @@ struct VolumeAdapter: VolumePort {
 
     func list() async throws -> (volumes: [VolumeRecord], warnings: [String]) {
         let found = try await volumes.list()
-        return (found.volumes.map(record), found.warnings)
+        let ofTasks = Set(volumes.reported.filter { !$0.usedBy.isEmpty }.map(\.name))
+        let records = found.volumes.map { volume in
+            var record = record(volume)
+            record.wasUsedByTask = ofTasks.contains(volume.name)
+            return record
+        }
+        return (records, found.warnings)
     }
 
     func inspect(_ name: String) async throws -> VolumeRecord { record(try await volumes.find(name)) }

@@ -36,27 +36,7 @@ struct AttachmentCalls: AttachingManagers {
         if await runtime.keeper.isFenced {
             throw Failure(.failedPrecondition, "this machine is a copy of node \(runtime.id), which has its networks")
         }
-        var options = CallOptions.defaults
-        options.timeout = AttachmentCalls.answerTimeout
-        options.waitForReady = false
-        let own = runtime.manager == nil ? [] : [runtime.membership.advertiseAddress]
-        var problems: [String] = []
-        for address in own + (await runtime.worker.managers).filter({ !own.contains($0) }) {
-            do {
-                return try await call(try runtime.connections.client(to: address), options)
-            } catch let error as RPCError {
-                switch error.code {
-                case .unavailable, .deadlineExceeded, .cancelled: problems.append("\(address): \(error.message)")
-                case .unimplemented:
-                    throw Failure(
-                        .unimplemented,
-                        "the manager at \(address) runs an earlier version, which has no networks for plain containers: upgrade it"
-                    )
-                default: throw error.failure
-                }
-            }
-        }
-        let reasons = problems.isEmpty ? "none is known" : problems.joined(separator: "; ")
-        throw Failure(.unavailable, "no manager has answered for the cluster's networks (\(reasons))")
+        return try await AnyManager(runtime: runtime, subject: "the cluster's networks", timeout: Self.answerTimeout)
+            .ask(lacking: "has no networks for plain containers", call)
     }
 }

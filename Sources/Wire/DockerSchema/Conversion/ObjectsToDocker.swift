@@ -39,8 +39,8 @@ extension Docker.NodeDescription {
         Engine = Docker.EngineDescription(
             EngineVersion: description.engineVersion, Labels: description.engineLabels.nonEmpty)
         TLSInfo = authority.flatMap { Docker.TLSInfo(description.certificate, $0) }
-        ServicesWithVolumes =
-            Set((description.volumes ?? []).compactMap(\.service)).sorted().map(\.description).nonEmpty
+        let own = (description.volumes ?? []).filter { $0.copy == nil }
+        ServicesWithVolumes = Set(own.compactMap(\.service)).sorted().map(\.description).nonEmpty
     }
 }
 
@@ -141,7 +141,8 @@ extension Docker.TaskStatus {
         let status = task.status
         Timestamp = status.stateSince.rfc3339
         State = status.state.dockerName
-        Message = status.message.nonEmpty
+        let note = task.dataTime.map { Self.dataTimePrefix + $0.rfc3339 }
+        Message = note.map { status.message.isEmpty ? $0 : "\(status.message); \($0)" } ?? status.message.nonEmpty
         Err = status.error.nonEmpty
         ContainerStatus = status.container.map { container in
             Docker.ContainerStatus(

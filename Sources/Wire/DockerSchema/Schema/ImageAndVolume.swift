@@ -256,6 +256,8 @@ extension Docker {
     public struct VolumesPruned: Codable, Hashable, Sendable {
         public var VolumesDeleted: [String]
         public var SpaceReclaimed: Int64
+        /// Not in Docker's API: the unused volumes that were kept, and why.
+        public var Warnings: [String]?
         public init(VolumesDeleted: [String], SpaceReclaimed: Int64) {
             self.VolumesDeleted = VolumesDeleted
             self.SpaceReclaimed = SpaceReclaimed

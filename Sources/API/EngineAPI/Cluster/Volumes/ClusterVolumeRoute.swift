@@ -41,7 +41,8 @@ extension EngineAPI {
         let (isNamed, hasProblems) = (filters.pattern("name"), try filters.boolean("problems"))
         let nodes = try filters["node"].map { try Lookup.node($0, in: tables).id }
         let wanted = tables.transfers.filter { filters["transfer"].contains($0.id.description) }
-        let entries = VolumeEntry.all(in: tables, now: cluster.now()).filter { entry in
+        let entries = VolumeEntry.all(in: tables, now: cluster.now(), isForProblems: hasProblems == true).filter {
+            entry in
             isNamed(entry.volume.name) && (nodes.isEmpty || nodes.contains(entry.node.id))
                 && (hasProblems == nil || hasProblems == !entry.problems.isEmpty)
                 && (filters["transfer"].isEmpty || wanted.contains { $0.id == entry.transfer?.id })

@@ -25,7 +25,10 @@ struct VolumeEntry {
     }
 
     /// The volumes of all nodes without copies, sorted by node id and name.
-    static func all(in tables: ClusterTables, now: Timestamp) -> [VolumeEntry] {
+    ///
+    /// - Parameter isForProblems: skip nodes without backups and copies, for requests that are repeated every few
+    ///   seconds.
+    static func all(in tables: ClusterTables, now: Timestamp, isForProblems: Bool = false) -> [VolumeEntry] {
         var transfers: [Place: VolumeTransfer] = [:]
         for transfer in tables.transfers {
             for name in transfer.volumes {
@@ -34,7 +37,12 @@ struct VolumeEntry {
             }
         }
         let protected = placesWithStandby(in: tables)
-        return tables.nodes.sorted.flatMap { node in
+        let copied = Set(protected.map(\.node) + transfers.keys.map(\.node))
+        let nodes = tables.nodes.sorted.filter { node in
+            !isForProblems || copied.contains(node.id)
+                || node.description?.volumes?.contains { $0.backup != nil } == true
+        }
+        return nodes.flatMap { node in
             let mounted = (node.description?.volumes ?? []).filter(\.isMounted)
             return (tables.ownVolumes(of: node) + mounted).sorted { $0.name < $1.name }.map { volume in
                 let place = Place(node: node.id, name: volume.name)
@@ -49,7 +57,8 @@ struct VolumeEntry {
         var places: Set<Place> = []
         tables.services.forEachUnordered { service in
             guard service.spec.standbyInterval != nil else { return }
-            for task in tables.tasks(of: service.id) where task.desiredState == .running && task.status.state == .running {
+            for task in tables.tasks(of: service.id)
+            where task.desiredState == .running && task.status.state == .running {
                 guard let node = task.nodeID.flatMap({ tables.nodes[$0] }) else { continue }
                 places.formUnion(tables.volumeNames(of: task, on: node).map { Place(node: node.id, name: $0) })
             }
@@ -94,7 +103,7 @@ struct VolumeEntry {
 
     /// The problems of all volumes, as warnings of `/info`.
     static func warnings(in tables: ClusterTables, now: Timestamp) -> [String] {
-        let all = all(in: tables, now: now).flatMap { entry in
+        let all = all(in: tables, now: now, isForProblems: true).flatMap { entry in
             entry.problems.map { "WARNING: volume \(tables.shownName(of: entry.node.id))/\(entry.volume.name): \($0)" }
         }
         let rest = all.count - EngineLimits.volumeWarnings

@@ -131,7 +131,8 @@ const showTasks = table(get("tasks"), [
   {title: "State", text: item => item.CurrentState, mood: item => item.Error ? "bad"
     : item.DesiredState !== "Running" ? "past" : item.CurrentState.startsWith("Running") ? "good" : "busy"},
   {title: "Image", isLong: true, text: item => item.Image, mood: item => item.Outdated ? "past" : ""},
-  {title: "Error", isLong: true, isProse: true, text: item => item.Error, mood: () => "bad"},
+  {title: "Error", isLong: true, isProse: true, text: item => item.Error || item.Note,
+    mood: item => item.Error ? "bad" : "busy"},
 ]);
 
 let services = [], opened = null, isLooking = false, isStale = false, lastLook = 0, nextLook = null;
@@ -155,12 +156,15 @@ async function look() {
     services = cluster.services;
     listServices();
     showNodes(cluster.nodes);
+    get("troubles").hidden = !cluster.troubles.length;
+    get("troubles").replaceChildren(...cluster.troubles.map(text => element("li", {className: "bad"}, text)));
     openFromAddress();
     if (opened) await lookInside(services.find(item => item.ID === opened.id));
     const short = services.filter(item => item.Short).length;
     const up = cluster.nodes.filter(item => item.Status === "Ready").length;
     const parts = [`Nodes up: ${up} of ${cluster.nodes.length}`, `services: ${cluster.services.length}`,
-      short && `short of tasks: ${short}`, ...cluster.gaps];
+      short && `short of tasks: ${short}`, cluster.troubles.length && `problems of volumes: ${cluster.troubles.length}`,
+      ...cluster.gaps];
     summarize(parts.filter(Boolean).join("; "), false);
     shownAt = new Date();
   } catch (error) {
@@ -188,7 +192,7 @@ function askPassword() {
 }
 
 function listServices() {
-  const wanted = get("filter").value.toLowerCase(), isTroubled = item => item.Short || paused(item);
+  const wanted = get("filter").value.toLowerCase(), isTroubled = item => item.Short || item.AtRisk || paused(item);
   const found = services.filter(item => (!get("troubled").checked || isTroubled(item))
     && [item.Stack, item.Name, item.Image].join(" ").toLowerCase().includes(wanted));
   showServices(found);

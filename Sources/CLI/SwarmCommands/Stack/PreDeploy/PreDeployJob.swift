@@ -46,6 +46,12 @@ extension PreDeploy {
         if !entrypoint.isEmpty { container.command = entrypoint }
         let added = Set(environment.map(PreDeploy.key))
         container.environment = container.environment.filter { !added.contains(PreDeploy.key($0)) } + environment
+        // Backups and standby copies belong to the service, not to its job.
+        for index in container.mounts.indices {
+            guard case .volume(let name, let copies, var definition) = container.mounts[index].source else { continue }
+            for label in definition.policyLabels.keys { definition.labels[label] = nil }
+            container.mounts[index].source = .volume(name: name, copiesImageContent: copies, definition: definition)
+        }
         container.hostname = ""
         container.healthcheck = Healthcheck(test: ["NONE"])
         container.readiness = nil

@@ -38,7 +38,7 @@ struct SpecFields {
             let parts = line.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             add("environment.\(parts[0])", parts.count > 1 ? parts[1] : "")
         }
-        for mount in container.Mounts ?? [] { add("volumes.\(mount.Target ?? "")", SpecFields.text(of: mount)) }
+        for mount in container.Mounts ?? [] { add(mount) }
         for secret in container.Secrets ?? [] {
             add("secrets.\(secret.File?.Name ?? "")", SpecFields.text(secret.SecretName, secret.File))
         }
@@ -90,6 +90,20 @@ struct SpecFields {
     /// Joins the values of a repeated field, such as two published ports with the same target.
     private mutating func add(_ field: String, _ text: String) {
         texts[field] = texts[field].map { "\($0), \(text)" } ?? text
+    }
+
+    /// Adds a mount, with the labels for backups and standby copies as fields of their own.
+    private mutating func add(_ mount: Docker.Mount) {
+        var mount = mount
+        let keys = BackupPolicy.Label.allCases.map { ($0.rawValue, "x-backup.\($0.composeKey)") }
+        for (label, key) in keys + [(Standby.label, "x-standby")] {
+            guard let value = mount.VolumeOptions?.Labels?.removeValue(forKey: label) else { continue }
+            // A volume may be mounted twice, with the same labels.
+            texts["volumes.\(mount.Source ?? "").\(key)"] = value
+            if mount.VolumeOptions?.Labels?.isEmpty == true { mount.VolumeOptions?.Labels = nil }
+        }
+        if mount.VolumeOptions == Docker.VolumeOptions() { mount.VolumeOptions = nil }
+        add("volumes.\(mount.Target ?? "")", SpecFields.text(of: mount))
     }
 
     private mutating func walk(_ value: JSONValue, _ path: [String]) {

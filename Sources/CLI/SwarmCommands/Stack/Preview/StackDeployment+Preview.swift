@@ -10,7 +10,10 @@ extension StackDeployment {
         let images = try await expectImages()
         try await resolveImages(awaited: Set(images.keys))
         var preview = StackPreview(stack: plan.name)
-        preview.objects = previewObjects()
+        preview.objects = try await missingRepositories().map {
+            StackPreview.Object(kind: "repository", name: $0, action: .create, note: "added first, for backups")
+        }
+        preview.objects += previewObjects()
         let removed = prunes ? surplusServices : []
         objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
         var services = plan.inOrderOfDependencies
@@ -115,10 +118,12 @@ extension StackDeployment {
             case .create(let spec):
                 preview.action = .create
                 preview.changes = fields(Docker.ServiceSpec(spec)).chosen
+                if let notice = StandbyNotice.text(of: spec, nil) { preview.notes.append(notice) }
                 specs.append(spec)
             case .update(let existing, let spec):
                 preview.action = .update
                 preview.changes = fields(existing.Spec).changes(to: fields(Docker.ServiceSpec(spec)))
+                if let notice = StandbyNotice.text(of: spec, existing.Spec) { preview.notes.append(notice) }
                 if existing.isPaused { preview.notes.append("its paused update continues") }
                 if restarts {
                     preview.notes.append(

@@ -10,7 +10,7 @@ struct StackPreview: Encodable {
 
     /// A network, secret or config that would change, or that differs from the files but cannot be changed.
     struct Object: Encodable, Hashable {
-        /// `network`, `secret` or `config`.
+        /// `network`, `secret`, `config` or `repository`.
         var kind: String
         var name: String
         var action: Action

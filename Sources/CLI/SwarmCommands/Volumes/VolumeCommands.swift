@@ -3,21 +3,36 @@ import DockerSchema
 
 struct VolumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "volume", abstract: "Manage volumes of this node",
-        subcommands: [VolumeList.self, VolumeCreate.self, VolumeInspect.self, VolumeRemove.self, VolumePrune.self])
+        commandName: "volume", abstract: "Manage volumes, their backups and their moves between nodes",
+        subcommands: [
+            VolumeList.self, VolumeCreate.self, VolumeInspect.self, VolumeRemove.self, VolumePrune.self,
+            VolumeMoveCommand.self, VolumeBackupCommand.self, VolumeRestoreCommand.self, RepositoryCommand.self,
+        ])
 }
 
 struct VolumeList: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List volumes",
-        discussion: "EXAMPLE: swarmctl volume ls --filter dangling=true")
+        discussion:
+            "Without --cluster or --backups, the volumes of this node are listed.\n\nEXAMPLE: swarmctl volume ls --filter dangling=true"
+    )
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Option(name: .shortAndLong, help: "Filter by KEY=VALUE: name, label, driver, dangling; repeatable") var filter:
-        [String] = []
+    @Option(
+        name: .shortAndLong,
+        help: "Filter by KEY=VALUE: name, label, driver, dangling; with --cluster: name, node, problems; repeatable")
+    var filter: [String] = []
+    @Flag(help: "List the volumes of all nodes, with their sizes, users, last backups and copies") var cluster = false
+    @Flag(help: "List the backups of volumes") var backups = false
+
+    func validate() throws {
+        if cluster, backups { throw ValidationError("--cluster and --backups are different lists: choose one") }
+    }
 
     func run(_ engine: EngineClient) async throws {
+        if cluster { return try await ClusterVolumeListing.print(filter: filter, output, engine) }
+        if backups { return try await BackupListing.print(filter: filter, output, engine) }
         let list = try await engine.get(
             ["volumes"], try EngineClient.filters(parsing: filter), as: Docker.VolumeList.self)
         for warning in list.Warnings ?? [] { Console.error("WARNING: \(warning)") }
@@ -28,6 +43,8 @@ struct VolumeList: EngineCommand {
             ]
         }
         try Listing(columns: [("DRIVER", "Driver"), ("VOLUME NAME", "Name")], rows: rows, key: "Name").print(output)
+        guard Console.isTerminal, Console.isErrorTerminal, output.isTable, !output.quiet else { return }
+        if let hint = await ClusterVolumeListing.hint(engine) { Console.error(hint) }
     }
 }
 
@@ -83,7 +100,9 @@ struct VolumeRemove: EngineCommand {
 struct VolumePrune: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "prune", abstract: "Remove unused volumes of this node",
-        discussion: "Without --all, only anonymous volumes are removed.\n\nEXAMPLE: swarmctl volume prune --all")
+        discussion:
+            "Without --all, only anonymous volumes are removed. Volumes that a service names always stay.\n\nEXAMPLE: swarmctl volume prune --all"
+    )
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(name: .shortAndLong, help: "Remove all unused volumes, including those with a name") var all = false
@@ -102,6 +121,7 @@ struct VolumePrune: EngineCommand {
         else { return }
         let filters = try EngineClient.filters(parsing: filter, adding: all ? [("all", "true")] : [])
         let pruned = try await engine.post(["volumes", "prune"], filters, as: Docker.VolumesPruned.self)
+        for warning in pruned.Warnings ?? [] { Console.error(warning) }
         for name in pruned.VolumesDeleted { Console.line(name) }
         Console.line("Total reclaimed space: \(Humanize.size(pruned.SpaceReclaimed))")
     }

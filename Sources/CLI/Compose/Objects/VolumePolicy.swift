@@ -1,0 +1,116 @@
+public import ClusterModel
+import Primitives
+
+/// The keys `x-backup` and `x-standby` of a volume. Docker's client drops extension keys, so they are translated into
+/// labels of the volume's mounts, which work with both clients.
+struct VolumePolicy {
+    static let keys = ["x-backup", "x-standby"]
+
+    private let volume: Field
+    /// The volume's name on the nodes.
+    let name: String
+    private(set) var labels: [String: String] = [:]
+
+    /// - Returns: nil if the volume has neither key.
+    init?(_ volume: Field, named name: String, stack: String) throws(ComposeError) {
+        self.volume = volume
+        self.name = name
+        if let backup = volume.written("x-backup") { try readBackup(backup, stack: stack) }
+        if let standby = volume.written("x-standby") {
+            labels[Standby.label] = try standby.nonEmptyText()
+            do throws(Failure) {
+                _ = try Standby.interval(in: labels)
+            } catch { throw Self.fault(error, of: Standby.label, at: standby) }
+        }
+        if labels.isEmpty { return nil }
+    }
+
+    private mutating func readBackup(_ backup: Field, stack: String) throws(ComposeError) {
+        guard backup.element.isMap else { return try add(.repository, try backup.nonEmptyText(), backup) }
+        let known = BackupPolicy.Label.allCases.map(\.composeKey)
+        if let other = try backup.members().first(where: { !known.contains($0.key) }) {
+            throw ComposeError(
+                "\(other.path) is not one of \(known.joined(separator: ", "))" + KnownKeys.advice(for: other),
+                at: other.keyPlace)
+        }
+        guard backup.written("to") != nil else {
+            throw ComposeError(
+                "\(backup.path).to is missing: write a repository, such as s3:s3.amazonaws.com/bucket or /mnt/backup",
+                at: backup.keyPlace)
+        }
+        // In this order each label is valid with those before it, so that a fault belongs to the newest.
+        for label in BackupPolicy.Label.allCases {
+            guard let field = backup.written(label.composeKey) else { continue }
+            switch label {
+            case .keep: try add(label, try field.texts().joined(separator: " "), field)
+            case .service:
+                guard backup.written("before") != nil else { throw field.error("has no effect without before") }
+                try add(label, "\(stack)_\(try field.nonEmptyText())", field)
+            case .freeze:
+                let text = try field.nonEmptyText()
+                try add(label, Scalars.bool(text) == false ? "false" : text, field)
+            case .repository, .times, .timeZone, .before: try add(label, try field.nonEmptyText(), field)
+            }
+        }
+    }
+
+    private mutating func add(_ label: BackupPolicy.Label, _ text: String, _ field: Field) throws(ComposeError) {
+        labels[label.rawValue] = text
+        do throws(Failure) {
+            _ = try BackupPolicy(labels: labels)
+        } catch { throw Self.fault(error, of: label.rawValue, at: field) }
+    }
+
+    /// Names the file's key instead of the label.
+    private static func fault(_ failure: Failure, of label: String, at field: Field) -> ComposeError {
+        ComposeError("\(field.path): \(failure.message.trimmingPrefix("the label \(label): "))", at: field.place)
+    }
+
+    /// Checks the keys against the services that mount the volume.
+    func check(_ services: [ServicePlan], _ diagnostics: inout Diagnostics) throws(ComposeError) {
+        let users = services.filter { $0.spec.mounts(name) }.map(\.key)
+        guard !users.isEmpty else {
+            for field in Self.keys.compactMap(volume.written) {
+                diagnostics.warn(
+                    "\(field.path) has no effect, because no service mounts the volume", at: field.keyPlace)
+            }
+            return
+        }
+        guard let backup = volume.written("x-backup"), let before = backup.written("before") else { return }
+        let choice = users.joined(separator: ", ")
+        guard let service = backup.written("service") else {
+            if users.count == 1 { return }
+            throw ComposeError(
+                "\(before.path) needs service, since several services mount the volume: \(choice)", at: before.keyPlace)
+        }
+        let key = try service.text()
+        guard users.contains(key) else {
+            throw service.error("must be a service that mounts the volume (\(choice)), not \"\(key)\"")
+        }
+    }
+}
+
+extension BackupPolicy.Label {
+    /// The label's key below `x-backup`.
+    public var composeKey: String {
+        self == .repository ? "to" : String(rawValue.dropFirst(Self.repository.rawValue.count + 1))
+    }
+}
+
+extension Diagnostics {
+    /// Warns about misspelt keys of a volume, which would pass as extensions and leave it without backups.
+    mutating func misspeltPolicies(of volume: Field) throws(ComposeError) {
+        for field in try volume.members() where field.key.hasPrefix("x-") && !VolumePolicy.keys.contains(field.key) {
+            guard let near = Misspelling.near(field.key, among: VolumePolicy.keys).first else { continue }
+            warn("\(field.path) is ignored; did you mean \(near)?", at: field.keyPlace)
+        }
+    }
+
+    /// Warns about a volume's keys at a service or one of its mounts.
+    mutating func misplacedPolicies(in place: Field) {
+        for field in VolumePolicy.keys.compactMap(place.written) {
+            warn(
+                "\(field.path) is ignored: it belongs to a volume in the top-level section volumes", at: field.keyPlace)
+        }
+    }
+}

@@ -1,0 +1,37 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import Primitives
+
+/// The backups and standby copies of a stack's volumes.
+extension StackDeployment {
+    /// The backup repositories that the plan names and the cluster lacks.
+    func missingRepositories() async throws -> [String] {
+        let labels = plan.services.flatMap(\.spec.backupLabels.values)
+        let locations = Set(labels.compactMap { $0[BackupPolicy.Label.repository.rawValue].map(BackupRepository.name) })
+        return locations.isEmpty ? [] : try await BackupRepositories.missing(locations.sorted(), engine)
+    }
+
+    func addRepositories() async throws {
+        for location in try await missingRepositories() {
+            notes.begin("repository \(location)")
+            try await BackupRepositories.add(location, engine)
+            notes.finish("repository \(location)")
+        }
+    }
+}
+
+/// Explains the cost of a standby copy when a service first gets one.
+enum StandbyNotice {
+    /// - Parameter existing: the deployed spec; nil for a new service.
+    static func text(of spec: ServiceSpec, _ existing: Docker.ServiceSpec?) -> String? {
+        let mounts = existing?.TaskTemplate?.ContainerSpec?.Mounts ?? []
+        guard let interval = spec.standbyInterval, let stop = spec.disconnect(.stopAfter),
+            mounts.allSatisfy({ $0.VolumeOptions?.Labels?[Standby.label] == nil })
+        else { return nil }
+        func text(_ duration: Duration) -> String { ComposeFieldNames.duration(duration.wholeNanoseconds) }
+        return
+            "x-standby: a failover may lose the writes of the last \(text(interval)), and more if the copy is stale; "
+            + "the task stops if its node reaches no manager for \(text(stop)), also when the managers lose their majority"
+    }
+}

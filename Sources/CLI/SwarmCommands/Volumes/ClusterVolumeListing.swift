@@ -1,0 +1,91 @@
+import DockerSchema
+import Primitives
+
+/// The table of `volume ls --cluster`.
+enum ClusterVolumeListing {
+    static func print(filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
+        let list = try await engine.clusterVolumes(
+            output.quiet ? .stored : .size, try EngineClient.filters(parsing: filter))
+        for warning in list.Warnings { Console.error("WARNING: \(warning)") }
+        try Listing(
+            columns: [
+                ("NODE", "Node"), ("NAME", "Name"), ("SIZE", "Size"), ("USED BY", "UsedBy"),
+                ("LAST BACKUP", "LastBackup"), ("COPY", "Copy"), ("PROBLEMS", "Problems"),
+            ], rows: rows(of: list, now: LocalTime.now), key: "Reference", whole: "Problems"
+        ).print(output)
+    }
+
+    static func rows(of list: Docker.ClusterVolumeList, now: Timestamp) -> [[String: String]] {
+        let transfers = Dictionary(list.Transfers.map { ($0.ID, $0) }) { first, _ in first }
+        return list.Volumes.sorted { ($0.Node, $0.Name) < ($1.Node, $1.Name) }.map { volume in
+            [
+                "Node": volume.Node, "Name": volume.Name, "Reference": "\(volume.Node)/\(volume.Name)",
+                "Size": volume.Size.map(Humanize.size) ?? "", "UsedBy": users(of: volume),
+                "LastBackup": volume.Backup.map { $0.SavedAt == nil ? "never" : Humanize.ago($0.SavedAt, now: now) }
+                    ?? "",
+                "Copy": volume.TransferID.flatMap { transfers[$0] }.map { text(of: $0, now: now) } ?? "",
+                "Problems": volume.Problems.joined(separator: "; "),
+            ]
+        }
+    }
+
+    /// The running users without their tasks' ids, or else the services that name the volume.
+    private static func users(of volume: Docker.ClusterVolume) -> String {
+        guard let users = volume.Users else { return volume.Services.joined(separator: ", ") }
+        if users.isEmpty { return volume.Services.map { "\($0) (stopped)" }.joined(separator: ", ") }
+        let names = users.map { user in
+            guard let dot = user.lastIndex(of: "."), volume.Services.contains(where: { user.hasPrefix($0 + ".") }),
+                user[..<dot].contains(".")
+            else { return user }
+            return String(user[..<dot])
+        }
+        return Set(names).sorted().joined(separator: ", ")
+    }
+
+    private static func text(of transfer: Docker.VolumeTransfer, now: Timestamp) -> String {
+        switch transfer.Phase {
+        case .standby:
+            let age = transfer.DataTime.map { "as of " + Humanize.ago($0, now: now).lowercasedFirst }
+            return "standby on \(transfer.Target), \(age ?? "incomplete")"
+        case .copying, .switching:
+            return "moving to \(transfer.Target)" + (transfer.bytesLeft.map { ", \(Humanize.size($0)) left" } ?? "")
+        case .switched, .finished: return "moved from \(transfer.Source)"
+        case .takenOver:
+            let time = transfer.DataTime.map { ", with the data of " + LocalTime.text($0, now: now) }
+            return "taken over from \(transfer.Source)" + (time ?? "")
+        case .cancelled: return "copy to \(transfer.Target) cancelled" + (transfer.Fault.map { ": " + $0 } ?? "")
+        }
+    }
+
+    /// A hint for the plain list; nil unless this is a manager and other nodes have volumes.
+    static func hint(_ engine: EngineClient) async -> String? {
+        // `info` answers without a leader too, and the plain list must not wait for one.
+        guard let swarm = try? await engine.get(["info"], as: Docker.Info.self).Swarm, swarm.ControlAvailable,
+            swarm.Error.isEmpty, let list = try? await engine.clusterVolumes(.stored)
+        else { return nil }
+        let count = list.Volumes.count { $0.NodeID != swarm.NodeID }
+        if count == 0 { return nil }
+        return "other nodes have \(count) \(count == 1 ? "volume" : "volumes"): see `swarmctl volume ls --cluster`"
+    }
+}
+
+extension Docker.VolumeTransfer {
+    /// The bytes that the present pass has yet to read; nil if unknown.
+    var bytesLeft: Int64? {
+        guard let TotalBytes, let CopiedBytes else { return nil }
+        return TotalBytes - min(TotalBytes, max(0, CopiedBytes))
+    }
+}
+
+extension EngineClient {
+    /// How much the manager asks the nodes for.
+    enum VolumeDetail: String {
+        case stored, users, size
+    }
+
+    func clusterVolumes(
+        _ detail: VolumeDetail, _ filters: [(String, String)] = []
+    ) async throws -> Docker.ClusterVolumeList {
+        try await newer { try await get(["swarm", "volumes"], [("detail", detail.rawValue)] + filters) }
+    }
+}

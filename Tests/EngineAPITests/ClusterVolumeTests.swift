@@ -1,0 +1,157 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import EngineFakes
+import Primitives
+import Telemetry
+import Testing
+
+@testable import EngineAPI
+
+/// `/swarm/volumes`, and the other places in which the API shows backups, moves and standby copies.
+@Suite struct ClusterVolumeTests {
+    private static let transfer = TransferID(value: 9)
+
+    /// `n2` has `data` with a standby copy of this age on `n3`, and `logs` with an overdue backup.
+    private func fill(_ engine: FakeEngine, age: Duration = .seconds(20), fault: String = "") async throws {
+        let now = engine.cluster.now()
+        let backup = BackupStatus(savedAt: now + .seconds(-100_000), dueAt: now + .seconds(-4000), fault: "no route")
+        try await engine.cluster.addWorker(
+            2,
+            volumes: [
+                NodeVolume(name: "data", usedAt: now, transferFault: fault),
+                NodeVolume(name: "logs", usedAt: now, backup: backup),
+            ])
+        let copy = VolumeCopy(transfer: Self.transfer, stage: .consistent, dataTime: now + (.zero - age))
+        try await engine.cluster.addWorker(
+            3, volumes: [NodeVolume(name: "data", usedAt: now, service: ServiceID(value: 4), copy: copy)])
+        try await engine.cluster.changeCluster {
+            $0.transfers = [
+                VolumeTransfer(
+                    id: Self.transfer, volumes: ["data"], source: NodeID(value: 2), target: NodeID(value: 3),
+                    phase: .standby, since: now, interval: .seconds(30))
+            ]
+        }
+    }
+
+    private func list(_ engine: FakeEngine, _ filters: String = "{}") async throws -> Docker.ClusterVolumeList {
+        try await TestClient(engine: engine).get("/swarm/volumes?filters=\(TestClient.escaped(filters))").decoded()
+    }
+
+    private func mounting(_ labels: [String: String]) -> Docker.ServiceSpec {
+        let mount = ClusterModel.Mount(
+            source: .volume(name: "data", copiesImageContent: true, definition: VolumeDefinition(labels: labels)),
+            target: "/data")
+        var spec = ServiceSpec(name: "db", task: TaskSpec(container: ContainerSpec(image: "web:1")))
+        spec.task.container.mounts = [mount]
+        return Docker.ServiceSpec(spec)
+    }
+
+    @Test func theListHasSizesAndUsersButNoCopies() async throws {
+        let nodes = FakeClusterVolumes(readings: ["n2": [VolumeReading(name: "data", bytes: 500, users: ["shell"])]])
+        try await FakeEngine.serve(clusterVolumes: nodes) { engine in
+            try await fill(engine)
+            try await engine.cluster.addWorker(4, volumes: [NodeVolume(name: "far", usedAt: .zero)])
+            let all = try await list(engine)
+            #expect(all.Volumes.map { "\($0.Node)/\($0.Name)" } == ["n2/data", "n2/logs", "n4/far"])
+            #expect(all.Volumes.map(\.Size) == [500, nil, nil] && all.Volumes.map(\.Users) == [["shell"], nil, nil])
+            #expect(all.Warnings == ["node n4 has not told the sizes and users of its volumes: no answer"])
+            let copy = try #require(all.Transfers.first)
+            #expect(copy.Phase == .standby && copy.Target == "n3" && copy.DataTime != nil && copy.Fault == nil)
+            #expect(try await list(engine, #"{"name":["^fa"]}"#).Volumes.map(\.Name) == ["far"])
+            #expect(try await list(engine, #"{"problems":["true"]}"#).Volumes.map(\.Name) == ["logs"])
+            let target: Docker.Node = try await TestClient(engine: engine).get("/nodes/n3").decoded()
+            #expect(target.Description?.ServicesWithVolumes == nil)
+        }
+    }
+
+    @Test(arguments: [(600, "", "is stale"), (20, "the disk is full", "is not refreshed: the disk is full")])
+    func problemsAreWarningsOfInfoAndMetrics(age: Int, fault: String, expected: String) async throws {
+        try await FakeEngine.serve { engine in
+            try await fill(engine, age: .seconds(age), fault: fault)
+            let info: Docker.Info = try await TestClient(engine: engine).get("/info").decoded()
+            for start in [
+                "n2/data: its standby copy on n3 \(expected)", "n2/logs: its backup is overdue",
+                "n2/logs: its backup fails: no route",
+            ] { #expect(info.Warnings.contains { $0.hasPrefix("WARNING: volume " + start) }, "\(info.Warnings)") }
+
+            var (exposition, omitted) = (Exposition(.init(accept: nil), reserving: 0), Omissions())
+            exposition.add(volumesOf: try await engine.cluster.tables(), now: engine.cluster.now(), &omitted)
+            let lines = String(decoding: exposition.finish(), as: UTF8.self).split(separator: "\n")
+            func value(_ name: String, _ volume: String) -> Double? {
+                lines.first { $0.hasPrefix("swarm_volume_\(name){") && $0.contains("volume=\"\(volume)\"") }?
+                    .split(separator: " ").last.flatMap { Double($0) }
+            }
+            #expect(value("standby_age_seconds", "data") == Double(age) && value("standby_stale", "data") == 1)
+            #expect(value("backup_overdue", "logs") == 1 && value("backup_timestamp_seconds", "logs") == 1_789_900_000)
+            #expect(value("backup_overdue", "data") == nil)
+        }
+    }
+
+    @Test func aMoveIsTriedStartedAndCancelled() async throws {
+        let nodes = FakeClusterVolumes(readings: ["n2": [VolumeReading(name: "data", bytes: 500)]])
+        try await FakeEngine.serve(clusterVolumes: nodes) { engine in
+            for number: UInt128 in [2, 3] {
+                try await engine.cluster.addWorker(number, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            }
+            let client = TestClient(engine: engine)
+            let unclear = try await client.send("POST", "/swarm/volumes/move?volume=data&to=n1")
+            #expect(unclear.status == 400 && unclear.message.hasSuffix("write one of n2/data, n3/data"))
+            #expect(try await client.send("POST", "/swarm/volumes/move?volume=none&to=n1").status == 404)
+            let path = "/swarm/volumes/move?volume=n2%2Fdata&to=n1&bwlimit=1000"
+            let trial: Docker.VolumeTransfer = try await client.send("POST", path + "&dry-run=1").decoded()
+            #expect(trial.TotalBytes == 500 && trial.Source == "n2")
+            #expect(try await engine.cluster.tables().cluster?.transfers == [])
+
+            let move: Docker.VolumeTransfer = try await client.send("POST", path).decoded()
+            #expect(try await engine.cluster.tables().cluster?.transfers.map(\.bytesPerSecond) == [1000])
+            #expect(try await client.send("POST", "/swarm/volumes/cancel?volume=data").status == 204)
+            let found = try await list(engine, #"{"transfer":["\#(move.ID)"]}"#)
+            #expect(found.Transfers.map(\.Phase) == [.cancelled] && found.Volumes.map(\.Node) == ["n2"])
+        }
+    }
+
+    @Test(arguments: [NamedVolumes.named(["data"]), .unknown(reason: "no manager has answered")])
+    func pruningKeepsWhatServicesMayName(named: NamedVolumes) async throws {
+        try await FakeEngine.serve(clusterVolumes: FakeClusterVolumes(named: named)) { engine in
+            for name in ["data", "scratch"] { _ = try await engine.volumes.create(name, VolumeDefinition()) }
+            await engine.volumes.noteTask(in: "data")
+            let path = "/volumes/prune?filters=" + TestClient.escaped(#"{"all":["true"]}"#)
+            let pruned: Docker.VolumesPruned = try await TestClient(engine: engine).send("POST", path).decoded()
+            #expect(pruned.VolumesDeleted == ["scratch"] && pruned.Warnings?.first?.hasSuffix(": data") == true)
+        }
+    }
+
+    @Test(arguments: ["swarm.backup", "swarm.backup.at", "swarm.standby"])
+    func aVolumeIsNotCreatedWithAPolicyLabel(label: String) async throws {
+        try await FakeEngine.serve { engine in
+            let answer = try await TestClient(engine: engine).send(
+                "POST", "/volumes/create", Docker.VolumeCreate(Name: "data", Labels: [label: "30s"]))
+            #expect(answer.status == 400 && answer.message.contains("belongs to a service's mount"))
+            #expect(await engine.volumes.list().volumes.isEmpty)
+        }
+    }
+
+    @Test(arguments: [["swarm.backup": "/mnt/backup"], ["swarm.standby": "30s"]])
+    func policyLabelsAreRefusedRatherThanDroppedForOlderNodes(labels: [String: String]) async throws {
+        try await FakeEngine.serve { engine in
+            try await engine.cluster.addWorker(2, version: "0.1.0")
+            let answer = try await TestClient(engine: engine).send("POST", "/services/create", mounting(labels))
+            #expect(answer.status == 400 && answer.message.contains("node n2 runs 0.1.0"), "\(answer.text)")
+        }
+    }
+
+    @Test func aTrialExpectsTheRepositoryThatTheDeploymentAdds() async throws {
+        let check: ServiceCheck = { _, tables in
+            guard tables.cluster?.repository(at: "/mnt/backup") != nil else { throw Failure(.notFound, "unknown") }
+            return []
+        }
+        try await FakeEngine.serve(check: check) { engine in
+            let trial = Docker.PlacementTrial(Services: [mounting(["swarm.backup": "/mnt/backup"])], Removed: [])
+            let outcomes: [Docker.TrialOutcome] = try await TestClient(engine: engine)
+                .send("POST", "/services/placement", trial).decoded()
+            #expect(outcomes.map(\.Refusal) == [nil])
+            #expect(try await engine.cluster.tables().cluster?.repositories == [])
+        }
+    }
+}

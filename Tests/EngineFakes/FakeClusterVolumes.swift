@@ -1,0 +1,45 @@
+public import ClusterModel
+import ClusterState
+public import EngineAPI
+import Primitives
+
+/// Nodes with fixed answers about their volumes.
+public struct FakeClusterVolumes: ClusterVolumePort {
+    private let readings: [String: [VolumeReading]]
+    private let named: NamedVolumes
+
+    /// - Parameter readings: by host name. Other nodes do not answer.
+    public init(readings: [String: [VolumeReading]] = [:], named: NamedVolumes = .named([])) {
+        self.readings = readings
+        self.named = named
+    }
+
+    public func survey(_ node: Node, measures: Bool, timeout: Duration) throws -> [VolumeReading] {
+        guard var found = readings[node.hostname] else { throw Failure(.deadlineExceeded, "no answer") }
+        for index in found.indices where !measures { found[index].bytes = nil }
+        return found
+    }
+
+    public func namedVolumes() -> NamedVolumes { named }
+}
+
+extension FakeCluster {
+    /// Adds a worker `nNUMBER`, whose id is that number.
+    public func addWorker(
+        _ number: UInt128, volumes: [NodeVolume] = [], version: String = EngineVersion.current.description
+    ) throws {
+        let description = NodeDescription(
+            hostname: "n\(number)", resources: Resources(nanoCPUs: 2_000_000_000, memoryBytes: 4 << 30),
+            engineVersion: version, volumes: volumes)
+        let node = Node(
+            id: NodeID(value: number), spec: NodeSpec(role: .worker), description: description,
+            status: NodeStatus(state: .ready, address: "10.1.0.\(number)"))
+        try apply([.create(.node(node))])
+    }
+
+    public func changeCluster(_ change: @Sendable (inout Cluster) -> Void) throws {
+        guard var cluster = try tables().cluster else { throw Failure(.internal, "the fake has no cluster") }
+        change(&cluster)
+        try apply([.update(.cluster(cluster), bySpec: false)])
+    }
+}

@@ -1,0 +1,123 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import EngineAPI
+import EngineFakes
+import Primitives
+import Testing
+
+@testable import SwarmCommands
+
+/// Moves and standby copies in the commands.
+@Suite struct VolumeMoveTests {
+    private let now = Timestamp(nanoseconds: 1_790_000_000_000_000_000)
+
+    private func move(_ phase: Docker.VolumeTransfer.Phase, fault: String? = nil) -> Docker.VolumeTransfer {
+        var move = Docker.VolumeTransfer(ID: "t", Volumes: ["data"], Source: "n2", Target: "n3", Phase: phase)
+        (move.TargetID, move.Fault, move.Tasks) = ("id3", fault, [.init(Name: "db.1")])
+        (move.CopiedBytes, move.TotalBytes) = (1000, 5000)
+        return move
+    }
+
+    @Test func aMoveEndsOnceItsTasksRunOnTheTarget() {
+        var watch = MoveWatch(move(.copying))
+        #expect(watch.announcement == ["Moving volume data (5kB) from n2 to n3", "These tasks restart on n3: db.1"])
+        #expect(watch.line(hasAmounts: true) == "copying to n3: 4kB of 5kB left")
+        #expect(watch.line(hasAmounts: false) == "copying to n3")
+        var record = move(.switched)
+        #expect(watch.note(record, at: .zero) == .goOn)
+        record.Tasks[0].RunsOnTarget = true
+        #expect(watch.note(record, at: .zero) == .done)
+        #expect(watch.verdict(among: [.init(Name: "data", NodeID: "id3", Node: "n3")]) == .done)
+        #expect(watch.verdict(among: [.init(Name: "data", NodeID: "id2", Node: "n2")]) != .done)
+    }
+
+    @Test func onlyAFaultThatLastsEndsTheWait() {
+        var watch = MoveWatch(move(.copying))
+        for (second, fault) in [(0, "full"), (59, "full"), (60, nil), (61, "full"), (120, "full")] {
+            #expect(watch.note(move(.copying, fault: fault), at: .seconds(second)) == .goOn)
+        }
+        let last = "\(watch.note(move(.copying, fault: "full"), at: .seconds(121)))"
+        #expect(last.contains("goes on trying") && last.contains("volume move --cancel n2/data"))
+        #expect(
+            watch.note(move(.cancelled, fault: "no room"), at: .zero)
+                == .failed("the move was given up: no room. The data stays on n2"))
+    }
+
+    @Test func theCommandAnnouncesStartsListsAndCancelsAMove() async throws {
+        let nodes = FakeClusterVolumes(readings: ["n2": [VolumeReading(name: "data", bytes: 5000)]])
+        try await FakeEngine.serve(clusterVolumes: nodes) { engine in
+            func volume(_ words: String...) async throws -> CommandLineTool.Output {
+                try await CommandLineTool.swarmctl.run(["volume"] + words, on: engine)
+            }
+            try await engine.cluster.addWorker(2, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            let begun = try await volume("move", "data", "n1", "--bwlimit", "20M", "--detach")
+            #expect(begun.status == 0 && begun.stdout.hasPrefix("Moving volume data (5kB) from n2 to n1\n"), "\(begun)")
+            #expect(try await engine.cluster.tables().cluster?.transfers.map(\.bytesPerSecond) == [20 << 20])
+            let listed = try await volume("ls", "--cluster", "--format", "{{.Node}} {{.Name}} {{.Size}} {{.Copy}}")
+            #expect(listed.stdout == "n2 data 5kB moving to n1\n", "\(listed)")
+            #expect(try await volume("move", "--cancel", "data").status == 0)
+            #expect(try await volume("move", "--cancel", "data").status == 1)
+            #expect(try await volume("move", "data").status == 64)
+        }
+    }
+
+    @Test func aStandbyCopyIsListedAndTakesOverFromARemovedNode() {
+        var copy = move(.standby)
+        copy.DataTime = (now + .seconds(-12)).rfc3339
+        var volume = Docker.ClusterVolume(Name: "data", NodeID: "id2", Node: "n2")
+        (volume.TransferID, volume.Services, volume.Users, volume.Backup) = ("t", ["db"], ["db.1.x7"], .init())
+        let list = Docker.ClusterVolumeList(Volumes: [volume], Transfers: [copy])
+        let row = ClusterVolumeListing.rows(of: list, now: now)[0]
+        #expect(row["Copy"] == "standby on n3, as of 12 seconds ago")
+        #expect(row["UsedBy"] == "db.1" && row["LastBackup"] == "never")
+        let notice = RemovalNotice.text("n2", [], [], list, now: now)
+        #expect(notice?.hasPrefix("the standby copy on n3 takes over, with the data of ") == true)
+    }
+
+    @Test func aTaskOnAStandbyCopyShowsTheTimeOfItsData() throws {
+        let task = ClusterTask(
+            id: TaskID(value: 1), serviceID: ServiceID(value: 1), slot: 1, name: "db.1.x", serviceName: "db",
+            serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "db:1")),
+            status: TaskStatus(state: .running, message: "started"), dataTime: now)
+        let docker = Docker.Task(task) { _ in nil }
+        #expect(docker.Status.Message == "started; continues with the data of \(now.rfc3339)")
+        func error(at time: Timestamp, format: String? = nil) throws -> String {
+            TaskListing.rows(of: [docker], nodes: [:], now: time, try .with(format: format))[0]["Error"] ?? ""
+        }
+        #expect(try error(at: now).wholeMatch(of: /continues with the data of \d\d:\d\d:20/) != nil)
+        #expect(try error(at: now + .seconds(200_000)).wholeMatch(of: /.* of 2026-09-\d\d \d\d:\d\d:20/) != nil)
+        #expect(try error(at: now, format: "json").isEmpty)
+    }
+
+    @Test func aChangeOfOnlyThePoliciesIsShownAndDeployed() async throws {
+        @Sendable func file(_ keys: String) -> String {
+            "services: {db: {image: \"web:1\", volumes: [\"data:/data\"]}}\nvolumes: {data: {external: true\(keys)}}"
+        }
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            #expect(try await folder.stack("deploy", file(""), on: engine).status == 0)
+            let before = try await engine.cluster.tables().tasks.sorted.map(\.id)
+            let diff = try await folder.stack("diff", file(", x-standby: 30s"), on: engine)
+            #expect(diff.stdout.hasPrefix("~ service app_db: no task is restarted\n"), "\(diff)")
+            #expect(diff.stdout.contains("volumes.data.x-standby   + 30s\n") && !diff.stdout.contains("volumes./data"))
+            let first = try await folder.stack("deploy", file(", x-standby: 30s"), on: engine)
+            #expect(first.status == 0 && first.stderr.contains("when the managers lose their majority"), "\(first)")
+            let second = try await folder.stack("deploy", file(", x-standby: 1m"), on: engine)
+            #expect(second.status == 0 && !second.stderr.contains("majority"), "\(second)")
+            let tables = try await engine.cluster.tables()
+            #expect(tables.service(named: "app_db")?.spec.standbyInterval == .seconds(60))
+            #expect(tables.tasks.sorted.map(\.id) == before)
+
+            let saved = try await folder.stack("diff", file(", x-backup: /mnt/backup"), on: engine)
+            #expect(saved.stdout.hasPrefix("+ repository /mnt/backup: added first"), "\(saved)")
+        }
+    }
+
+    @Test func theDashboardListsTheProblemsOfVolumes() throws {
+        var volume = Docker.ClusterVolume(Name: "data", NodeID: "id2", Node: "n2")
+        volume.Problems = ["its backup fails: no route"]
+        let overview = try DashboardOverview(nodes: [], services: [], usage: ClusterUsage(), volumes: [volume])
+        #expect(overview.troubles == ["Volume n2/data: its backup fails: no route"])
+    }
+}
