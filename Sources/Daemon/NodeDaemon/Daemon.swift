@@ -164,6 +164,7 @@ public actor Daemon {
         let surroundings = NodeRuntime.Surroundings(
             folder: folder, hostRoutes: machine.hostRoutes(), overlayMTU: machine.overlayMTU(agent.record.value),
             namedManagers: settings.namedManagers, containersSocket: settings.containersSocket, marks: marks,
+            runFolder: settings.run,
             wipe: { [folder] all throws(Failure) in try folder.removeLogs(all: all) },
             setAside: { [folder] () throws(Failure) in try folder.setLogAside() })
         let images = try machine.images.store()
@@ -300,6 +301,7 @@ extension Daemon {
             async let plain: Void = machine.endPlainContainers()
             await agent?.worker.end()
             await plain
+            await daemon.runtime?.transfers.flush()
             await machine.standAlone()
             daemon.log.notice("no container runs here any more, until swarmd is started again")
         }

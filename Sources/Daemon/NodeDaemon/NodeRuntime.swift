@@ -22,6 +22,8 @@ final class NodeRuntime: Sendable {
     private let slot: ManagerSlot
     let worker: Worker
     let tasks: ContainerTasks
+    let transfers: VolumeTransfers
+    private let backups: VolumeBackups
     /// Held until ``run()`` passes it to the server.
     private let listener: Mutex<OwnedDescriptor?>
     private let containersSocket: String
@@ -44,6 +46,8 @@ final class NodeRuntime: Sendable {
         /// The socket that serves managers' requests for this node's containers.
         var containersSocket: String
         var marks: SessionMarkBook
+        /// The directory for files that must not outlive the machine's run.
+        var runFolder: String
         /// Removes the log once this node is no longer a manager and, if `all`, also one that was set aside.
         var wipe: @Sendable (_ all: Bool) throws(Failure) -> Void
         /// Permanently and durably takes the log out of use, without deleting it.
@@ -96,15 +100,19 @@ final class NodeRuntime: Sendable {
             return description
         }
         return NodeRuntime(
-            agent, credentials, keys, connections, keeper, slot, listener, surroundings.containersSocket, log)
+            agent, credentials, keys, connections, keeper, slot, listener, surroundings, log)
     }
 
     private init(
         _ agent: LocalAgent, _ credentials: CredentialStore, _ keys: KeyRing, _ connections: NodeConnections,
         _ keeper: MembershipKeeper, _ slot: ManagerSlot, _ listener: consuming OwnedDescriptor,
-        _ containersSocket: String, _ log: Logger
+        _ surroundings: Surroundings, _ log: Logger
     ) {
-        self.containersSocket = containersSocket
+        containersSocket = surroundings.containersSocket
+        transfers = VolumeTransfers(node: credentials.current.identity.node, tasks: agent.tasks, connections: connections)
+        backups = VolumeBackups(
+            tasks: agent.tasks, hostname: agent.tasks.hostname, stateFolder: surroundings.folder.path,
+            runFolder: surroundings.runFolder, log: log)
         record = agent.record
         worker = agent.worker
         tasks = agent.tasks
@@ -178,13 +186,15 @@ final class NodeRuntime: Sendable {
             onRefusal: { [log, complaints = RepeatedLogFilter()] refusal in
                 if complaints.isNews(refusal, at: Clock.now) { log.warning("a connection is refused: \(refusal)") }
             },
-            services: worker.services(tasks) + [tasks.imageService] + slot.services, links: slot.links,
+            services: worker.services(tasks) + [tasks.imageService, transfers.service, backups.service] + slot.services, links: slot.links,
             tunnels: tunnels, connections: accepted)
         var failure: (any Error)?
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await NodeListener.serve(server, accepted) }
                 group.addTask { [keeper] in try await keeper.run() }
+                group.addTask { [backups] in await backups.run() }
+                group.addTask { await self.followVolumeOrders() }
                 defer { group.cancelAll() }
                 try await group.next()
             }
@@ -198,5 +208,14 @@ final class NodeRuntime: Sendable {
             throw error
         }
         if let failure { throw failure }
+    }
+
+    /// Runs until cancelled.
+    private func followVolumeOrders() async {
+        for await orders in worker.volumeOrders {
+            await transfers.follow(orders.compactMap { if case .transfer(let order) = $0 { order } else { nil } })
+            backups.follow(orders.compactMap { if case .backup(let order) = $0 { order } else { nil } })
+        }
+        await transfers.stop()
     }
 }

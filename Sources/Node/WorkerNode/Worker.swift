@@ -1,10 +1,11 @@
 import AgentCore
-import ClusterModel
+public import ClusterModel
 import DockerSchema
 import LaunchProtocol
 import LinuxSystem
 public import Logging
 import Primitives
+import Synchronization
 
 /// A node's agent: keeps its tasks in the state that the managers want, with or without a connection to them.
 public actor Worker {
@@ -27,6 +28,10 @@ public actor Worker {
     private var sessionCount = 0
     /// The volumes last reported in this session.
     private var toldVolumes: [NodeVolume]?
+    /// All orders for the node's volumes, at each change from the first complete assignments on.
+    public nonisolated let volumeOrders: AsyncStream<[VolumeOrder]>
+    private let orderFeed: AsyncStream<[VolumeOrder]>.Continuation
+    private var toldOrders: [String: VolumeOrder]?
     private var isStopped = false
     /// The machine is shutting down: no new session is opened.
     private(set) var isEnding = false
@@ -58,6 +63,7 @@ public actor Worker {
         self.managers = managers
         self.log = log
         self.onManagers = onManagers
+        (volumeOrders, orderFeed) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
     /// Restores the tasks of an earlier run of the daemon. Call once, before any session.
@@ -67,6 +73,8 @@ public actor Worker {
             act { $0.onRestored(record, container, now: $1, wallClock: $2) }
             if case .running = container { watch(id) }
         }
+        await runtime.freezer.thawLeftovers()
+        runtime.volumes.observer.withLock { $0 = { [weak self] in Task { await self?.reportVolumes() } } }
     }
 
     /// Cancels all work and leaves containers running. The cancellations are not treated as task exits.
@@ -147,6 +155,10 @@ public actor Worker {
         act { $0.onAssignments(message, now: $1, wallClock: $2) }
         if message.wantsAnswer { unanswered = message.sequence }
         updateNetworks()
+        if let orders = agent.volumeOrders, orders != toldOrders {
+            toldOrders = orders
+            orderFeed.yield(orders.sorted { $0.key < $1.key }.map(\.value))
+        }
     }
 
     private func report(_ report: AgentReport) {
@@ -230,14 +242,18 @@ public actor Worker {
         return volumes
     }
 
-    private func reportStatuses() {
-        if statuses.isEmpty { return }
-        // Report volumes first, so that the managers know them by the time they see the task's container. Changed usage
-        // times can wait for the next heartbeat.
+    /// Changed usage times can wait for the next heartbeat.
+    private func reportVolumes() {
         let volumes = changedVolumes { now, told in
             now.count != told.count || zip(now, told).contains { !$0.isSame(as: $1) }
         }
         if let volumes { report(.heartbeat([], volumes)) }
+    }
+
+    private func reportStatuses() {
+        if statuses.isEmpty { return }
+        // Report volumes first, so that the managers know them by the time they see the task's container.
+        reportVolumes()
         let found = statuses.sorted { $0.key < $1.key }.map { (task: $0.key, status: $0.value) }
         statuses = [:]
         for start in stride(from: 0, to: found.count, by: WorkerLimits.statusesPerMessage) {

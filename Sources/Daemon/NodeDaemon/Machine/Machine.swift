@@ -158,6 +158,10 @@ final class Machine: NodePort {
             identity: names, apiSocket: settings.socket, logs: settings.logs, log: log,
             tell: { [events] task, notice in
                 for event in NodeEvent.all(notice, of: task) { events.publish(event) }
+            },
+            plainContainer: { [plain] text in
+                guard let id = ContainerID(text) else { return nil }
+                return try? await plain.process(id)
             }
         ) { [self] in
             var description = try await description()

@@ -22,6 +22,7 @@ public final class ContainerTasks: Sendable {
     private let apiSocket: String
     private let logs: LogDefaults
     private let tell: @Sendable (ClusterTask, Notice) -> Void
+    private let plainContainer: @Sendable (String) async -> Container?
     let log: Logger
     let containers = Mutex<[TaskID: Container]>([:])
     private let healthLogs = Mutex<[TaskID: Docker.Health]>([:])
@@ -36,11 +37,14 @@ public final class ContainerTasks: Sendable {
         case ended(ExitRecord)
     }
 
-    /// - Parameter tell: receives each container's events, in order.
+    /// - Parameters:
+    ///   - tell: receives each container's events, in order.
+    ///   - plainContainer: finds a running plain container by its id.
     public init(
         runtime: ContainerRuntime, images: LocalImages, volumes: NodeVolumes, recordsFolder: String,
         network: ClusterNetwork, identity: NodeNames, apiSocket: String, logs: LogDefaults, log: Logger,
         tell: @escaping @Sendable (ClusterTask, Notice) -> Void = { _, _ in },
+        plainContainer: @escaping @Sendable (String) async -> Container? = { _ in nil },
         machine: @escaping @Sendable () async throws -> NodeDescription
     ) throws {
         host = ContainerHost(
@@ -53,6 +57,7 @@ public final class ContainerTasks: Sendable {
         self.logs = logs
         self.log = log
         self.tell = tell
+        self.plainContainer = plainContainer
         self.machine = machine
     }
 
@@ -73,8 +78,15 @@ public final class ContainerTasks: Sendable {
         } catch { log.warning("task \(task.name) does not find itself by its hostname: \(error)") }
     }
 
+    public var hostname: String { identity.hostname }
     public var volumes: NodeVolumes { host.volumes }
     var runtime: ContainerRuntime { host.runtime }
+    var freezer: VolumeFreezer {
+        VolumeFreezer(volumes: volumes) { [self] id in
+            if let task = containers.withLock({ $0.values.first { $0.id == id } }) { return task }
+            return await plainContainer(id)
+        }
+    }
     /// The node's volumes that later tasks may need, sorted by name.
     var reportedVolumes: [NodeVolume] { volumes.reported }
     public func describe() async throws -> NodeDescription { try await machine() }
@@ -172,6 +184,7 @@ public final class ContainerTasks: Sendable {
     func start(_ id: TaskID) async throws -> ContainerStatus {
         let (container, record) = try find(id)
         do {
+            try await volumes.awaitArrival(of: container.id)
             try await volumes.awaitHandover(to: container.id)
             try await container.start()
             tell(record.task, .started(container.startedAt))
@@ -210,6 +223,7 @@ public final class ContainerTasks: Sendable {
             try records.remove(record.task.id)
         }
         try await network.removeAll()
+        try await volumes.forgetTransfers()
     }
 
     /// Runs a health check; nil if the container has exited.

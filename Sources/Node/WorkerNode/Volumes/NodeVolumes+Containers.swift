@@ -50,13 +50,14 @@ extension NodeVolumes {
             let isAnonymous = wish.isAnonymous
             let name = name(of: wish, for: user)
             var definition = wish.definition
+            for label in definition.policyLabels.keys { definition.labels[label] = nil }
             if isAnonymous { definition.labels[VolumeName.anonymousLabel] = "" }
             if let slot = wish.inheritance?.slot { definition.labels.merge(slot.labels) { $1 } }
             let wanted = definition
             let isTask = user.kind == .task
             let isOfTaskAlone = isTask && isAnonymous && wish.inheritance == nil
             volumes.append(
-                try await turns.take(name) { [self] in
+                try await whenClaimable(name, by: user) { [self] in
                     // A task's private volumes need not be durable: the task does not survive a power failure.
                     let volume = try await make(name, wanted, isDurable: !isOfTaskAlone, mayRedefine: isTask)
                     try folders.reclaim(name)
@@ -96,7 +97,8 @@ extension NodeVolumes {
             for claim in record.claims {
                 let folder = try await turns.take(claim.volume) { [self] in try await mount(claim, for: record.user) }
                 folders[claim.target] = folder
-                if claim.copiesImageContent {
+                // A copy gets all its files from its source.
+                if claim.copiesImageContent, catalog.copy(of: claim.volume) == nil {
                     fillings.append(
                         VolumeFilling(
                             folder: folder, target: claim.target, marker: self.folders.copyMarker(claim.volume),
@@ -226,7 +228,9 @@ extension NodeVolumes {
                 try claims.change(record.user, isDurable: record.user.kind == .container) { record in
                     record.claims.removeAll { $0.target == claim.target }
                 }
-                guard claim.isAnonymous, removingAnonymous, let volume = try folders.find(claim.volume) else { return }
+                guard claim.isAnonymous, removingAnonymous, (try? checkUsable(claim.volume)) != nil,
+                    let volume = try folders.find(claim.volume)
+                else { return }
                 if let slot = volume.slot, isWritten(volume.name) {
                     // Removing a replacement task that was never needed leaves the slot's volume in use.
                     let isWanted = !isSlotGone || claims.writer(of: volume.name, besides: container) != nil

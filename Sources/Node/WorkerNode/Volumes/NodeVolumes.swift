@@ -21,6 +21,10 @@ public final class NodeVolumes: Sendable {
     let debts = UnmountRetryState()
     /// Directory volumes of running containers. They need no unmount, but an `unmount` event is still emitted.
     let bound = Mutex<Set<BoundFolder>>([])
+    /// The transfers of the node's current orders.
+    let transfers = Mutex<[VolumeTransfer]>([])
+    /// Told about changes that the managers wait for.
+    let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
     /// - Parameter folder: the volumes' root directory; created if missing.
     public convenience init(
@@ -50,16 +54,30 @@ public final class NodeVolumes: Sendable {
             log.warning("what a container's volumes were is not known any more: \(fault) was damaged")
         }
         for fault in folders.removeLeftovers() { log.error("cannot remove what is left of a volume: \(fault)") }
-        for name in try folders.names() { if let volume = try? folders.find(name) { catalog.add(volume) } }
+        for name in try folders.names() {
+            guard let volume = try? folders.find(name) else { continue }
+            catalog.add(volume, copy: copy(name))
+            if folders.isLocked(name) { catalog.setLocked(true, name) }
+        }
         retryPendingUnmounts()
     }
+
+    private func copy(_ name: String) -> VolumeCopy? {
+        do { return try folders.copy(name) } catch {
+            log.error("the copy of the volume \(name) is not used: \(error)")
+            // No order names this transfer, so the data is kept aside.
+            return VolumeCopy(transfer: TransferID(value: 0), stage: .consistent)
+        }
+    }
+
+    func onChange() { observer.withLock { $0 }?() }
 
     // MARK: Queries
 
     /// The volumes to report to the managers: those that later tasks may need.
     public var reported: [NodeVolume] {
         let ofSlots = Set(catalog.ofSlots)
-        return catalog.list.filter { !ofSlots.contains($0.name) || isWritten($0.name) }
+        return catalog.list.filter { !ofSlots.contains($0.name) || $0.copy != nil || isWritten($0.name) }
     }
 
     /// - Returns: the volumes, and a warning for each unresponsive plugin or damaged record. A volume with a damaged
@@ -170,7 +188,10 @@ public final class NodeVolumes: Sendable {
         if name.isEmpty { definition.labels[VolumeName.anonymousLabel] = "" }
         let wanted = definition
         let name = name.isEmpty ? VolumeName.random() : name
-        return try await turns.take(name) { [self] in try await make(name, wanted, isDurable: true, mayRedefine: false)
+        defer { onChange() }
+        return try await turns.take(name) { [self] in
+            try checkUsable(name)
+            return try await make(name, wanted, isDurable: true, mayRedefine: false)
         }
     }
 
@@ -255,6 +276,7 @@ public final class NodeVolumes: Sendable {
                 .conflict,
                 "remove \(name): volume is in use by \(names); stop that first, and remove it if it is a container")
         }
+        if !force { try checkUsable(name) }
         if volume.definition.driver.isEmpty {
             let data = folders.data(name)
             // Unmount first: the data of a mounted file system must not be deleted.

@@ -11,6 +11,8 @@ final class VolumeCatalog: Sendable {
         var volumes: [String: NodeVolume] = [:]
         /// The slot and creation time of each anonymous volume.
         var slots: [String: (slot: VolumeSlot, created: Timestamp)] = [:]
+        /// The volumes that are being handed over to another node.
+        var locked: Set<String> = []
         /// A cache, built from `volumes` on demand.
         var list: [NodeVolume]?
     }
@@ -44,12 +46,41 @@ final class VolumeCatalog: Sendable {
     /// The sorted names of all volumes that belong to slots.
     var ofSlots: [String] { known.withLock { $0.slots.keys.sorted() } }
 
-    /// Adds a volume found at daemon start.
-    func add(_ volume: Volume) {
+    /// Nil unless the volume is a copy of another node's.
+    func copy(of name: String) -> VolumeCopy? { known.withLock { $0.volumes[name]?.copy } }
+
+    /// The names of the copies, by transfer.
+    var copies: [TransferID: [String]] {
+        let all = known.withLock {
+            $0.volumes.values.compactMap { volume in volume.copy.map { ($0.transfer, [volume.name]) } }
+        }
+        return Dictionary(all, uniquingKeysWith: +)
+    }
+
+    var lockedNames: [String] { known.withLock { $0.locked.sorted() } }
+    func isLocked(_ name: String) -> Bool { known.withLock { $0.locked.contains(name) } }
+
+    func setLocked(_ isLocked: Bool, _ name: String) {
+        known.withLock { if isLocked { $0.locked.insert(name) } else { $0.locked.remove(name) } }
+    }
+
+    func change(_ name: String, _ body: (inout NodeVolume) -> Void) {
+        known.withLock { known in
+            guard var volume = known.volumes[name] else { return }
+            body(&volume)
+            (known.volumes[name], known.list) = (volume, nil)
+        }
+    }
+
+    /// Records the last user of a volume that arrives from elsewhere, for ``add(_:copy:)`` to read.
+    func note(user: String, of name: String) { try? File.replace(file(name), with: Array(user.utf8), isDurable: false) }
+
+    /// Adds a volume as it is on the disk.
+    func add(_ volume: Volume, copy: VolumeCopy? = nil) {
         let user = (try? File.readText(file(volume.name), maximumBytes: VolumeLimits.recordBytes)) ?? ""
         // Volumes from earlier releases have no such file: use the directory's time.
         let time = File.changeTime(of: file(volume.name)) ?? File.changeTime(of: "\(folder)/\(volume.name)")
-        set(volume, usedAt: time ?? .zero, usedBy: user)
+        set(volume, usedAt: time ?? .zero, usedBy: user, copy: copy)
     }
 
     /// Records that the volume was created, or that a container starts or stops using it.
@@ -82,16 +113,18 @@ final class VolumeCatalog: Sendable {
     func remove(_ name: String) {
         known.withLock { known in
             known.slots[name] = nil
+            known.locked.remove(name)
             if known.volumes.removeValue(forKey: name) != nil { known.list = nil }
         }
     }
 
-    private func set(_ volume: Volume, usedAt: Timestamp, usedBy: String) {
-        guard volume.isReported else { return }
+    private func set(_ volume: Volume, usedAt: Timestamp, usedBy: String, copy: VolumeCopy? = nil) {
+        guard volume.isReported || copy != nil else { return }
         known.withLock { known in
-            let entry = NodeVolume(
-                name: volume.name, usedAt: usedAt, usedBy: usedBy, isMounted: !volume.definition.isFolder,
-                service: volume.slot?.service ?? known.volumes[volume.name]?.service)
+            var entry = known.volumes[volume.name] ?? NodeVolume(name: volume.name, usedAt: usedAt)
+            (entry.usedAt, entry.usedBy, entry.isMounted) = (usedAt, usedBy, !volume.definition.isFolder)
+            entry.service = volume.slot?.service ?? entry.service
+            entry.copy = copy ?? entry.copy
             if let slot = volume.slot { known.slots[volume.name] = (slot, volume.created ?? .zero) }
             known.volumes[volume.name] = entry
             known.list = nil

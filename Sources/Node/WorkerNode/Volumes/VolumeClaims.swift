@@ -135,6 +135,11 @@ final class VolumeClaims: Sendable {
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
     }
 
+    /// The containers that use a volume or may still start with it, sorted by id.
+    func activeUsers(of volume: String) -> [VolumeUser] {
+        all.filter { !$0.hasEnded && $0.claims.contains { $0.volume == volume } }.map(\.user)
+    }
+
     /// The number of containers that have a volume. Exited tasks count for as long as the managers keep them.
     func holders(of volume: String) -> Int {
         known.withLock { $0.values.count { record in record.claims.contains { $0.volume == volume } } }

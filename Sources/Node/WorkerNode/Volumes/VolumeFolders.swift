@@ -1,3 +1,4 @@
+import CLinux
 import ClusterModel
 import DockerSchema
 import Glibc
@@ -87,14 +88,17 @@ struct VolumeFolders: Sendable {
     /// Creates a volume atomically.
     ///
     /// - Parameter isDurable: false if the volume need not survive a power failure.
-    func make(_ name: String, _ definition: VolumeDefinition, now: Timestamp, isDurable: Bool) throws(Failure) -> Volume
-    {
+    /// - Parameter copy: its state, if it is the copy of another node's volume.
+    func make(
+        _ name: String, _ definition: VolumeDefinition, now: Timestamp?, isDurable: Bool, copy: VolumeCopy? = nil
+    ) throws(Failure) -> Volume {
         let new = "\(path)/\(Prefix.new)\(name)"
-        do throws(Errno) {
+        do {
             try File.removeTree(new)
             // A plugin keeps its volumes' data itself.
             try File.createFolders(definition.driver.isEmpty ? "\(new)/_data" : new)
             try File.replace("\(new)/volume.json", with: try encoded(definition, now), isDurable: isDurable)
+            if let copy { try VolumeMarker.write(copy, to: "\(new)/\(Marker.copy)") }
             guard rename(new, "\(path)/\(name)") == 0 else { throw Errno.current }
             if isDurable { try File.synchronizeFolder(of: new) }
         } catch { throw Failure(.internal, "cannot make the volume \(name) in \(path): \(error)") }
@@ -106,10 +110,14 @@ struct VolumeFolders: Sendable {
     func redefine(_ volume: Volume, as definition: VolumeDefinition) throws(Failure) -> Volume {
         var volume = volume
         volume.definition.options = definition.options
-        do throws(Errno) {
-            try File.replace(record(volume.name), with: try encoded(volume.definition, volume.created))
-        } catch { throw Failure(.internal, "cannot write \(record(volume.name)): \(error)") }
+        try write(volume.definition, created: volume.created, of: volume.name)
         return volume
+    }
+
+    func write(_ definition: VolumeDefinition, created: Timestamp?, of name: String) throws(Failure) {
+        do throws(Errno) {
+            try File.replace(record(name), with: try encoded(definition, created))
+        } catch { throw Failure(.internal, "cannot write \(record(name)): \(error)") }
     }
 
     private func encoded(_ definition: VolumeDefinition, _ created: Timestamp?) throws(Errno) -> [UInt8] {
@@ -124,9 +132,7 @@ struct VolumeFolders: Sendable {
     func relabel(_ volume: Volume, _ labels: [String: String]) throws(Failure) -> Volume {
         var volume = volume
         volume.definition.labels.merge(labels) { $1 }
-        do throws(Errno) {
-            try File.replace(record(volume.name), with: try encoded(volume.definition, volume.created))
-        } catch { throw Failure(.internal, "cannot write \(record(volume.name)): \(error)") }
+        try write(volume.definition, created: volume.created, of: volume.name)
         return volume
     }
 
@@ -172,5 +178,87 @@ struct VolumeFolders: Sendable {
                 return nil
             } catch { return "\(path)/\(name): \(error)" }
         }
+    }
+}
+
+/// Moves, standby copies and restores.
+extension VolumeFolders {
+    /// Files beside `_data`.
+    private enum Marker {
+        /// The volume is a copy of another node's; it holds a ``VolumeCopy``.
+        static let copy = "copy"
+        /// The volume is being handed over to another node.
+        static let locked = "locked"
+    }
+
+    /// The label of a volume that is kept aside: its former name.
+    private static let asideLabel = "swarm.volume.aside-of"
+
+    func copy(_ name: String) throws(Failure) -> VolumeCopy? { try VolumeMarker.read("\(path)/\(name)/\(Marker.copy)") }
+    func isLocked(_ name: String) -> Bool { File.exists("\(path)/\(name)/\(Marker.locked)") }
+
+    /// - Parameter copy: nil makes it an ordinary volume.
+    func mark(_ name: String, as copy: VolumeCopy?) throws(Failure) { try set(Marker.copy, of: name, to: copy) }
+
+    func mark(_ name: String, isLocked: Bool) throws(Failure) {
+        try set(Marker.locked, of: name, to: isLocked ? EmptyMessage() : nil)
+    }
+
+    private func set(_ marker: String, of name: String, to value: (some MessageValue)?) throws(Failure) {
+        let file = "\(path)/\(name)/\(marker)"
+        if let value { return try VolumeMarker.write(value, to: file) }
+        do throws(Errno) {
+            try File.remove(file)
+            try File.synchronizeFolder(of: file)
+        } catch { throw Failure(.internal, "cannot remove \(file): \(error)") }
+    }
+
+    /// Renames a volume to `NAME-aside-20261225T140320`, and forgets everything but its data and the user's labels.
+    func keepAside(_ volume: Volume, now: Timestamp) throws(Failure) -> Volume {
+        let stamp = now.rfc3339.prefix(19).filter { $0 != "-" && $0 != ":" }
+        let base = "\(volume.name.prefix(VolumeLimits.nameBytes - 40))-aside-\(stamp)"
+        var kept = volume
+        kept.name = (1...).lazy.map { $0 == 1 ? base : "\(base)-\($0)" }.first { !File.exists("\(path)/\($0)") } ?? base
+        kept.mountpoint = data(kept.name)
+        for label in (volume.slot?.labels ?? [:]).keys { kept.definition.labels[label] = nil }
+        kept.definition.labels[VolumeName.anonymousLabel] = nil
+        kept.definition.labels[VolumeFolders.asideLabel] = volume.name
+        // First, so that no slot inherits it after a crash.
+        try write(kept.definition, created: kept.created, of: volume.name)
+        let folder = "\(path)/\(kept.name)"
+        do throws(Errno) {
+            guard rename("\(path)/\(volume.name)", folder) == 0 else { throw Errno.current }
+            try File.synchronizeFolder(of: folder)
+            for file in try File.names(in: folder) where file != "_data" && file != "volume.json" {
+                try File.removeTree("\(folder)/\(file)")
+            }
+        } catch { throw Failure(.internal, "cannot keep the volume \(volume.name) as \(kept.name): \(error)") }
+        return kept
+    }
+
+    func makeStaging() throws(Failure) -> String {
+        // No volume's name begins with a dot.
+        let folder = "\(path)/\(Prefix.new).\(VolumeName.random())"
+        do { try File.createFolders(folder, mode: 0o700) } catch {
+            throw Failure(.internal, "cannot create \(folder): \(error)")
+        }
+        return folder
+    }
+
+    /// Gives a staging folder its record, and makes its data durable.
+    func complete(_ staging: String, _ definition: VolumeDefinition, now: Timestamp) throws(Failure) {
+        do throws(Errno) {
+            let data = try File.open("\(staging)/_data", O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
+            try File.replace("\(staging)/volume.json", with: try encoded(definition, now))
+            try checked(chmod(staging, 0o755))
+            try checked(clinux_syncfs(data.number))
+        } catch { throw Failure(.internal, "cannot complete the volume in \(staging): \(error)") }
+    }
+
+    func install(_ staging: String, as name: String) throws(Failure) {
+        do throws(Errno) {
+            guard rename(staging, "\(path)/\(name)") == 0 else { throw Errno.current }
+            try File.synchronizeFolder(of: staging)
+        } catch { throw Failure(.internal, "cannot make the volume \(name) in \(path): \(error)") }
     }
 }

@@ -18,6 +18,29 @@ enum VolumeLimits {
     static let handoverTimeout = Duration.seconds(10)
     static let handoverInterval = Duration.milliseconds(50)
 
+    // Moves and standby copies.
+
+    /// How long a task or another node waits for this node's order about a volume, which may arrive a moment later.
+    static let orderTimeout = Duration.seconds(10)
+    /// How long a starting task waits for the last changes to its volumes. The managers give up before that.
+    static let arrivalTimeout = Duration.seconds(900)
+    /// Batches that may wait between the thread that reads files and the network.
+    static let queuedBatches = 4
+    /// A move whose pass takes less than this has caught up.
+    static let shortPass = Duration.seconds(5)
+    /// Minimum pause between the passes of a move that has caught up.
+    static let passPause = Duration.seconds(1)
+    /// The backoff after a failed session.
+    static let sendPause = Duration.milliseconds(500)
+    static let sendCeiling = Duration.seconds(30)
+    /// How often an idle session checks whether a round is due.
+    static let idleInterval = Duration.milliseconds(100)
+    /// How long a machine's shutdown waits for the last refresh of its standby copies.
+    static let flushTimeout = Duration.seconds(20)
+    /// How long a manager's request waits for the volumes' sizes.
+    static let measuringTimeout = Duration.seconds(2)
+    static let measuringInterval = Duration.milliseconds(10)
+
     // Plugins are external programs, so every call has a timeout.
 
     /// The connect timeout.

@@ -1,0 +1,74 @@
+import ClusterModel
+import LinuxSystem
+import Primitives
+import TreeSync
+
+/// The changes for a consistent copy, which must go from one moment of its source to the next or stay as it is.
+///
+/// A round's passes are stored as the files `1`, `2`, … and applied only after the file `commit` is durable. Each is
+/// deleted once it is applied, and can be applied again after a crash.
+struct CopyJournal: Sendable {
+    private struct Commit: StructMessage {
+        var volumes: [String]
+        var copy: VolumeCopy
+
+        static let blank = Commit(volumes: [], copy: .blank)
+
+        mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+            try coder.list(1, "volumes", &volumes)
+            try coder.field(2, "copy", &copy)
+        }
+    }
+
+    private let volumes: NodeVolumes
+    private let folder: String
+    private var commitFile: String { "\(folder)/commit" }
+
+    init(of transfer: TransferID, in volumes: NodeVolumes) {
+        self.volumes = volumes
+        folder = "\(volumes.folders.path)/.journal-\(transfer)"
+    }
+
+    func file(ofPass number: Int) throws -> BatchFile {
+        try File.createFolders(folder, mode: 0o700)
+        return try BatchFile(creating: "\(folder)/\(number)")
+    }
+
+    /// Applies the stored passes, which must be durable.
+    func commit(_ copy: VolumeCopy, of names: [String]) async throws {
+        try File.createFolders(folder, mode: 0o700)
+        try File.synchronizeFolder(of: folder)
+        try VolumeMarker.write(Commit(volumes: names, copy: copy), to: commitFile)
+        try await recover()
+    }
+
+    /// Completes a committed round, or discards one that is not. Cancellation does not interrupt it.
+    func recover() async throws {
+        guard File.isDirectory(folder) else { return }
+        if let commit: Commit = try VolumeMarker.read(commitFile),
+            commit.volumes.allSatisfy({ volumes.catalog.copy(of: $0)?.transfer == commit.copy.transfer })
+        {
+            let roots = commit.volumes.map(volumes.folders.data)
+            for number in try File.names(in: folder).compactMap({ Int($0) }).sorted() {
+                let path = "\(folder)/\(number)"
+                try await OwnThread.run("volume-copy") {
+                    let receiver = TreeReceiver(roots: roots)
+                    try BatchFile.read(path) { try receiver.apply($0) }
+                    try receiver.endPass()
+                    try File.remove(path)
+                    try File.synchronizeFolder(of: path)
+                }
+            }
+            try await volumes.note(commit.copy, of: commit.volumes)
+        }
+        try discard()
+    }
+
+    /// The commit goes first and durably: the next round's passes must not appear to be committed.
+    func discard() throws {
+        guard File.isDirectory(folder) else { return }
+        try File.remove(commitFile)
+        try File.synchronizeFolder(of: commitFile)
+        try File.removeTree(folder)
+    }
+}

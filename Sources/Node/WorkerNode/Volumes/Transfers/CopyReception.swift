@@ -1,0 +1,107 @@
+import ClusterMessages
+import ClusterModel
+import GRPCCore
+import LinuxSystem
+import Primitives
+import TreeSync
+
+/// The target's side of one session of a transfer.
+struct CopyReception {
+    let volumes: NodeVolumes
+    let transfer: VolumeTransfer
+    let answers: RPCWriter<CopyAnswer>
+
+    private var roots: [String] { transfer.volumes.map(volumes.folders.data) }
+    private var journal: CopyJournal { CopyJournal(of: transfer.id, in: volumes) }
+
+    /// Prepares the copies, and tells the source what they have.
+    func begin(_ start: CopyStart) async throws -> VolumeCopy {
+        guard start.volumes.map(\.name) == transfer.volumes else {
+            throw Failure(.invalidArgument, "the source offers other volumes than the managers have ordered")
+        }
+        let key = try TreeKey(bytes: start.key)
+        try await journal.recover()
+        try await checkRoom(for: start.bytes)
+        var states: [VolumeCopy] = []
+        for volume in start.volumes { states.append(try await volumes.beginCopy(of: volume, for: transfer.id)) }
+        let state = states.min { $0.stage < $1.stage } ?? VolumeCopy(transfer: transfer.id)
+        // If one copy is partial, all are written without the journal.
+        if states.contains(where: { $0 != state }) { try await volumes.note(state, of: transfer.volumes) }
+        try await BlockingStream.run { [roots] stream in
+            try TreeInventory.list(roots: roots, key: key, progress: { _ in try stream.check() }, emit: stream.emit)
+        } consume: {
+            try await answers.write(.inventory($0))
+        }
+        try await answers.write(.state(state))
+        return state
+    }
+
+    private func checkRoom(for bytes: UInt64) async throws {
+        let copies = transfer.volumes.filter { volumes.catalog.copy(of: $0) != nil }.map(volumes.folders.data)
+        let present = try await OwnThread.run("volume-size") { try TreeSurvey(of: copies).bytes }
+        let room = try DiskRoom(at: volumes.folders.path).usableBytes
+        guard bytes <= present || bytes - present <= room else {
+            throw Failure(
+                .resourceExhausted,
+                "its disk has room for \(room >> 20) MiB, and the copy needs \((bytes - present) >> 20) MiB more: "
+                    + "free some space there (`swarmctl system df`), or choose another node")
+        }
+    }
+
+    /// Applies rounds until the source ends the session.
+    func receive(
+        _ messages: inout RPCAsyncSequence<CopyMessage, any Error>.AsyncIterator, after first: VolumeCopy
+    ) async throws {
+        var state = first
+        var pass: Pass?
+        var passes = 0
+        while let message = try await messages.next(isolation: #isolation) {
+            try Task.checkCancellation()
+            switch message {
+            case .begin: throw Failure(.invalidArgument, "the session has begun already")
+            case .changes(let batch):
+                let present = try pass ?? newPass(passes + 1, state)
+                pass = present
+                try await OwnThread.run("volume-copy") { try present.take(batch) }
+            case .endOfPass:
+                guard let present = pass else { continue }
+                try await OwnThread.run("volume-copy") { try present.end() }
+                (pass, passes) = (nil, passes + 1)
+            case .commit(let next):
+                guard pass == nil, next.transfer == transfer.id, next.stage >= state.stage,
+                    (next.stage >= .consistent) == (next.dataTime != nil)
+                else { throw Failure(.invalidArgument, "the source commits a state that the copy cannot have") }
+                if state.stage >= .consistent, passes > 0 {
+                    try await journal.commit(next, of: transfer.volumes)
+                } else {
+                    try await volumes.note(next, of: transfer.volumes)
+                }
+                (state, passes) = (next, 0)
+                try await answers.write(.state(state))
+            }
+        }
+    }
+
+    private func newPass(_ number: Int, _ state: VolumeCopy) throws -> Pass {
+        state.stage >= .consistent ? .journaled(try journal.file(ofPass: number)) : .direct(TreeReceiver(roots: roots))
+    }
+
+    private enum Pass: Sendable {
+        case direct(TreeReceiver)
+        case journaled(BatchFile)
+
+        func take(_ batch: [UInt8]) throws(Failure) {
+            switch self {
+            case .direct(let receiver): try receiver.apply(batch)
+            case .journaled(let file): try file.append(batch)
+            }
+        }
+
+        func end() throws(Failure) {
+            switch self {
+            case .direct(let receiver): try receiver.endPass()
+            case .journaled(let file): try file.finish(isDurable: true)
+            }
+        }
+    }
+}

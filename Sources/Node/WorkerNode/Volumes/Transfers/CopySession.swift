@@ -1,0 +1,216 @@
+import ClusterMessages
+import ClusterModel
+import ClusterWire
+import GRPCCore
+import LinuxSystem
+import Primitives
+import Synchronization
+import TreeSync
+
+/// The source's side of one session of a transfer. After an error, the next session asks the target what it has.
+struct CopySession {
+    private let sending: Sending
+    private let sender: TreeSender
+    private let writer: RPCWriter<CopyMessage>
+    private var answers: RPCAsyncSequence<CopyAnswer, any Error>.AsyncIterator
+    private var state: VolumeCopy
+    /// When the last round of this session began that left the copy consistent.
+    private var lastRound: Instant?
+    /// How long the last pass of a move took, and when it ended.
+    private var lastPass: (duration: Duration, end: Instant)?
+
+    private var volumes: NodeVolumes { sending.freezer.volumes }
+    private var transfer: VolumeTransfer { sending.order.transfer }
+
+    /// Runs until it is cancelled or fails.
+    static func run(_ sending: Sending, _ client: NodeConnections.Client) async throws {
+        let volumes = sending.freezer.volumes
+        let transfer = sending.order.transfer
+        let roots = transfer.volumes.map(volumes.folders.data)
+        let key = TreeKey()
+        let bytes = try await OwnThread.run("volume-size") { try TreeSurvey(of: roots).bytes }
+        sending.change { $0.totalBytes = bytes }
+        let start = CopyStart(
+            transfer: transfer.id, volumes: try transfer.volumes.map(volumes.original), bytes: bytes, key: key.bytes)
+        let writers = AsyncStream.makeStream(of: RPCWriter<CopyMessage>.self)
+        var options = CallOptions.defaults
+        options.waitForReady = false
+        try await client.exchange(NodeCalls.copyVolumes, options: options) { writer in
+            defer { writers.continuation.finish() }
+            try await writer.write(.begin(start))
+            // The session reads and writes in turn, so the reading side does both. The call's end cancels this wait.
+            writers.continuation.yield(writer)
+            while true { try await Task.sleep(for: VolumeLimits.sendCeiling) }
+        } reading: { answers in
+            var found = writers.stream.makeAsyncIterator()
+            guard let writer = await found.next() else { throw Failure(.unavailable, "the connection was lost") }
+            var session = CopySession(
+                sending: sending, sender: TreeSender(roots: roots, key: key), writer: writer,
+                answers: answers.makeAsyncIterator(), state: VolumeCopy(transfer: transfer.id))
+            do {
+                try await session.readState()
+                while true { try await session.step() }
+            } catch let error as WriteError {
+                // The target's reason for ending the call is in its answer.
+                _ = try await session.answers.next(isolation: #isolation)
+                throw error.cause
+            }
+        }
+    }
+
+    private struct WriteError: Error {
+        let cause: any Error
+    }
+
+    private func write(_ message: CopyMessage) async throws {
+        do { try await writer.write(message) } catch { throw WriteError(cause: error) }
+    }
+
+    private mutating func readState() async throws {
+        while let answer = try await answers.next(isolation: #isolation) {
+            switch answer {
+            case .inventory(let batch):
+                try await OwnThread.run("volume-copy") { [sender] in try sender.take(inventory: batch) }
+            case .state(let copy):
+                state = copy
+                return
+            }
+        }
+        try Task.checkCancellation()
+        throw Failure(.unavailable, "it has ended the session")
+    }
+
+    private mutating func step() async throws {
+        let transfer = transfer
+        try checkVolumes(for: transfer)
+        if transfer.phase == .switching {
+            for name in transfer.volumes { try await volumes.setLocked(true, name) }
+            if state.stage < .final, transfer.volumes.allSatisfy({ volumes.claims.activeUsers(of: $0).isEmpty }) {
+                let time = Clock.wallTime
+                try await send()
+                return try await commit(.final, time)
+            }
+        }
+        if transfer.phase != .standby, state.stage < .consistent {
+            // Half of the time at most, so that a move that waits does not keep the disk busy.
+            if lastPass.map({ Clock.now >= $0.end + max($0.duration, VolumeLimits.passPause) }) ?? true
+                || state.stage < .caughtUp
+            {
+                return try await catchUp()
+            }
+        } else if transfer.phase != .switching, state.stage < .final {
+            let interval = transfer.phase == .standby ? transfer.interval : VolumeLimits.sendCeiling
+            let flush = sending.read { $0.flushRequest }
+            if lastRound.map({ last in Clock.now >= last + interval || flush.map { $0 > last } == true }) ?? true {
+                return try await refresh()
+            }
+        }
+        try await Task.sleep(
+            for: transfer.phase == .switching ? VolumeLimits.handoverInterval : VolumeLimits.idleInterval)
+    }
+
+    private func checkVolumes(for transfer: VolumeTransfer) throws(Failure) {
+        guard transfer.phase.isMoving else { return }
+        for name in transfer.volumes {
+            guard let user = volumes.claims.activeUsers(of: name).first(where: { $0.kind == .container }) else {
+                continue
+            }
+            throw Failure(
+                .failedPrecondition,
+                "the container \(user.name) has the volume \(name), and containers do not move: remove it first")
+        }
+    }
+
+    /// One pass of a move while its tasks run. The copy has caught up when further passes would gain little.
+    private mutating func catchUp() async throws {
+        let start = Clock.now
+        try await send()
+        let duration = Clock.now - start
+        let isNear = duration < VolumeLimits.shortPass || lastPass.map { duration > $0.duration * 3 / 4 } == true
+        lastPass = (duration, Clock.now)
+        try await commit(isNear ? .caughtUp : state.stage, nil)
+    }
+
+    /// Brings the copy to one moment of the volumes. The second pass reads only what changed during the first, and
+    /// goes to a file, so that no container stays frozen for the network's sake.
+    private mutating func refresh() async throws {
+        let (start, startTime) = (Clock.now, Clock.wallTime)
+        var time = startTime
+        // If no file has changed since the last round, the copy still shows the present.
+        if try await send() || lastRound == nil {
+            let folder = try volumes.stagingFolder()
+            defer { try? File.removeTree(folder) }
+            let spool = "\(folder)/changes"
+            time = try await sending.freezer.frozen(transfer.volumes, limit: ModelLimits.freeze) { [sender] in
+                let time = Clock.wallTime
+                try await BlockingStream.run { stream in
+                    let file = try BatchFile(creating: spool)
+                    try sender.pass(progress: { _ in try stream.check() }, emit: { try file.append($0) })
+                    try file.finish(isDurable: false)
+                }
+                return time
+            }
+            try await send { stream in try BatchFile.read(spool, stream.emit) }
+        }
+        try await commit(.consistent, time)
+        lastRound = start
+        sending.change { $0.lastRound = start }
+    }
+
+    /// Sends a pass over the live volumes.
+    ///
+    /// - Returns: whether it has read or sent anything.
+    @discardableResult
+    private func send() async throws -> Bool {
+        let isNews = Atomic(false)
+        try await send { [sender, sending] stream in
+            let total = try sender.pass(
+                progress: { progress in
+                    try stream.check()
+                    sending.change { $0.copiedBytes = progress.visitedBytes }
+                }, emit: stream.emit)
+            isNews.store(total.readBytes > 0 || total.sentBytes > 0, ordering: .relaxed)
+        }
+        return isNews.load(ordering: .relaxed)
+    }
+
+    private func send(_ produce: @escaping @Sendable (BlockingStream) throws -> Void) async throws {
+        let start = Clock.now
+        var due = start
+        try await BlockingStream.run(produce) { batch in
+            try await write(.changes(batch))
+            // A first pass may take hours, and must not show an earlier session's fault for so long.
+            if state.stage == .partial, Clock.now > start + VolumeLimits.shortPass { sending.report("") }
+            // The limit does not prolong the time for which the tasks are stopped.
+            let limit = transfer.phase == .switching ? 0 : transfer.bytesPerSecond
+            guard limit > 0 else { return }
+            let share = Duration.seconds(Double(batch.count) / Double(limit))
+            // Time that was spent reading earns no more than a short burst.
+            if Clock.now > due + VolumeLimits.idleInterval { due = Clock.now }
+            due = due + share
+            if due > Clock.now { try await Task.sleep(for: due - Clock.now) }
+        }
+        try await write(.endOfPass)
+    }
+
+    private mutating func commit(_ stage: VolumeCopy.Stage, _ time: Timestamp?) async throws {
+        // A volume that was replaced or removed meanwhile must not pass for the one that was copied.
+        try sending.checkOriginals()
+        try await write(.commit(VolumeCopy(transfer: transfer.id, stage: stage, dataTime: time)))
+        try await readState()
+        sending.report("")
+        sending.change { $0.hasCommitted = true }
+    }
+}
+
+extension NodeVolumes {
+    /// A directory volume as its copy is to have it.
+    func original(_ name: String) throws(Failure) -> CopyStart.Volume {
+        guard let volume = try folders.find(name), volume.definition.isFolder, catalog.copy(of: name) == nil else {
+            throw Failure(.notFound, "this node has no volume \(name) that is a folder of its own")
+        }
+        return CopyStart.Volume(
+            name: name, labels: volume.definition.labels, createdAt: volume.created,
+            usedBy: catalog.list.named(name)?.usedBy ?? "")
+    }
+}

@@ -1,0 +1,237 @@
+import ClusterMessages
+import ClusterModel
+import Glibc
+import LinuxSystem
+import Logging
+import Primitives
+import Synchronization
+
+/// Copies of other nodes' volumes, and volumes that are being handed over. Both live in the volumes' directory, and a
+/// marker file keeps containers from using them.
+extension NodeVolumes {
+    /// The transfer that names this node's volume, or its copy of another node's.
+    private func phase(of name: String) -> VolumeTransfer.Phase? {
+        let copy = catalog.copy(of: name)
+        return transfers.withLock { $0.first { $0.id == copy?.transfer }?.phase }
+    }
+
+    /// Throws for a copy, and for a volume that is being handed over.
+    func checkUsable(_ name: String) throws(Failure) {
+        if catalog.copy(of: name) != nil {
+            throw Failure(
+                .conflict,
+                "the volume \(name) on this node is a copy of another node's, for a move or as a standby: "
+                    + "`swarmctl volume ls --cluster` on a manager shows where it belongs")
+        }
+        if catalog.isLocked(name) {
+            throw Failure(.conflict, "the volume \(name) is moving to another node, or has moved there")
+        }
+    }
+
+    /// Runs `body` under the volume's lock in `turns`, once the container may claim the volume. A task may be prepared
+    /// on a copy that is about to become the volume. It also waits for a moment, because its assignment may be faster
+    /// than the order that came with it.
+    func whenClaimable<Result: Sendable>(
+        _ name: String, by user: VolumeUser, _ body: @Sendable () async throws -> Result
+    ) async throws -> Result {
+        let end = Clock.now + (user.kind == .task ? VolumeLimits.orderTimeout : .zero)
+        while true {
+            let result: Result? = try await turns.take(name) { [self] in
+                let isArriving = phase(of: name).map { $0 == .switching || $0.isHandedOver } ?? false
+                do throws(Failure) {
+                    if !(isArriving && user.kind == .task) { try checkUsable(name) }
+                } catch {
+                    if Clock.now >= end { throw error }
+                    return nil
+                }
+                return try await body()
+            }
+            if let result { return result }
+            try await Task.sleep(for: VolumeLimits.handoverInterval)
+        }
+    }
+
+    /// Waits until none of the container's volumes is a copy any more. Call before the start.
+    func awaitArrival(of container: String) async throws {
+        let end = Clock.now + VolumeLimits.arrivalTimeout
+        for claim in claims[container]?.claims ?? [] {
+            while catalog.copy(of: claim.volume) != nil {
+                guard let phase = phase(of: claim.volume), phase == .switching || phase.isHandedOver, Clock.now < end
+                else { throw Failure(.failedPrecondition, "the volume \(claim.volume) has not arrived on this node") }
+                try await Task.sleep(for: VolumeLimits.handoverInterval)
+            }
+        }
+    }
+
+    // MARK: Copies
+
+    /// Creates the copy of a source's volume, or reuses an earlier one.
+    ///
+    /// - Returns: the copy's state; an earlier transfer's copy is only a base for this one, and so partial.
+    func beginCopy(of original: CopyStart.Volume, for transfer: TransferID) async throws -> VolumeCopy {
+        let name = original.name
+        try VolumeName.check(name)
+        return try await turns.take(name) { [self] in
+            let known = catalog.copy(of: name)
+            if let volume = try folders.find(name) {
+                // The source may have lost its volume and created an empty one, which must not replace the data.
+                let isOther = volume.created != original.createdAt && known.map { $0.stage >= .consistent } == true
+                if known == nil || isOther { try keepAside(volume) }
+            }
+            var copy = VolumeCopy(transfer: transfer)
+            let definition = VolumeDefinition(labels: original.labels)
+            if try folders.find(name) == nil {
+                _ = try folders.make(name, definition, now: original.createdAt, isDurable: true, copy: copy)
+            } else if let known, known.transfer == transfer, known.stage >= .consistent {
+                copy = known
+            } else {
+                try folders.mark(name, as: copy)
+                try folders.write(definition, created: original.createdAt, of: name)
+            }
+            catalog.note(user: original.usedBy, of: name)
+            if let volume = try folders.find(name) { catalog.add(volume, copy: copy) }
+            onChange()
+            return copy
+        }
+    }
+
+    /// Records the state of copies. Those that were removed or taken by another transfer stay as they are.
+    func note(_ copy: VolumeCopy, of names: [String]) async throws {
+        for name in names {
+            try await turns.take(name) { [self] in
+                guard catalog.copy(of: name)?.transfer == copy.transfer else { return }
+                try folders.mark(name, as: copy)
+                catalog.change(name) { $0.copy = copy }
+            }
+        }
+        onChange()
+    }
+
+    enum CopyEnd {
+        /// It becomes this node's volume.
+        case promote
+        case delete
+        /// It is kept under another name if it is complete, and deleted otherwise.
+        case abandon
+    }
+
+    /// Ends a transfer's copies.
+    ///
+    /// - Throws: ``Failure`` `conflict` while a task that was prepared on a copy has not ended.
+    func endCopies(of transfer: TransferID, named names: [String], _ end: CopyEnd) async throws {
+        defer { onChange() }
+        for name in names {
+            try await turns.take(name) { [self] in
+                guard let copy = catalog.copy(of: name), copy.transfer == transfer, let volume = try folders.find(name)
+                else { return }
+                switch end {
+                case .promote:
+                    try folders.mark(name, as: nil)
+                    catalog.change(name) { $0.copy = nil }
+                    report("create", volume)
+                case .abandon where copy.stage >= .consistent: try keepAside(volume)
+                case .abandon, .delete: try await delete(volume)
+                }
+            }
+        }
+    }
+
+    // MARK: Handing over
+
+    /// Locks or unlocks a volume durably. Containers that have claimed it keep it.
+    func setLocked(_ isLocked: Bool, _ name: String) async throws {
+        try await turns.take(name) { [self] in
+            guard catalog.isLocked(name) != isLocked, try folders.find(name) != nil else { return }
+            try folders.mark(name, isLocked: isLocked)
+            catalog.setLocked(isLocked, name)
+        }
+    }
+
+    /// Gives up a volume that another node owns now.
+    ///
+    /// - Parameter isCopied: whether that node has all of its data. Only then is it deleted, and only if its lock
+    ///   proves that nothing was written since.
+    /// - Throws: ``Failure`` `conflict` while a container uses it.
+    func giveUp(_ name: String, isCopied: Bool) async throws {
+        try await turns.take(name) { [self] in
+            guard catalog.copy(of: name) == nil, let volume = try folders.find(name) else { return }
+            if isCopied, catalog.isLocked(name) { try await delete(volume) } else { try keepAside(volume) }
+        }
+        onChange()
+    }
+
+    private func checkUnused(_ name: String) throws(Failure) {
+        let users = claims.activeUsers(of: name).map(\.name)
+        guard users.isEmpty else {
+            throw Failure(.conflict, "the volume \(name) is in use by \(users.joined(separator: ", "))")
+        }
+    }
+
+    /// The caller must hold the name's lock in `turns`.
+    private func delete(_ volume: Volume) async throws {
+        try checkUnused(volume.name)
+        defer { if !File.exists(folders.data(volume.name)) { report("destroy", volume) } }
+        try await OwnThread.run("volumes") { [folders] in try folders.remove(volume.name) }
+    }
+
+    /// Renames a directory volume, so that no task finds it. The caller must hold the name's lock in `turns`.
+    ///
+    /// - Returns: its new name.
+    @discardableResult
+    private func keepAside(_ volume: Volume) throws(Failure) -> String {
+        try checkUnused(volume.name)
+        guard volume.definition.isFolder else {
+            throw Failure(.conflict, "this node has a volume \(volume.name) with a driver or options: remove it first")
+        }
+        let kept = try folders.keepAside(volume, now: Clock.wallTime)
+        report("destroy", volume)
+        report("create", kept)
+        log.notice("the former data of the volume \(volume.name) is kept as \(kept.name)")
+        return kept.name
+    }
+
+    /// Ends all transfers of a node that leaves its cluster, without deleting complete data.
+    func forgetTransfers() async throws {
+        for name in catalog.lockedNames { try await setLocked(false, name) }
+        for (transfer, names) in catalog.copies {
+            try await CopyJournal(of: transfer, in: self).recover()
+            try await endCopies(of: transfer, named: names, .abandon)
+        }
+    }
+
+    // MARK: Restoring
+
+    /// A new empty directory on the volumes' file system, which the next daemon removes.
+    func stagingFolder() throws(Failure) -> String { try folders.makeStaging() }
+
+    /// Makes `_data` in a staging folder a volume's data.
+    ///
+    /// - Returns: the name under which an existing volume is kept.
+    /// - Throws: ``Failure`` `conflict` if that one is in use.
+    func install(_ staging: String, as name: String, labels: [String: String]) async throws -> String? {
+        try VolumeName.check(name)
+        defer { onChange() }
+        return try await turns.take(name) { [self] in
+            try checkUsable(name)
+            let former = try folders.find(name)
+            // The slot that used the volume is to find it again.
+            let user = catalog.list.named(name)?.usedBy ?? ""
+            let definition = VolumeDefinition(labels: (former?.definition.labels ?? [:]).merging(labels) { $1 })
+            try await OwnThread.run("volumes") { [folders] in
+                try folders.complete(staging, definition, now: Clock.wallTime)
+            }
+            let kept = try former.map { try keepAside($0) }
+            try folders.install(staging, as: name)
+            guard let volume = try folders.find(name) else { return kept }
+            catalog.note(user: user, of: name)
+            catalog.add(volume)
+            report("create", volume)
+            return kept
+        }
+    }
+
+    func setBackupStatus(_ status: BackupStatus?, of name: String) {
+        catalog.change(name) { $0.backup = status }
+        onChange()
+    }
+}

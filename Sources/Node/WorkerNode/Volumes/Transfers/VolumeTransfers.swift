@@ -1,0 +1,234 @@
+import AgentCore
+import ClusterMessages
+public import ClusterModel
+public import ClusterWire
+import GRPCCore
+import LinuxSystem
+import Logging
+public import Primitives
+import Synchronization
+
+/// Carries out this node's part in moves and standby copies, as its orders say.
+public actor VolumeTransfers {
+    /// What a transfer's phase asks of this node.
+    private enum Duty: Hashable {
+        case send, keepLocked, unlock
+        case giveUp(isCopied: Bool)
+        case receive, promote, deleteCopy
+
+        init(_ transfer: VolumeTransfer, on node: NodeID) {
+            switch (transfer.phase, transfer.source == node) {
+            case (.standby, let isSource), (.copying, let isSource), (.switching, let isSource):
+                self = isSource ? .send : .receive
+            case (.switched, true): self = .keepLocked
+            case (.finished, true): self = .giveUp(isCopied: true)
+            case (.takenOver, true): self = .giveUp(isCopied: false)
+            case (.cancelled, true): self = .unlock
+            case (.switched, false), (.finished, false), (.takenOver, false): self = .promote
+            case (.cancelled, false): self = .deleteCopy
+            }
+        }
+    }
+
+    /// The work on one transfer. Each job waits for the one it replaces, so only one at a time touches the files.
+    private struct Job {
+        var duty: Duty
+        var task: Task<Void, Never>?
+    }
+
+    let node: NodeID
+    let freezer: VolumeFreezer
+    private let connections: NodeConnections
+    private var orders: [TransferID: TransferOrder] = [:]
+    private var jobs: [TransferID: Job] = [:]
+    private var sendings: [TransferID: Sending] = [:]
+    /// Waits for the jobs of vanished orders, and then cleans up after them.
+    private var tidying: Task<Void, Never>?
+    private var isStopped = false
+
+    nonisolated var volumes: NodeVolumes { freezer.volumes }
+
+    public init(node: NodeID, tasks: ContainerTasks, connections: NodeConnections) {
+        self.node = node
+        freezer = tasks.freezer
+        self.connections = connections
+    }
+
+    /// Takes all of the node's orders. Until the first call, nothing is changed or deleted.
+    public func follow(_ all: [TransferOrder]) {
+        guard !isStopped else { return }
+        orders = Dictionary(all.map { ($0.transfer.id, $0) }) { $1 }
+        volumes.transfers.withLock { $0 = all.map(\.transfer) }
+        for order in all {
+            let (id, duty) = (order.transfer.id, Duty(order.transfer, on: node))
+            sendings[id]?.change { $0.order = order }
+            guard jobs[id]?.duty != duty else { continue }
+            sendings[id] = duty == .send ? sending(order) : nil
+            replaceJob(id, duty) { [sending = sendings[id]] in await self.perform(duty, order.transfer, sending) }
+        }
+        let ended = jobs.filter { orders[$0.key] == nil }
+        for (id, job) in ended {
+            job.task?.cancel()
+            (jobs[id], sendings[id]) = (nil, nil)
+        }
+        tidying?.cancel()
+        tidying = Task { [tidying] in
+            await tidying?.value
+            for job in ended.values { await job.task?.value }
+            await retrying { try await self.tidy() }
+        }
+        publishFaults()
+    }
+
+    /// Ends all work, and returns when no file is written any more.
+    public func stop() async {
+        isStopped = true
+        let tasks = jobs.values.compactMap(\.task) + [tidying].compactMap { $0 }
+        for task in tasks { task.cancel() }
+        for task in tasks { await task.value }
+    }
+
+    /// Refreshes all standby copies of this node's volumes now, and waits a limited time for that. After the tasks have
+    /// stopped, a takeover then loses nothing.
+    public func flush() async {
+        let start = Clock.now
+        let standbys = sendings.values.filter { $0.order.transfer.phase == .standby }
+        for sending in standbys { sending.change { $0.flushRequest = start } }
+        while Clock.now < start + VolumeLimits.flushTimeout,
+            standbys.contains(where: { $0.read { $0.fault.isEmpty && $0.lastRound.map { $0 < start } ?? true } })
+        {
+            do { try await Task.sleep(for: VolumeLimits.handoverInterval) } catch { return }
+        }
+    }
+
+    /// The progress of the move that the volume is part of.
+    func progress(of name: String) -> (copied: UInt64, total: UInt64)? {
+        let move = sendings.values.first {
+            $0.order.transfer.phase.isMoving && $0.order.transfer.volumes.contains(name)
+        }
+        return move?.read { (min($0.copiedBytes, $0.totalBytes), $0.totalBytes) }
+    }
+
+    private func sending(_ order: TransferOrder) -> Sending {
+        Sending(order, freezer: freezer) { [weak self] in Task { await self?.publishFaults() } }
+    }
+
+    /// Reports one fault for each volume. That of a move takes precedence, even if it is none, because the managers
+    /// wait for it to clear.
+    private func publishFaults() {
+        var faults: [String: String] = [:]
+        for (transfer, fault) in sendings.values.map({ $0.read { ($0.order.transfer, $0.fault) } }) {
+            for name in transfer.volumes where faults[name] == nil || transfer.phase.isMoving { faults[name] = fault }
+        }
+        for volume in volumes.catalog.list where volume.transferFault != faults[volume.name] ?? "" {
+            volumes.catalog.change(volume.name) { $0.transferFault = faults[volume.name] ?? "" }
+        }
+        volumes.onChange()
+    }
+
+    // MARK: Jobs
+
+    @discardableResult
+    private func replaceJob(
+        _ id: TransferID, _ duty: Duty, _ body: @escaping @Sendable () async -> Void
+    ) -> Task<Void, Never> {
+        let former = jobs[id]?.task
+        former?.cancel()
+        let task = Task {
+            await former?.value
+            await body()
+        }
+        jobs[id] = Job(duty: duty, task: task)
+        return task
+    }
+
+    @concurrent private nonisolated func perform(_ duty: Duty, _ transfer: VolumeTransfer, _ sending: Sending?) async {
+        if let sending { return await sending.run(connections) }
+        let journal = CopyJournal(of: transfer.id, in: volumes)
+        await retrying { [self] in
+            switch duty {
+            case .send, .keepLocked: break
+            case .unlock: try await tidyLocks()
+            case .giveUp(let isCopied):
+                for name in transfer.volumes { try await volumes.giveUp(name, isCopied: isCopied) }
+            case .receive: try await journal.recover()
+            case .promote:
+                try await journal.recover()
+                try await volumes.endCopies(of: transfer.id, named: transfer.volumes, .promote)
+            case .deleteCopy:
+                try journal.discard()
+                try await volumes.endCopies(of: transfer.id, named: transfer.volumes, .delete)
+            }
+        }
+    }
+
+    /// Tries until the work succeeds or is cancelled.
+    private nonisolated func retrying(_ work: @Sendable () async throws -> Void) async {
+        var backoff = Backoff(first: VolumeLimits.idleInterval, ceiling: VolumeLimits.sendCeiling)
+        while !Task.isCancelled {
+            do { return try await work() } catch {
+                let pause = backoff.onFailure(now: Clock.now)
+                // A task that is still stopping is the usual reason for the first failures.
+                if pause == VolumeLimits.sendCeiling { volumes.log.warning("a transfer of volumes waits: \(error)") }
+                try? await Task.sleep(for: pause)
+            }
+        }
+    }
+
+    /// Unlocks the volumes that no order keeps locked.
+    private func tidyLocks() async throws {
+        for name in volumes.catalog.lockedNames {
+            let isHeld = orders.values.map(\.transfer).contains {
+                $0.source == node && ($0.phase == .switching || $0.phase.isHandedOver) && $0.volumes.contains(name)
+            }
+            if !isHeld { try await volumes.setLocked(false, name) }
+        }
+    }
+
+    /// Ends the locks and copies that have no order.
+    private func tidy() async throws {
+        try await tidyLocks()
+        for (id, names) in volumes.catalog.copies where orders[id] == nil {
+            try await CopyJournal(of: id, in: volumes).recover()
+            // A new transfer of the same volume uses the copy as its base.
+            let wanted = orders.values.map(\.transfer).filter { $0.target == node && $0.phase.isSending }.flatMap(
+                \.volumes)
+            try await volumes.endCopies(of: id, named: names.filter { !wanted.contains($0) }, .abandon)
+        }
+    }
+
+    // MARK: Receiving
+
+    /// Runs a session that a source has opened, in place of an earlier one. Only the source that the managers have
+    /// named may write to this node.
+    func receive(
+        _ id: TransferID, from caller: NodeID, _ session: @escaping @Sendable (VolumeTransfer) async throws -> Void
+    ) async throws {
+        // The source may have got its order first.
+        let end = Clock.now + VolumeLimits.orderTimeout
+        while orders[id] == nil, Clock.now < end { try await Task.sleep(for: VolumeLimits.handoverInterval) }
+        // The copies of earlier transfers must be at rest before this one takes them.
+        await tidying?.value
+        for name in orders[id]?.transfer.volumes ?? [] {
+            guard let other = volumes.catalog.copy(of: name)?.transfer, other != id, let job = jobs[other] else {
+                continue
+            }
+            guard job.duty == .deleteCopy else {
+                throw Failure(.conflict, "it holds a copy of another node's volume \(name)")
+            }
+            await job.task?.value
+        }
+        guard !isStopped, jobs[id]?.duty == .receive, let transfer = orders[id]?.transfer, transfer.source == caller
+        else { throw Failure(.permissionDenied, "it has no order to take these volumes") }
+        let outcome = Mutex<(any Error)?>(nil)
+        let task = replaceJob(id, .receive) {
+            do { try await session(transfer) } catch { outcome.withLock { $0 = error } }
+        }
+        await withTaskCancellationHandler {
+            await task.value
+        } onCancel: {
+            task.cancel()
+        }
+        if let error = outcome.withLock({ $0 }) { throw error as? Failure ?? Failure(.unavailable, "\(error)") }
+    }
+}

@@ -1,0 +1,95 @@
+import ContainerRuntime
+import LinuxSystem
+import Logging
+import Primitives
+
+/// Freezes the containers of volumes, so that their files can be read as they are at one moment.
+struct VolumeFreezer: Sendable {
+    let volumes: NodeVolumes
+    /// Finds a task's or a plain container by its id.
+    let container: @Sendable (String) async -> Container?
+
+    /// Lists the frozen containers, so that the next daemon thaws them if this one exits first.
+    private var marker: String { "\(volumes.folders.path)/.frozen" }
+
+    func runningContainers(of names: [String]) async -> [(user: VolumeUser, container: Container)] {
+        var found: [(user: VolumeUser, container: Container)] = []
+        for user in names.flatMap(volumes.claims.activeUsers) where !found.contains(where: { $0.user == user }) {
+            if let container = await container(user.id), container.startedAt != nil, container.process.isAlive {
+                found.append((user, container))
+            }
+        }
+        return found
+    }
+
+    /// Runs `body` while the volumes' containers are frozen. One call runs at a time.
+    ///
+    /// - Throws: ``Failure`` `deadlineExceeded` at the limit, at which the containers are thawed and `body` is
+    ///   cancelled; `conflict` if another container started meanwhile, whose writes `body` may have seen.
+    func frozen<Result: Sendable>(
+        _ names: [String], limit: Duration, _ body: @escaping @Sendable () async throws -> Result
+    ) async throws -> Result {
+        try await volumes.turns.take(marker) {
+            try Task.checkCancellation()
+            let running = await runningContainers(of: names)
+            if running.isEmpty { return try await checked(names, knowing: [], body) }
+            var containers: [Container] = []
+            // A container that a user has paused stays paused.
+            for (_, container) in running where try await !container.isPaused() { containers.append(container) }
+            let frozen = containers
+            try File.replace(marker, with: Array(frozen.map(\.id).joined(separator: "\n").utf8), isDurable: false)
+            return try await withThrowingTaskGroup(of: Result.self) { group in
+                let outcome: Swift.Result<Result?, any Error>
+                do {
+                    for container in frozen { try await container.pause() }
+                    group.addTask { try await checked(names, knowing: running.map(\.user), body) }
+                    group.addTask {
+                        try await Task.sleep(for: limit)
+                        throw Failure(
+                            .deadlineExceeded,
+                            "reading the changed files of \(names.joined(separator: ", ")) takes longer than the "
+                                + "\(limit.inWords) for which containers may be frozen")
+                    }
+                    outcome = .success(try await group.next())
+                } catch { outcome = .failure(error) }
+                // Thaw before waiting for `body` to notice its cancellation.
+                group.cancelAll()
+                await thaw(frozen)
+                guard let result = try outcome.get() else { throw CancellationError() }
+                return result
+            }
+        }
+    }
+
+    private func checked<Result: Sendable>(
+        _ names: [String], knowing users: [VolumeUser], _ body: () async throws -> Result
+    ) async throws -> Result {
+        let result = try await body()
+        if let other = await runningContainers(of: names).first(where: { !users.contains($0.user) }) {
+            throw Failure(.conflict, "\(other.user.name) started while the files of its volume were read")
+        }
+        return result
+    }
+
+    /// Thaws the containers that an earlier run of the daemon left frozen.
+    func thawLeftovers() async {
+        guard let text = try? File.readText(marker) else { return }
+        var found: [Container] = []
+        for id in text.split(separator: "\n") {
+            if let container = await container(String(id)) { found.append(container) }
+        }
+        await thaw(found)
+    }
+
+    private func thaw(_ containers: [Container]) async {
+        // A task of its own, so that the caller's cancellation cannot prevent it.
+        await Task {
+            for container in containers {
+                do { try await container.unpause() } catch {
+                    if container.process.isAlive { volumes.log.error("a container stays frozen: \(error)") }
+                }
+            }
+            try? File.remove(marker)
+        }.value
+    }
+}
