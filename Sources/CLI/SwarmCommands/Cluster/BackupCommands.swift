@@ -8,7 +8,7 @@ import NIOHTTP1
 
 struct BackupCommand: EngineCommand {
     static let configuration = CommandConfiguration(
-        commandName: "backup", abstract: "Back up the cluster's state to a file",
+        commandName: "backup", abstract: "Back up the cluster's state to a file or a repository",
         discussion: """
             The backup contains certificates, join tokens, services, networks, secrets and configs, but no images or volumes. \
             It is encrypted: with the unlock key if managers are locked, else with a new key, which is printed once. With \
@@ -18,19 +18,30 @@ struct BackupCommand: EngineCommand {
               swarmctl backup cluster.backup
               swarmctl backup --key-file backup.key /mnt/$(date +%F).backup
               swarmctl backup --key-file backup.key - | ssh store 'cat > cluster.backup'
+              swarmctl backup --key-file backup.key --to s3:example.com/bucket
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(
         help: "File to write, or - for standard output; an existing file is replaced when the backup is complete")
-    var file: String
+    var file: String?
+    @Option(help: "Store the backup in this repository instead of a file") var to: String?
     @Option(help: "Encrypt with the key in this file; the file is created if it does not exist") var keyFile: String?
+
+    func validate() throws {
+        if (file == nil) == (to == nil) { throw ValidationError("Name either a file, or a repository with --to") }
+    }
+
+    private func openTarget(_ engine: EngineClient) throws -> any BackupTarget {
+        guard let file else { return RepositoryTarget(location: to ?? "", engine: engine) }
+        return file == "-" ? try StandardOutput() : try AtomicFile(path: file)
+    }
 
     func run(_ engine: EngineClient) async throws {
         let known = try keyFile.flatMap { try BackupKey.read($0) }
         let wanted = known ?? (keyFile == nil ? nil : BackupKey.new)
         let headers = wanted.map { [(BackupKey.header, $0)] } ?? []
-        let target: any BackupTarget = file == "-" ? try StandardOutput() : try AtomicFile(path: file)
+        let target = try openTarget(engine)
         var (bytes, newKey) = (0, String?.none)
         do {
             let answer = try await engine.answer("POST", ["swarm", "backup"], headers: headers)
@@ -40,14 +51,14 @@ struct BackupCommand: EngineCommand {
                 bytes += piece.readableBytes
             }
             if let newKey, let keyFile { try BackupKey.write(newKey, to: keyFile) }
-            try target.commit()
+            try await target.commit()
         } catch {
             target.abandon()
-            let rest = file == "-" ? "do not use the output" : "no file was written"
+            let rest = file == "-" ? "do not use the output" : file == nil ? "nothing was stored" : "no file was written"
             throw (error as? CommandFailure) ?? CommandFailure("the backup failed, \(rest): \(error)")
         }
         let say = file == "-" ? Console.error : Console.line
-        say("\(file == "-" ? "standard output" : file): \(bytes) bytes")
+        say("\(target.name): \(bytes) bytes")
         if let newKey, keyFile == nil {
             say("\nThis key is needed to restore the backup. It is not shown again:\n")
             say("    \(newKey)\n")
@@ -157,14 +168,42 @@ enum BackupKey {
 
 /// The destination of a backup.
 protocol BackupTarget {
+    /// For the message after the commit.
+    var name: String { get }
     func write(_ buffer: ByteBuffer) throws
     /// Called once the backup is complete.
-    func commit() throws
+    func commit() async throws
     func abandon()
+}
+
+/// Collects the backup, and then has the manager store it in a repository.
+final class RepositoryTarget: BackupTarget {
+    private(set) var name = ""
+    private let location: String
+    private let engine: EngineClient
+    private var content = ByteBuffer()
+
+    init(location: String, engine: EngineClient) {
+        self.location = location
+        self.engine = engine
+    }
+
+    func write(_ buffer: ByteBuffer) { content.writeImmutableBuffer(buffer) }
+
+    func commit() async throws {
+        let answer = try await engine.answer(
+            "POST", ["swarm", "backups", "cluster"], BackupAnswer.query(repository: location), body: .bytes(content))
+        let stored = try await engine.decoded(answer, as: Docker.BackupLine.self)
+        name = "snapshot \(BackupAnswer.short(stored.Snapshot ?? "")) in \(stored.Repository ?? "")"
+    }
+
+    func abandon() {}
 }
 
 /// Writes the backup to standard output, for another program.
 struct StandardOutput: BackupTarget {
+    let name = "standard output"
+
     init() throws {
         if Console.isTerminal {
             throw CommandFailure("refusing to write the backup to the terminal: name a file or use a pipe")
@@ -182,6 +221,7 @@ struct StandardOutput: BackupTarget {
 /// A file readable only by its owner, which gets its name only once it is complete and synced.
 struct AtomicFile: BackupTarget {
     let path: String
+    let name: String
     private let aside: String
     private let handle: FileHandle
 
@@ -195,6 +235,7 @@ struct AtomicFile: BackupTarget {
                 "\(path) is not a regular file and is not replaced: name another one, or - for standard output")
         }
         self.path = resolved
+        self.name = path
         // Another backup may be written to the same name at the same time.
         var name = Array((resolved + ".part.XXXXXX").utf8CString)
         let descriptor = mkstemp(&name)

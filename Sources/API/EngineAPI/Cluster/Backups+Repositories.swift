@@ -1,0 +1,113 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HTTPTypes
+import Hummingbird
+import Orchestration
+import Primitives
+
+extension BackupRequests {
+    func repositories() throws -> Response {
+        try Reply.json(
+            (tables.cluster?.repositories ?? []).map {
+                Docker.Repository(Name: $0.name, AddedAt: $0.addedAt.rfc3339, Services: Self.users(of: $0.name, in: tables))
+            })
+    }
+
+    func repository(at location: String) throws -> BackupRepository {
+        if let repository = tables.cluster?.repository(at: location) { return repository }
+        let name = BackupRepository.name(of: location)
+        throw Failure(.notFound, "the cluster has no repository \(name): run `swarmctl volume repository add \(name)`")
+    }
+
+    func onlyRepository() throws -> BackupRepository {
+        let all = try allRepositories()
+        guard all.count == 1 else {
+            let names = all.map(\.name).joined(separator: ", ")
+            throw Failure(.invalidArgument, "the cluster has several repositories: name one of \(names) with --to")
+        }
+        return all[0]
+    }
+
+    /// Never empty.
+    func allRepositories() throws -> [BackupRepository] {
+        if let all = tables.cluster?.repositories, !all.isEmpty { return all }
+        throw Failure(.failedPrecondition, "the cluster has no repository: run `swarmctl volume repository add LOCATION`")
+    }
+
+    /// Stores a repository once its credentials have opened it. The client chooses a new repository's password, so that
+    /// a lost answer cannot lose it.
+    func add(_ request: Docker.RepositoryCreate) async throws -> Response {
+        let known = tables.cluster?.repository(at: request.Location)
+        let password = request.Password.flatMap { $0.isEmpty ? nil : $0 } ?? known?.password
+        // Without a password, a random one tells whether the location has a repository.
+        let repository = BackupRepository(
+            location: request.Location, password: password ?? String(api.cluster.freshID(), radix: 36),
+            environment: request.Env ?? [:], sshKey: request.SSHKey ?? "", knownHosts: request.KnownHosts ?? "",
+            authorities: request.CACert ?? "", addedAt: known?.addedAt ?? api.cluster.now())
+        let name = repository.name
+        _ = try Self.cluster(of: tables, with: repository)
+        var outcome = Docker.RepositoryAdded.Outcome.opened
+        do {
+            try await port.open(repository, usesMachineRole: request.MachineRole ?? false)
+        } catch let failure as Failure where failure.code == .unauthenticated && password == nil {
+            throw Failure(.invalidArgument, "\(name) is an existing repository: give its password in RESTIC_PASSWORD")
+        } catch let failure as Failure where failure.code == .notFound {
+            // An unmounted folder must not become a second repository.
+            guard known == nil else {
+                throw Failure(
+                    .failedPrecondition, "\(failure.message); to begin anew, run `swarmctl volume repository rm \(name)` first")
+            }
+            if password == nil { return try Reply.json(Docker.RepositoryAdded(Name: name, Status: .missing)) }
+            try await port.create(repository)
+            outcome = .created
+        }
+        try await api.write { [.update(.cluster(try Self.cluster(of: $0, with: repository)), bySpec: false)] }
+        return try Reply.json(Docker.RepositoryAdded(Name: name, Status: outcome))
+    }
+
+    private static func cluster(of tables: ClusterTables, with repository: BackupRepository) throws -> Cluster {
+        if let refusal = StoredFeature.refusal(of: [.backupRepository], in: tables) { throw refusal }
+        guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
+        guard repository.serialized().count <= ModelLimits.repositoryBytes else {
+            throw Failure(
+                .invalidArgument,
+                "the repository's credentials, known hosts and certificates exceed \(ModelLimits.repositoryBytes) bytes: "
+                    + "give only those of its server")
+        }
+        let others = stored.repositories.filter { $0.name != repository.name }
+        guard others.count < ModelLimits.repositories else {
+            throw Failure(.resourceExhausted, "the cluster has \(ModelLimits.repositories) repositories, which is the limit")
+        }
+        stored.repositories = (others + [repository]).sorted { $0.name < $1.name }
+        return stored
+    }
+
+    func removeRepository() async throws -> Response {
+        guard let location = query["repository"] else {
+            throw Failure(.invalidArgument, "the parameter repository is missing")
+        }
+        let name = BackupRepository.name(of: location)
+        try await api.write { tables in
+            guard var stored = tables.cluster, stored.repository(at: name) != nil else {
+                throw Failure(.notFound, "the cluster has no repository \(name)")
+            }
+            let users = Self.users(of: name, in: tables).joined(separator: ", ")
+            guard users.isEmpty else {
+                throw Failure(.conflict, "the repository \(name) is in use by \(users): remove x-backup from their volumes first")
+            }
+            stored.repositories.removeAll { $0.name == name }
+            return [.update(.cluster(stored), bySpec: false)]
+        }
+        return Reply.empty(.noContent)
+    }
+
+    /// The sorted names of the services that name the repository.
+    private static func users(of name: String, in tables: ClusterTables) -> [String] {
+        tables.services.sorted.filter { service in
+            service.spec.backupLabels.values.contains {
+                $0[BackupPolicy.Label.repository.rawValue].map(BackupRepository.name(of:)) == name
+            }
+        }.map(\.spec.name).sorted()
+    }
+}

@@ -1,0 +1,173 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HTTPTypes
+import Hummingbird
+import NIOCore
+import Orchestration
+import Primitives
+
+/// Repositories, and the backups of volumes in them. An extension of Docker's API.
+enum BackupRoute: SubjectRoute {
+    case repositories, addRepository, removeRepository
+    case list, backUp, restore, storeCluster
+
+    init?(_ method: HTTPRequest.Method, _ path: [String]) {
+        switch (method, Array(path.dropFirst())) {
+        case (.get, ["repositories"]): self = .repositories
+        case (.post, ["repositories"]): self = .addRepository
+        case (.delete, ["repositories"]): self = .removeRepository
+        case (.get, ["backups"]): self = .list
+        case (.post, ["backups"]): self = .backUp
+        case (.post, ["backups", "restore"]): self = .restore
+        case (.post, ["backups", "cluster"]): self = .storeCluster
+        default: return nil
+        }
+    }
+
+    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        let tables = try await api.managerTables()
+        guard let port = api.backups else { throw Failure(.unimplemented, "this engine does not support backups") }
+        let requests = BackupRequests(api: api, port: port, tables: tables, query: exchange.query)
+        switch self {
+        case .repositories: return try requests.repositories()
+        case .addRepository: return try await requests.add(try await exchange.body(Docker.RepositoryCreate.self).value)
+        case .removeRepository: return try await requests.removeRepository()
+        case .list: return try await requests.list()
+        case .backUp: return try requests.backUp()
+        case .restore: return try await requests.restore()
+        case .storeCluster: return try await requests.store(clusterBackup: exchange.request.body)
+        }
+    }
+}
+
+enum BackupRequestLimits {
+    /// Progress lines that wait for a slow client; older ones are dropped.
+    static let progressLines = 16
+    /// The length of a snapshot's id as restic abbreviates it.
+    static let shortIDCharacters = 8
+}
+
+/// The handlers of ``BackupRoute``, for one request.
+struct BackupRequests: Sendable {
+    let api: EngineAPI
+    let port: any BackupPort
+    let tables: ClusterTables
+    let query: Query
+
+    func list() async throws -> Response {
+        let filters = try Filters(query, allowed: ["name", "node", "repository"])
+        let named = try filters["repository"].map(repository(at:))
+        let (backups, faults) = await backups(in: named.isEmpty ? tables.cluster?.repositories ?? [] : named)
+        let isNamed = filters.pattern("name")
+        let shown = backups.filter { isNamed($0.volume) && (filters["node"].isEmpty || filters["node"].contains($0.host)) }
+        return try Reply.json(Docker.VolumeBackupList(Backups: shown.map(Docker.VolumeBackup.init), Warnings: faults))
+    }
+
+    /// - Returns: the backups, oldest first, and the errors of unreadable repositories.
+    func backups(in repositories: [BackupRepository]) async -> (backups: [StoredBackup], faults: [String]) {
+        var (backups, faults) = ([StoredBackup](), [String]())
+        for repository in repositories {
+            do { backups += try await port.backups(in: repository) } catch { faults.append("\(error)") }
+        }
+        return (backups.sorted { ($0.time, $0.id) < ($1.time, $1.id) }, faults)
+    }
+
+    func backUp() throws -> Response {
+        let volume = try VolumeReference(query, in: tables)
+        guard let node = volume.holder else {
+            throw Failure(.notFound, "there is no volume \(volume.text) in a node's folder: see `swarmctl volume ls --cluster`")
+        }
+        guard node.status.state == .ready else {
+            throw Failure(.unavailable, "the volume \(volume.name) is on \(node.hostname), which is \(node.status.state)")
+        }
+        let label = BackupPolicy.Label.repository.rawValue
+        let policy = tables.backupPolicy(of: volume.name, on: node)
+        let repository = try (query["repository"] ?? policy?.labels[label]).map(repository(at:)) ?? onlyRepository()
+        let order = BackupOrder(
+            volume: volume.name, service: policy?.service ?? ServiceID(value: 0),
+            labels: policy?.labels ?? [label: repository.name], repository: repository)
+        return stream(of: repository) { try await port.backUp(order, on: node, progress: $0) }
+    }
+
+    func store(clusterBackup body: UploadBody) async throws -> Response {
+        let repository = try query["repository"].map(repository(at:)) ?? onlyRepository()
+        var line = Docker.BackupLine()
+        line.Snapshot = try await port.store(clusterBackup: body, in: repository)
+        line.Repository = repository.name
+        return try Reply.json(line)
+    }
+
+    /// Streams one JSON line per event. An error is the last line, because the HTTP status is already sent.
+    func stream(
+        of repository: BackupRepository,
+        _ work: @escaping @Sendable (@escaping @Sendable (Docker.BackupLine) -> Void) async throws -> Docker.BackupLine
+    ) -> Response {
+        let body = ResponseBody { writer in
+            let (lines, source) = AsyncStream.makeStream(
+                of: Docker.BackupLine.self, bufferingPolicy: .bufferingNewest(BackupRequestLimits.progressLines))
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                group.addTask {
+                    var last = Docker.BackupLine()
+                    do { last = try await work { source.yield($0) } } catch { last.Error = "\(error)" }
+                    last.Repository = repository.name
+                    source.yield(last)
+                    source.finish()
+                }
+                for await line in lines { try await writer.write(ByteBuffer(bytes: try Reply.line(line))) }
+            }
+            try await writer.finish(nil)
+        }
+        return Response(status: .ok, headers: [.contentType: "application/json"], body: body)
+    }
+}
+
+/// The parameter `volume`: `NAME` or `NODE/NAME`.
+struct VolumeReference {
+    let text: String
+    let name: String
+    /// The node that the text names.
+    let node: Node?
+    let holders: [Node]
+
+    /// The node whose volume is meant; nil if it has none.
+    var holder: Node? { holders.first { node == nil || $0.id == node?.id } }
+
+    init(_ query: Query, in tables: ClusterTables) throws {
+        guard let text = query["volume"] else { throw Failure(.invalidArgument, "the parameter volume is missing") }
+        let slash = text.firstIndex(of: "/")
+        let name = slash.map { String(text[$0...].dropFirst()) } ?? text
+        (self.text, self.name) = (text, name)
+        node = try slash.map { try Lookup.node(String(text[..<$0]), in: tables) }
+        holders = tables.holders(ofVolume: name)
+        if node == nil, holders.count > 1 {
+            let names = holders.map { "\($0.hostname)/\(name)" }.sorted().joined(separator: ", ")
+            throw Failure(.invalidArgument, "several nodes have a volume \(name): write one of \(names)")
+        }
+    }
+}
+
+extension ClusterTables {
+    /// The backup labels that a service gives the volume. Those with a command are preferred, as in the node's schedule.
+    func backupPolicy(of name: String, on node: Node) -> (service: ServiceID, labels: [String: String])? {
+        guard let volume = node.volumes.named(name) else { return nil }
+        func fits(_ template: String) -> Bool {
+            guard let start = template.firstIndex(of: "{"), let end = template.lastIndex(of: "}") else { return false }
+            return name.hasPrefix(template[..<start]) && name.hasSuffix(template[end...].dropFirst())
+        }
+        let found: [(service: ServiceID, labels: [String: String])] = services(naming: volume, on: node).compactMap {
+            let all = $0.spec.backupLabels
+            guard let labels = all[name] ?? all.keys.filter(fits).max().flatMap({ all[$0] }) else { return nil }
+            return ($0.id, labels)
+        }
+        return found.first { $0.labels[BackupPolicy.Label.before.rawValue] != nil } ?? found.first
+    }
+}
+
+extension Docker.VolumeBackup {
+    init(_ backup: StoredBackup) {
+        self.init(
+            ID: backup.id, Volume: backup.volume, Node: backup.host, Repository: backup.repository,
+            Time: backup.time.rfc3339, Scheduled: backup.isScheduled, Live: backup.isLive)
+    }
+}

@@ -1,0 +1,143 @@
+import ArgumentParser
+import AsyncHTTPClient
+import ClusterModel
+import DockerSchema
+import Foundation
+import LinuxSystem
+import NIOCore
+import Primitives
+
+struct VolumeBackupCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "backup", abstract: "Back up a volume now",
+        discussion: """
+            The volume's x-backup settings apply. Without them, its containers are frozen for at most 10 seconds. Keep rules \
+            never remove this backup.
+
+            EXAMPLES
+              swarmctl volume backup shop_data
+              swarmctl volume backup n2/cache --to /mnt/backup
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "Volume to back up: NAME or NODE/NAME") var volume: String
+    @Option(help: "Repository (default: the volume's, or the cluster's only one)") var to: String?
+
+    func run(_ engine: EngineClient) async throws {
+        let query = [("volume", volume)] + BackupAnswer.query(repository: to)
+        let result = try await BackupAnswer.follow(try await engine.stream("POST", ["swarm", "backups"], query), of: volume)
+        let live = result.Live == true ? " (live: files may have changed while they were read)" : ""
+        Console.line("Saved \(volume) in \(result.Repository ?? "") as \(BackupAnswer.short(result.Snapshot ?? ""))\(live)")
+    }
+}
+
+struct VolumeRestoreCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "restore", abstract: "Restore a volume from a backup",
+        discussion: """
+            An existing volume must be unused, and is kept under another name. If the volume's node is down, it is restored on \
+            another one, where its tasks continue. NODE/NAME chooses that node.
+
+            EXAMPLES
+              swarmctl volume restore shop_data
+              swarmctl volume restore shop_data --at yesterday --as shop_old
+              swarmctl volume restore n3/shop_data --at '2026-03-01 14:00'
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "Volume to restore: NAME or NODE/NAME") var volume: String
+    @Option(help: "Last backup up to yesterday, 'DATE [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)")
+    var at: String?
+    @Option(name: .customLong("as"), help: "Restore under this name") var newName: String?
+    @Option(help: "Repository (default: all of the cluster's)") var from: String?
+    @Flag(help: "Only show which backup would be restored, and where") var dryRun = false
+
+    func run(_ engine: EngineClient) async throws {
+        let path = ["swarm", "backups", "restore"]
+        let moment = try at.map { try BackupMoment($0, now: Clock.wallTime, offset: BackupAnswer.offset(at:)) }
+        let renamed = newName.map { [("as", $0)] } ?? []
+        let wanted = [("volume", volume), ("dry-run", "1")] + renamed + BackupAnswer.query(repository: from)
+        let plan = try await engine.post(path, wanted + (moment.map { [$0.query] } ?? []), as: Docker.RestorePlan.self)
+        let backup = plan.Backup
+        Console.line(
+            "\(dryRun ? "Would restore" : "Restoring") \(plan.Volume) on \(plan.Node) from the backup "
+                + "\(BackupAnswer.short(backup.ID)) of \(BackupAnswer.localTime(backup.Time)), made on "
+                + "\(BackupAnswer.printable(backup.Node)): \(Humanize.size(Int64(clamping: plan.Size)))")
+        for warning in plan.Warnings { Console.error("WARNING: \(warning)") }
+        if dryRun { return }
+        let chosen = [("volume", volume), ("snapshot", backup.ID), ("repository", backup.Repository)] + renamed
+        let result = try await BackupAnswer.follow(try await engine.stream("POST", path, chosen), of: plan.Volume)
+        Console.line("Restored \(plan.Volume) on \(plan.Node)")
+        if let kept = result.KeptAs.map(BackupAnswer.printable) {
+            Console.line("The former volume is now \(kept): `swarmctl volume rm \(kept)` on \(plan.Node) removes it")
+        }
+    }
+}
+
+/// `volume ls --backups`.
+enum BackupListing {
+    /// - Throws: after printing the others, if a repository cannot be read.
+    static func print(filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
+        let list = try await engine.get(
+            ["swarm", "backups"], try EngineClient.filters(parsing: filter), as: Docker.VolumeBackupList.self)
+        let rows = list.Backups.map { backup in
+            [
+                "ID": output.isWhole ? backup.ID : BackupAnswer.short(backup.ID), "Name": backup.Volume,
+                "Node": backup.Node, "Time": BackupAnswer.localTime(backup.Time), "Repository": backup.Repository,
+                "Kind": (backup.Scheduled ? "scheduled" : "manual") + (backup.Live ? ", live" : ""),
+            ].mapValues(BackupAnswer.printable)
+        }
+        let columns = [
+            ("BACKUP", "ID"), ("VOLUME", "Name"), ("NODE", "Node"), ("TIME", "Time"), ("KIND", "Kind"),
+            ("REPOSITORY", "Repository"),
+        ]
+        try Listing(columns: columns, rows: rows).print(output)
+        if !list.Warnings.isEmpty { throw CommandFailure(list.Warnings.joined(separator: "\n")) }
+    }
+}
+
+/// Shows the answers about backups.
+enum BackupAnswer {
+    static func query(repository: String?) -> [(String, String)] {
+        repository.map { [("repository", BackupRepository.name(of: $0))] } ?? []
+    }
+
+    /// A snapshot's id as restic abbreviates it.
+    static func short(_ id: String) -> String { printable(String(id.prefix(8))) }
+
+    /// Removes control characters, because nodes and containers choose these texts.
+    static func printable(_ text: String) -> String {
+        String(String.UnicodeScalarView(text.unicodeScalars.filter { $0.properties.generalCategory != .control }))
+    }
+
+    static func offset(at time: Timestamp) -> Int {
+        TimeZone.current.secondsFromGMT(for: Date(timeIntervalSince1970: Double(time.nanoseconds) / 1e9))
+    }
+
+    /// In the format that `--at` reads.
+    static func localTime(_ text: String) -> String {
+        guard let time = Timestamp(rfc3339: text) else { return text }
+        return String((time + .seconds(offset(at: time))).rfc3339.prefix(19)).replacing("T", with: " ")
+    }
+
+    /// Shows the progress on a terminal.
+    ///
+    /// - Returns: the last line.
+    static func follow(_ body: HTTPClientResponse.Body, of volume: String) async throws -> Docker.BackupLine {
+        var lines = JSONLines()
+        for try await piece in body {
+            for bytes in lines.add(piece.readableBytesView) {
+                let line = try DockerJSON.decode(Docker.BackupLine.self, answer: bytes)
+                if Console.isErrorTerminal {
+                    let sizes = [line.Current, line.Total].compactMap { $0.map { Humanize.size(Int64(clamping: $0)) } }
+                    let text = line.Status.map { "\(volume): \(printable($0)) \(sizes.joined(separator: "/"))" }
+                    Console.status(text ?? "", toError: true)
+                }
+                if let error = line.Error { throw CommandFailure(printable(error)) }
+                if let warning = line.Warning { Console.error("WARNING: \(printable(warning))") }
+                if line.Snapshot != nil { return line }
+            }
+        }
+        throw CommandFailure("the daemon's answer ended before the result for \(volume)")
+    }
+}

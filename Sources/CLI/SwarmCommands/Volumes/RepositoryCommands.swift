@@ -1,0 +1,143 @@
+import ArgumentParser
+import ClusterModel
+import Compose
+import DockerSchema
+import LinuxSystem
+import Primitives
+
+struct RepositoryCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "repository", abstract: "Manage the repositories that hold backups",
+        subcommands: [RepositoryAdd.self, RepositoryList.self, RepositoryRemove.self])
+}
+
+struct RepositoryAdd: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "add", abstract: "Open or create a restic repository, and store its credentials",
+        discussion: """
+            The storage's variables, such as AWS_ACCESS_KEY_ID, and RESTIC_PASSWORD are taken from the environment. Without a \
+            password, a new repository gets a generated one, which is printed once. Running the command again replaces the \
+            credentials. A folder must be mounted on the managers and on the volumes' nodes.
+
+            EXAMPLES
+              swarmctl volume repository add /mnt/backup
+              swarmctl volume repository add --env-file s3.env s3:example.com/bucket
+              swarmctl volume repository add --identity key sftp:me@store:/backup
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "A folder, or a location that begins with s3:, sftp:, rest:, b2:, azure:, gs: or swift:")
+    var location: String
+    @Option(help: "Read the storage's variables from this file") var envFile: String?
+    @Option(help: "Read the repository's password from this file") var passwordFile: String?
+    @Option(help: "Private SSH key without a passphrase (default: root's on each node)") var identity: String?
+    @Option(help: "File with the SSH server's host keys (default: each node's)") var knownHosts: String?
+    @Option(help: "Trust the certificates in this PEM file") var cacert: String?
+    @Flag(help: "Use each node's cloud role instead of credentials") var machineRole = false
+
+    func run(_ engine: EngineClient) async throws {
+        let here = Surroundings.current
+        var request = BackupRepositories.request(for: location, environment: machineRole ? [:] : here.environment)
+        request.Password = here.environment[BackupRepositories.passwordVariable]
+        if let envFile {
+            var given = try FlagValue.pairs(FlagValue.environment(try EnvironmentFile.read(envFile), own: here.environment))
+            request.Password = given.removeValue(forKey: BackupRepositories.passwordVariable) ?? request.Password
+            // The file is complete: a session token from the environment would not fit its key.
+            request.Env = given
+        }
+        if let passwordFile {
+            // restic strips white space from a password file too.
+            request.Password = String(try here.contents(passwordFile).stripped)
+            if request.Password == "" { throw CommandFailure("the password file \(passwordFile) is empty") }
+        }
+        request.SSHKey = try identity.map(here.contents)
+        request.KnownHosts = try knownHosts.map(here.contents)
+        request.CACert = try cacert.map(here.contents)
+        request.MachineRole = machineRole
+        try await BackupRepositories.add(request, engine)
+    }
+}
+
+struct RepositoryList: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "ls", abstract: "List repositories", discussion: "EXAMPLE: swarmctl volume repository ls")
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var output: OutputOptions
+
+    func run(_ engine: EngineClient) async throws {
+        let rows = try await BackupRepositories.all(engine).map {
+            [
+                "Name": $0.Name, "Added": Humanize.ago($0.AddedAt, now: Clock.wallTime),
+                "Services": $0.Services.joined(separator: ", "),
+            ]
+        }
+        let columns = [("REPOSITORY", "Name"), ("ADDED", "Added"), ("SERVICES", "Services")]
+        try Listing(columns: columns, rows: rows, key: "Name").print(output)
+    }
+}
+
+struct RepositoryRemove: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rm", abstract: "Forget a repository and its password; the backups in it stay",
+        discussion: "EXAMPLE: swarmctl volume repository rm /mnt/backup")
+
+    @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "Location of the repository") var location: String
+    @Flag(name: .shortAndLong, help: "Do not ask for confirmation") var force = false
+
+    func run(_ engine: EngineClient) async throws {
+        let name = BackupRepository.name(of: location)
+        let isRemovable = try await BackupRepositories.all(engine).contains { $0.Name == name && $0.Services.isEmpty }
+        let question =
+            "WARNING! The cluster will forget the password of \(name). Without your copy of it, the backups there are lost."
+            + "\nAre you sure you want to continue? [y/N] "
+        guard try force || !isRemovable || Console.agrees(question) else { return }
+        try await engine.send("DELETE", BackupRepositories.path, [("repository", name)])
+        Console.line("Removed \(name) and forgot its password. The backups in it are unchanged.")
+    }
+}
+
+/// The cluster's repositories, for their commands and for `stack deploy`.
+enum BackupRepositories {
+    static let path = ["swarm", "repositories"]
+    static let passwordVariable = "RESTIC_PASSWORD"
+
+    static func all(_ engine: EngineClient) async throws -> [Docker.Repository] { try await engine.get(path) }
+
+    /// The locations that the cluster does not know, each once.
+    static func missing(_ locations: [String], _ engine: EngineClient) async throws -> [String] {
+        if locations.isEmpty { return [] }
+        var known = Set(try await all(engine).map(\.Name))
+        return locations.filter { known.insert(BackupRepository.name(of: $0)).inserted }
+    }
+
+    /// Adds a repository with the credentials in this process's environment.
+    static func add(_ location: String, _ engine: EngineClient) async throws {
+        try await add(request(for: location, environment: Surroundings.current.environment), engine)
+    }
+
+    /// Takes only the variables of the location's own storage.
+    static func request(for location: String, environment: [String: String]) -> Docker.RepositoryCreate {
+        let names = StorageBackend(location: location)?.variables ?? []
+        var request = Docker.RepositoryCreate(Location: location)
+        request.Env = environment.filter { names.contains($0.key) && !$0.value.isEmpty }
+        request.Password = environment[passwordVariable]
+        return request
+    }
+
+    static func add(_ request: Docker.RepositoryCreate, _ engine: EngineClient) async throws {
+        var request = request
+        var added = try await engine.post(path, [], request, as: Docker.RepositoryAdded.self)
+        if added.Status == .missing {
+            let password = Hexadecimal.text(of: (0..<24).map { _ in UInt8.random(in: .min ... .max) })
+            // Printed before the repository exists, so that an interruption cannot lose it.
+            Console.line("Creating the repository \(added.Name) with this password. It is not shown again:\n")
+            Console.line("    \(password)\n")
+            Console.line("Keep it outside the cluster: without it, the backups cannot be read once the cluster is lost.")
+            request.Password = password
+            added = try await engine.post(path, [], request)
+        }
+        Console.line("\(added.Status == .created ? "Created" : "Opened") the repository \(added.Name)")
+    }
+}

@@ -1,0 +1,116 @@
+import ClusterMessages
+import ClusterModel
+import ClusterWire
+import DockerSchema
+import EngineAPI
+import GRPCCore
+import LinuxSystem
+import NIOCore
+import Primitives
+import Restic
+
+/// Runs restic on this manager for repositories, and calls the volumes' nodes for their data.
+struct BackupAdapter: BackupPort {
+    let daemon: Daemon
+
+    /// Maximum size of a cluster's backup, which is held in memory until it is complete.
+    private static let clusterBackupBytes = 1 << 30
+
+    private func restic(_ repository: BackupRepository) throws -> Restic {
+        try Restic(repository, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
+    }
+
+    func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws {
+        try repository.check(usesMachineRole: usesMachineRole)
+        try await restic(repository).open()
+    }
+
+    func create(_ repository: BackupRepository) async throws { try await restic(repository).create() }
+
+    func backups(in repository: BackupRepository) async throws -> [StoredBackup] {
+        try await restic(repository).snapshots().map { snapshot in
+            let tags = snapshot.tags
+            var backup = StoredBackup(
+                id: snapshot.id, repository: repository.name, volume: tags.volume, host: snapshot.host, time: snapshot.time)
+            (backup.isScheduled, backup.isLive, backup.labels) = (tags.isScheduled, tags.isLive, tags.labels)
+            return backup
+        }
+    }
+
+    func bytes(of snapshot: String, in repository: BackupRepository) async throws -> UInt64 {
+        try await restic(repository).bytes(of: snapshot)
+    }
+
+    func store(clusterBackup: UploadBody, in repository: BackupRepository) async throws -> String {
+        let content = SharedDescriptor(try File.inMemory(named: "cluster.backup", []))
+        var bytes = 0
+        for try await piece in clusterBackup {
+            bytes += piece.readableBytes
+            guard bytes <= Self.clusterBackupBytes else {
+                throw Failure(.resourceExhausted, "the backup is larger than \(Self.clusterBackupBytes) bytes: write it to a file")
+            }
+            try content.descriptor.write(all: piece.readableBytesView)
+        }
+        guard bytes > 0 else { throw Failure(.invalidArgument, "the request has no backup in its body") }
+        let restic = try restic(repository)
+        try await restic.open()
+        let host = try await runtime().tasks.describe().hostname
+        return try await restic.store(content, as: "cluster.backup", tag: "cluster", host: host)
+    }
+
+    func backUp(
+        _ order: BackupOrder, on node: Node, progress: @escaping @Sendable (Docker.BackupLine) -> Void
+    ) async throws -> Docker.BackupLine {
+        try await ask(NodeCalls.backUpVolume, order, of: node, progress)
+    }
+
+    func restore(
+        _ restore: VolumeRestore, progress: @escaping @Sendable (Docker.BackupLine) -> Void
+    ) async throws -> Docker.BackupLine {
+        let order = RestoreOrder(
+            volume: restore.name, repository: restore.repository, snapshot: restore.backup.id, bytes: restore.bytes,
+            labels: restore.labels)
+        return try await ask(NodeCalls.restoreVolume, order, of: restore.node, progress)
+    }
+
+    private func runtime() throws -> NodeRuntime {
+        guard let runtime = daemon.runtime else { throw Failure(.unavailable, "this node is not part of a swarm") }
+        return runtime
+    }
+
+    private func ask<Request>(
+        _ call: NodeCall<Request, BackupProgress>, _ request: Request, of node: Node,
+        _ progress: @escaping @Sendable (Docker.BackupLine) -> Void
+    ) async throws -> Docker.BackupLine {
+        guard let address = node.agentAddress else {
+            throw Failure(.unavailable, "the address of \(node.hostname) is unknown")
+        }
+        do {
+            return try await runtime().connections.client(to: address, of: node.id).ask(call, request) { messages in
+                var result: Docker.BackupLine?
+                for try await message in messages {
+                    if message.snapshot.isEmpty { progress(.init(message)) } else { result = .init(message) }
+                }
+                guard let result else { throw Failure(.unknown, "\(node.hostname) has ended the call without a result") }
+                return result
+            }
+        } catch let error as RPCError {
+            let text = error.code == .unimplemented ? "its swarmd is too old for backups: upgrade it" : error.message
+            throw Failure(error.failure.code, "\(node.hostname): \(text)")
+        }
+    }
+}
+
+extension Docker.BackupLine {
+    fileprivate init(_ message: BackupProgress) {
+        self.init()
+        if message.snapshot.isEmpty {
+            Status = message.step
+            if message.totalBytes > 0 { (Current, Total) = (message.doneBytes, message.totalBytes) }
+        } else {
+            (Snapshot, Live) = (message.snapshot, message.isLive)
+            KeptAs = message.keptAs.isEmpty ? nil : message.keptAs
+            Warning = message.warning.isEmpty ? nil : message.warning
+        }
+    }
+}

@@ -1,0 +1,102 @@
+public import ClusterModel
+public import Primitives
+
+/// Decides when a node backs up its volumes and applies their keep rules.
+public struct BackupSchedule: Sendable {
+    /// The input for one volume.
+    public struct Plan: Hashable, Sendable {
+        public var order: BackupOrder
+        public var policy: BackupPolicy
+        public var zone: TimeZoneRules
+        /// When the last scheduled backup to the policy's repository began.
+        public var lastRun: Timestamp?
+
+        public init(order: BackupOrder, policy: BackupPolicy, zone: TimeZoneRules, lastRun: Timestamp?) {
+            self.order = order
+            self.policy = policy
+            self.zone = zone
+            self.lastRun = lastRun
+        }
+    }
+
+    public enum Job: Hashable, Sendable {
+        case backUp(Plan)
+        /// Applies the keep rules. It needs the repository for itself, so it is retried apart from the backup.
+        case prune(Plan)
+    }
+
+    private struct Entry: Sendable {
+        var plan: Plan
+        var dueAt: Timestamp?
+        var backups = Backoff(first: BackupScheduleLimits.firstRetry, ceiling: BackupScheduleLimits.longestRetry)
+        var prunes = Backoff(first: BackupScheduleLimits.firstRetry, ceiling: BackupScheduleLimits.longestRetry)
+        var needsPrune = false
+        var fault = ""
+    }
+
+    private var entries: [String: Entry] = [:]
+
+    public init() {}
+
+    /// Replaces all plans. A changed order, such as one with new credentials, is retried at once.
+    public mutating func follow(_ plans: [Plan], time: Timestamp) {
+        let former = entries
+        entries = [:]
+        for plan in plans {
+            let known = former[plan.order.volume]
+            var entry = known ?? Entry(plan: plan)
+            if known?.plan != plan {
+                if entry.plan.order != plan.order { entry.backups.reset() }
+                entry.plan = plan
+                if let last = plan.lastRun {
+                    // A last run in the future, after the clock was set back, must not suspend the backups.
+                    entry.dueAt = plan.policy.times.next(after: min(last, time), in: plan.zone)
+                } else {
+                    entry.dueAt = min(known?.dueAt ?? time + BackupScheduleLimits.firstDelay, time + BackupScheduleLimits.firstDelay)
+                }
+            }
+            entries[plan.order.volume] = entry
+        }
+    }
+
+    /// The next job, and the time until it is due. Due backups come first, the longest overdue before the others.
+    public func next(time: Timestamp, now: Instant) -> (job: Job, delay: Duration)? {
+        func wait(_ backoff: Backoff) -> Duration { max(.zero, backoff.retryAt.map { $0 - now } ?? .zero) }
+        let sorted = entries.sorted { ($0.value.dueAt ?? time, $0.key) < ($1.value.dueAt ?? time, $1.key) }.map(\.value)
+        var jobs: [(job: Job, delay: Duration)] = sorted.compactMap { entry in
+            entry.dueAt.map { (.backUp(entry.plan), max($0 - time, wait(entry.backups))) }
+        }
+        jobs += sorted.filter { $0.needsPrune && !$0.plan.policy.keep.isEmpty }.map { (.prune($0.plan), wait($0.prunes)) }
+        return jobs.min { $0.delay < $1.delay }
+    }
+
+    /// After a backup, the caller passes the new ``Plan/lastRun`` to ``follow(_:time:)``.
+    ///
+    /// - Parameter warning: a defect of the backup, which is shown as its fault.
+    public mutating func onSuccess(_ job: Job, warning: String = "") {
+        switch job {
+        case .backUp(let plan):
+            entries[plan.order.volume]?.backups.reset()
+            entries[plan.order.volume]?.fault = warning
+            entries[plan.order.volume]?.needsPrune = true
+        case .prune(let plan):
+            entries[plan.order.volume]?.prunes.reset()
+            entries[plan.order.volume]?.needsPrune = false
+        }
+    }
+
+    public mutating func onFailure(_ job: Job, _ fault: String, now: Instant) {
+        switch job {
+        case .backUp(let plan):
+            entries[plan.order.volume]?.backups.onFailure(now: now)
+            entries[plan.order.volume]?.fault = fault
+        case .prune(let plan): entries[plan.order.volume]?.prunes.onFailure(now: now)
+        }
+    }
+
+    /// Nil for a volume with neither a plan nor a backup.
+    public func status(of volume: String, savedAt: Timestamp?) -> BackupStatus? {
+        guard let entry = entries[volume] else { return savedAt.map { BackupStatus(savedAt: $0) } }
+        return BackupStatus(savedAt: savedAt, dueAt: entry.dueAt, fault: entry.fault)
+    }
+}

@@ -1,0 +1,33 @@
+/// The time limits of restic's runs. restic itself retries a failing server for a quarter of an hour, and waits for a
+/// silent one forever.
+public struct ResticTimeouts: Hashable, Sendable {
+    /// Maximum time without progress while a repository is opened, created or listed.
+    public var open = Duration.seconds(30)
+    /// Maximum time without progress while data is transferred.
+    public var stall = Duration.seconds(300)
+    /// Time between SIGINT, on which restic removes its lock, and SIGKILL.
+    public var exit = Duration.seconds(5)
+    /// Delay between the attempts to lock a repository.
+    public var lockRetry = Duration.seconds(3)
+
+    public init() {}
+}
+
+enum ResticLimits {
+    static let lockAttempts = 5
+    /// How often a run is checked for cancellation and progress.
+    static let pollMilliseconds: Int32 = 100
+    static let progressInterval = Duration.seconds(1)
+    /// Less I/O than this is no progress: retries and lock refreshes cause some.
+    static let progressBytes: UInt64 = 64 << 10
+    static let readBytes = 64 << 10
+    /// Maximum output of a run without its status lines; enough for about 50,000 snapshots.
+    static let outputBytes = 64 << 20
+    /// How much of the end of the error output is kept, and how much of it a message quotes.
+    static let errorBytes = 16 << 10
+    static let quotedBytes = 240
+    /// Maximum size of a volume's labels in a tag.
+    static let labelBytes = 32 << 10
+    /// Shorter values are not masked in messages, because they occur in ordinary words.
+    static let maskedBytes = 4
+}

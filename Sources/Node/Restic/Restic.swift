@@ -1,0 +1,202 @@
+public import ClusterModel
+import DockerSchema
+import Glibc
+public import LinuxSystem
+public import Primitives
+
+/// The operations on one repository, by the program restic, version 0.14 or newer.
+///
+/// Methods throw ``Failure``: `notFound` if the location has no repository, `unauthenticated` for a wrong password.
+public struct Restic: Sendable {
+    /// The only entry at the top of a volume's snapshot, wherever it was read from.
+    public static let dataFolder = "_data"
+
+    public let repository: BackupRepository
+    public var timeouts = ResticTimeouts()
+    private let program: String
+    private let cacheFolder: String
+    private let runFolder: String
+
+    public static var installedProgram: String? {
+        ResticAccess.searchPath.map { "\($0)/restic" }.first { access($0, X_OK) == 0 }
+    }
+
+    public init(
+        _ repository: BackupRepository, stateFolder: String, runFolder: String,
+        program: String? = Restic.installedProgram
+    ) throws(Failure) {
+        guard let program else {
+            throw Failure(.failedPrecondition, "backups need restic, which this node lacks: run `apt install restic` there")
+        }
+        self.repository = repository
+        self.program = program
+        cacheFolder = "\(stateFolder)/restic"
+        self.runFolder = runFolder
+    }
+
+    /// Removes the key files of an earlier swarmd that was killed during a run.
+    public static func removeLeftovers(in runFolder: String) { ResticAccess.removeLeftovers(in: runFolder) }
+
+    // MARK: Reading
+    // Without locks, so that a full or read-only repository can still be restored from.
+
+    /// Checks that the repository exists and that the credentials open it.
+    public func open() async throws { try await run(["cat", "config", "--no-lock"]) { $0.stall = timeouts.open } }
+
+    /// - Parameter volume: nil lists those of all volumes.
+    /// - Returns: oldest first.
+    public func snapshots(of volume: String? = nil) async throws -> [ResticSnapshot] {
+        let outcome = try await run(["snapshots", "--json", "--no-lock"]) { $0.stall = timeouts.open }
+        return try ResticSnapshot.list(in: outcome.lines).filter { volume == nil || $0.tags.volume == volume }
+    }
+
+    /// The size of a snapshot's files.
+    public func bytes(of snapshot: String) async throws -> UInt64 {
+        let outcome = try await run(["stats", "--json", "--no-lock", "--", snapshot])
+        guard let bytes = Summary(in: outcome)?.bytes else {
+            throw Failure(.internal, "restic has not told the size of the backup \(snapshot) in \(repository.name)")
+        }
+        return bytes
+    }
+
+    /// Writes a snapshot's files to `folder`/_data.
+    public func restore(
+        _ snapshot: String, into folder: String, progress: @escaping @Sendable (ResticProgress) -> Void = { _ in }
+    ) async throws {
+        // Version 0.14 fills the holes of sparse files.
+        let help = try await run(["restore", "--help"]).lines
+        let sparse = help.contains { String(decoding: $0, as: UTF8.self).contains("--sparse") } ? ["--sparse"] : []
+        try await run(["restore", "--json", "--no-lock", "--target", folder] + sparse + ["--", snapshot]) {
+            $0.progress = progress
+        }
+    }
+
+    // MARK: Writing
+
+    /// Creates the repository. restic refuses to overwrite one.
+    public func create() async throws { try await run(["init"]) { $0.stall = timeouts.open } }
+
+    /// One reading of a volume's files.
+    public struct Pass: Sendable {
+        /// The directory that contains `_data`.
+        public var folder: String
+        public var host: String
+        public var tags: SnapshotTags
+        /// The snapshot whose unchanged files are not read again.
+        public var parent: String?
+        /// Set if the files are a copy, with new inodes, that shows this moment.
+        public var copiedAt: Timestamp?
+        /// Containers are frozen until the pass ends, so it runs at normal priority.
+        public var isUrgent = false
+
+        public init(folder: String, host: String, tags: SnapshotTags, parent: String? = nil) {
+            self.folder = folder
+            self.host = host
+            self.tags = tags
+            self.parent = parent
+        }
+    }
+
+    /// - Returns: the new snapshot's id, which version 0.14 abbreviates.
+    public func backUp(
+        _ pass: Pass, progress: @escaping @Sendable (ResticProgress) -> Void = { _ in }
+    ) async throws -> String {
+        var arguments = ["backup", "--json", "--host=" + pass.host] + pass.tags.texts.map { "--tag=" + $0 }
+        arguments += pass.parent.map { ["--parent=" + $0] } ?? ["--force"]
+        if let time = pass.copiedAt {
+            arguments += ["--ignore-inode", "--time=" + time.rfc3339.prefix(19).replacing("T", with: " ")]
+        }
+        let outcome = try await run(arguments + [Restic.dataFolder], accepting: [0, Restic.incompleteCode]) {
+            ($0.folder, $0.isBackground, $0.progress) = (pass.folder, !pass.isUrgent, progress)
+        }
+        let id = try snapshot(in: outcome)
+        if outcome.exitCode == 0 || pass.tags.isLive && Restic.hasOnlyVanishedFiles(outcome.errors) { return id }
+        try? await forget(id)
+        let reason = ResticFault.quote(outcome.errors, of: repository)
+        throw Failure(.dataLoss, "some files of the volume \(pass.tags.volume) cannot be read: \(reason)")
+    }
+
+    /// The exit code for a snapshot that lacks unreadable files.
+    private static let incompleteCode: Int32 = 3
+
+    /// Whether all unreadable files were deleted during the pass. Version 0.14 prints only their error numbers.
+    private static func hasOnlyVanishedFiles(_ errors: String) -> Bool {
+        errors.split(separator: "\n").filter { $0.contains(#""message_type":"error""#) }
+            .allSatisfy { $0.contains("no such file or directory") || $0.contains(#""Err":\#(ENOENT)}"#) }
+    }
+
+    /// Stores a file's content as a snapshot with the one file `name`.
+    public func store(_ content: SharedDescriptor, as name: String, tag: String, host: String) async throws -> String {
+        let arguments = ["backup", "--json", "--stdin", "--stdin-filename=" + name, "--tag=" + tag, "--host=" + host]
+        return try snapshot(in: try await run(arguments) { $0.input = content })
+    }
+
+    /// Adds or removes the tag `live`, which gives the snapshot a new id.
+    public func mark(_ snapshot: String, isLive: Bool) async throws {
+        try await run(["tag", isLive ? "--add" : "--remove", SnapshotTags.live, "--", snapshot])
+    }
+
+    /// Removes a snapshot. Its data stays until the next prune.
+    public func forget(_ snapshot: String) async throws { try await run(["forget", "--", snapshot]) }
+
+    /// Removes the host's scheduled snapshots of the volume that no rule keeps, and the data that only they use. Other
+    /// hosts' snapshots stay, so that a new, empty volume never pushes out the backups of a lost one.
+    public func keep(_ rules: [BackupPolicy.KeepRule], of volume: String, host: String) async throws {
+        if rules.isEmpty { return }
+        let options = rules.map { "--keep-\(String(describing: $0.period))=\($0.count)" }
+        let tags = "--tag=\(SnapshotTags.scheduled),\(SnapshotTags.volumePrefix)\(volume)"
+        try await run(["forget", "--prune", "--cleanup-cache", "--group-by=host", "--host=" + host, tags] + options)
+    }
+
+    // MARK: Running
+
+    private struct Summary: Decodable {
+        enum CodingKeys: String, CodingKey {
+            case snapshot = "snapshot_id"
+            case bytes = "total_size"
+        }
+
+        var snapshot: String?
+        var bytes: UInt64?
+
+        init?(in outcome: ResticProcess.Outcome) {
+            let all = outcome.lines.compactMap { try? DockerJSON.decode(Summary.self, answer: $0) }
+            guard let last = all.last(where: { $0.snapshot != nil || $0.bytes != nil }) else { return nil }
+            self = last
+        }
+    }
+
+    private func snapshot(in outcome: ResticProcess.Outcome) throws(Failure) -> String {
+        guard let id = Summary(in: outcome)?.snapshot else { throw ResticFault.failure(outcome, of: repository) }
+        return id
+    }
+
+    /// Runs a command. If the repository is locked, removes stale locks and retries.
+    @discardableResult
+    private func run(
+        _ arguments: [String], accepting codes: Set<Int32> = [0], _ adjust: (inout ResticProcess) -> Void = { _ in }
+    ) async throws -> ResticProcess.Outcome {
+        let access = try ResticAccess(repository, cacheFolder: cacheFolder, runFolder: runFolder)
+        defer { access.remove() }
+        func process(_ arguments: [String]) -> ResticProcess {
+            ResticProcess(
+                command: [program] + access.options + arguments, environment: access.environment, stall: timeouts.stall,
+                exitTimeout: timeouts.exit)
+        }
+        var command = process(arguments)
+        adjust(&command)
+        var attempt = 1
+        while true {
+            let outcome = try await command.run()
+            if codes.contains(outcome.exitCode) { return outcome }
+            let failure = ResticFault.failure(outcome, of: repository)
+            guard failure.code == .conflict, attempt < ResticLimits.lockAttempts else { throw failure }
+            if attempt == 1 {
+                _ = try await process(["unlock"]).run()
+            } else {
+                try await Task.sleep(for: timeouts.lockRetry)
+            }
+            attempt += 1
+        }
+    }
+}

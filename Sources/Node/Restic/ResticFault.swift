@@ -1,0 +1,74 @@
+import ClusterModel
+import Primitives
+
+/// Turns a failed run of restic into a message. Version 0.14 has one exit code for all errors, so their texts decide.
+enum ResticFault {
+    /// - Returns: `notFound` if the location has no repository, `unauthenticated` for a wrong password, `conflict` if
+    ///   the repository is locked.
+    static func failure(_ outcome: ResticProcess.Outcome, of repository: BackupRepository) -> Failure {
+        let name = repository.name
+        let text = outcome.errors.lowercased()
+        func has(_ phrases: String...) -> Bool { phrases.contains { text.contains($0) } }
+        let quote = quote(outcome.errors, of: repository)
+        let detail = quote.isEmpty ? "" : " (\(quote))"
+        let addAgain = "run `swarmctl volume repository add \(name)` with"
+        if has("no space left", "quota exceeded", "insufficient storage", "ssh_fx_no_space") {
+            return Failure(.resourceExhausted, "a disk is full, of the repository \(name) or of the node: make room\(detail)")
+        }
+        if let limit = outcome.stalledFor {
+            return Failure(
+                .deadlineExceeded,
+                "the repository \(name) made no progress for \(limit.inWords): check its server and the network\(detail)")
+        }
+        if has("wrong password or no key found") {
+            return Failure(
+                .unauthenticated, "wrong password for the repository \(name): \(addAgain) the right one in RESTIC_PASSWORD")
+        }
+        if has("already locked") {
+            return Failure(.conflict, "the repository \(name) is locked by another restic: try again later\(detail)")
+        }
+        if has("host key verification failed") {
+            return Failure(
+                .permissionDenied, "the host key of \(name) is unknown or has changed: \(addAgain) --known-hosts")
+        }
+        if has(
+            "permission denied", "access denied", "unauthorized", "forbidden", "signature we calculated",
+            "access key id you provided")
+        {
+            return Failure(.permissionDenied, "the repository \(name) refuses access: \(addAgain) valid credentials\(detail)")
+        }
+        if has("unable to open config file"), has("does not exist", "no such file or directory") {
+            return Failure(
+                .notFound, "there is no repository at \(name): check the location, and that a shared folder is mounted")
+        }
+        if has("dial tcp", "connection re", "timed out", "service unavailable", "bad gateway", "could not resolve") {
+            return Failure(.unavailable, "cannot reach the repository \(name): check its server and the network\(detail)")
+        }
+        return Failure(.internal, "restic failed on the repository \(name) with exit code \(outcome.exitCode)\(detail)")
+    }
+
+    /// The line that best explains the failure, without secrets and control characters.
+    static func quote(_ errors: String, of repository: BackupRepository) -> String {
+        let lines = errors.split(whereSeparator: \.isNewline).filter {
+            !$0.contains("context canceled") && !$0.contains("signal interrupt")
+        }
+        let marks = ["subprocess ssh", "already locked", "Fatal", "retrying", "rror", "env:", "setpriv:"]
+        let marked = marks.lazy.compactMap { mark in lines.last { $0.contains(mark) } }.first
+        var line = String(marked ?? "").replacing("Fatal: ", with: "")
+        line = line.replacing(repository.location, with: repository.name)
+        for secret in secrets(of: repository) where secret.utf8.count >= ResticLimits.maskedBytes {
+            line = line.replacing(secret, with: "***")
+        }
+        line.unicodeScalars.removeAll { $0.properties.generalCategory == .control }
+        return line.cut(to: ResticLimits.quotedBytes)
+    }
+
+    private static func secrets(of repository: BackupRepository) -> [String] {
+        let words = ["KEY", "SECRET", "TOKEN", "PASSWORD", "SAS"]
+        let values = repository.environment.filter { name, _ in words.contains { name.contains($0) } }.values
+        // A URL's password begins where the location first differs from its name.
+        let shared = zip(repository.location, repository.name).prefix { $0 == $1 }.count
+        let inURL = repository.location.dropFirst(shared + 1).prefix { $0 != "@" }
+        return ([repository.password, String(inURL)] + values).sorted { $0.count > $1.count }
+    }
+}

@@ -1,0 +1,16 @@
+/// The limits of volume backups on a node.
+enum BackupLimits {
+    /// The largest volume that is copied for a backup where the file system has no reflinks.
+    static let copiedBytes: UInt64 = 10 << 30
+    /// Timeout of a policy's `before` command.
+    static let beforeTimeout = Duration.seconds(3600)
+    /// The longest sleep of the schedule, which therefore notices a changed wall clock and a replaced volume.
+    static let scheduleInterval = Duration.seconds(30)
+    /// The schedule's interval while an order's volume does not exist yet.
+    static let missingVolumeInterval = Duration.seconds(2)
+    /// The kernel takes file times from a clock that lags by up to a timer tick, and some file systems round them.
+    static let changeTimeTolerance = Duration.seconds(1)
+    /// Progress messages that wait for a slow caller; older ones are dropped.
+    static let progressMessages = 16
+    static let recordBytes = 64 << 10
+}

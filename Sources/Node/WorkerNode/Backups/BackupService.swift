@@ -1,0 +1,37 @@
+import ClusterMessages
+import ClusterWire
+import GRPCCore
+import Primitives
+
+/// Serves the backups and restores that users request through a manager.
+struct BackupService: RegistrableRPCService {
+    let backups: VolumeBackups
+
+    func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
+        router.stream(NodeCalls.backUpVolume) { order, response, _ in
+            try await relay(to: response) { try await backups.backUp(order, isScheduled: false, report: $0) }
+        }
+        router.stream(NodeCalls.restoreVolume) { order, response, _ in
+            try await relay(to: response) { try await backups.restore(order, report: $0) }
+        }
+    }
+
+    /// Sends the progress of `work`, and then its result. A failed write cancels the work.
+    private func relay(
+        to response: RPCWriter<BackupProgress>,
+        _ work: @escaping @Sendable (@escaping @Sendable (BackupProgress) -> Void) async throws -> BackupProgress
+    ) async throws {
+        let (messages, source) = AsyncStream.makeStream(
+            of: BackupProgress.self, bufferingPolicy: .bufferingNewest(BackupLimits.progressMessages))
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask {
+                defer { source.finish() }
+                do {
+                    source.yield(try await work { source.yield($0) })
+                } catch { throw error as? Failure ?? Failure(.internal, "\(error)") }
+            }
+            for await message in messages { try await response.write(message) }
+            try await group.waitForAll()
+        }
+    }
+}

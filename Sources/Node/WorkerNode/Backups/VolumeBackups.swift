@@ -1,0 +1,217 @@
+import AgentCore
+import ClusterMessages
+public import ClusterModel
+public import GRPCCore
+import Glibc
+import LinuxSystem
+public import Logging
+import Primitives
+import Restic
+import Synchronization
+
+/// Backs up this node's volumes, one at a time, and restores them.
+public final class VolumeBackups: Sendable {
+    private let tasks: ContainerTasks
+    private let hostname: String
+    private let stateFolder: String
+    private let runFolder: String
+    private let log: Logger
+    private let turns = Turns()
+    private let state = Mutex(State())
+
+    private struct State {
+        var orders: [BackupOrder] = []
+        /// The volumes that may have a status to report.
+        var known: Set<String> = []
+        var wakeUp: AsyncStream<Void>.Continuation?
+    }
+
+    private var volumes: NodeVolumes { tasks.volumes }
+
+    public init(tasks: ContainerTasks, hostname: String, stateFolder: String, runFolder: String, log: Logger) {
+        self.tasks = tasks
+        self.hostname = hostname
+        self.stateFolder = stateFolder
+        self.runFolder = runFolder
+        self.log = log
+    }
+
+    public var service: any RegistrableRPCService { BackupService(backups: self) }
+
+    /// Replaces all orders. A backup that has begun continues.
+    public func follow(_ orders: [BackupOrder]) {
+        update {
+            $0.orders = orders.sorted { ($0.volume, $0.service) < ($1.volume, $1.service) }
+            $0.known.formUnion(orders.map(\.volume))
+        }
+    }
+
+    private func update(_ change: (inout State) -> Void) {
+        state.withLock {
+            change(&$0)
+            $0.wakeUp?.yield()
+        }
+    }
+
+    // MARK: The schedule
+
+    /// Runs the schedule until cancelled.
+    public func run() async {
+        Restic.removeLeftovers(in: runFolder)
+        let (wakeUps, source) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
+        let names = (try? volumes.folders.names()) ?? []
+        update {
+            $0.wakeUp = source
+            $0.known.formUnion(names)
+        }
+        var schedule = BackupSchedule()
+        var alarm = Alarm()
+        defer { alarm.cancel() }
+        for await _ in wakeUps where !Task.isCancelled {
+            let orders = state.withLock { $0.orders }
+            let plans = plans(for: orders)
+            schedule.follow(plans, time: Clock.wallTime)
+            reportStatuses(schedule, ordered: Set(orders.map(\.volume)))
+            let next = schedule.next(time: Clock.wallTime, now: Clock.now)
+            if let next, next.delay == .zero {
+                await execute(next.job, &schedule)
+                source.yield()
+            } else if !orders.isEmpty {
+                let isComplete = plans.count == Set(orders.map(\.volume)).count
+                let longest = isComplete ? BackupLimits.scheduleInterval : BackupLimits.missingVolumeInterval
+                alarm.set(for: Clock.now + min(next?.delay ?? longest, longest)) { source.yield() }
+            }
+        }
+    }
+
+    /// One plan for each ordered volume that this node has. Of several services' orders, one with a command is preferred.
+    private func plans(for orders: [BackupOrder]) -> [BackupSchedule.Plan] {
+        var plans: [String: BackupSchedule.Plan] = [:]
+        for order in orders where plans[order.volume]?.policy.before.isEmpty ?? true {
+            guard let policy = try? BackupPolicy(labels: order.labels), (try? volumes.folders.find(order.volume)) != nil,
+                (try? volumes.checkUsable(order.volume)) != nil
+            else { continue }
+            let record = BackupRecord.read(of: order.volume, in: volumes.folders)
+            let last = record.repository == order.repository.name ? record.scheduled : nil
+            // Without the zone's file, a backup at another hour is better than none.
+            plans[order.volume] = BackupSchedule.Plan(
+                order: order, policy: policy, zone: SystemTimeZones.rules(of: policy.timeZone) ?? .utc,
+                lastRun: last.map(Timestamp.init(nanoseconds:)))
+        }
+        return Array(plans.values)
+    }
+
+    private func reportStatuses(_ schedule: BackupSchedule, ordered: Set<String>) {
+        let names = state.withLock { state in
+            defer { state.known = ordered }
+            return state.known.union(ordered)
+        }
+        for name in names.sorted() {
+            let saved = BackupRecord.read(of: name, in: volumes.folders).saved.map(Timestamp.init(nanoseconds:))
+            volumes.setBackupStatus(schedule.status(of: name, savedAt: saved), of: name)
+        }
+    }
+
+    private func execute(_ job: BackupSchedule.Job, _ schedule: inout BackupSchedule) async {
+        do {
+            switch job {
+            case .backUp(let plan):
+                let result = try await backUp(plan.order, isScheduled: true) { _ in }
+                schedule.onSuccess(job, warning: result.warning)
+            case .prune(let plan):
+                try await turns.take("") { [self] in
+                    try await restic(plan.order.repository).keep(plan.policy.keep, of: plan.order.volume, host: hostname)
+                }
+                schedule.onSuccess(job)
+            }
+        } catch {
+            if Task.isCancelled { return }
+            schedule.onFailure(job, "\(error)", now: Clock.now)
+            switch job {
+            case .backUp(let plan): log.warning("the backup of \(plan.order.volume) failed and is retried: \(error)")
+            case .prune(let plan): log.warning("old backups of \(plan.order.volume) are removed later: \(error)")
+            }
+        }
+    }
+
+    // MARK: Backups and restores
+
+    private func restic(_ repository: BackupRepository) throws(Failure) -> Restic {
+        try Restic(repository, stateFolder: stateFolder, runFolder: runFolder)
+    }
+
+    func backUp(
+        _ order: BackupOrder, isScheduled: Bool, report: @escaping @Sendable (BackupProgress) -> Void
+    ) async throws -> BackupProgress {
+        guard let policy = try BackupPolicy(labels: order.labels) else {
+            throw Failure(.invalidArgument, "the order to back up \(order.volume) names no repository")
+        }
+        let run = BackupRun(
+            tasks: tasks, restic: try restic(order.repository), hostname: hostname, order: order, policy: policy,
+            isScheduled: isScheduled, report: report)
+        report(BackupProgress("queued on \(hostname)"))
+        let result = try await turns.take("") { try await run.run() }
+        log.info("the volume \(order.volume) is backed up to \(order.repository.name) as \(result.snapshot)")
+        update { $0.known.insert(order.volume) }
+        return result
+    }
+
+    /// The volume changes only once all files are downloaded.
+    func restore(_ order: RestoreOrder, report: @escaping @Sendable (BackupProgress) -> Void) async throws -> BackupProgress {
+        let name = order.volume
+        try VolumeName.check(name)
+        let existing = try volumes.folders.find(name)
+        if let existing { try checkReplaceable(existing) }
+        let usable = try DiskRoom(at: volumes.folders.path).usableBytes
+        guard order.bytes <= usable else {
+            throw Failure(
+                .resourceExhausted,
+                "the backup needs \(order.bytes >> 20) MiB, but \(hostname) has \(usable >> 20) MiB free for volumes: make "
+                    + "room, or restore on another node")
+        }
+        let restic = try restic(order.repository)
+        report(BackupProgress("opening the repository"))
+        try await restic.open()
+        let staging = try volumes.stagingFolder()
+        var result = BackupProgress()
+        result.snapshot = order.snapshot
+        result.keptAs = try await removing(staging) {
+            try await restic.restore(order.snapshot, into: staging) {
+                report(BackupProgress("restoring", doneBytes: min($0.doneBytes, order.bytes), totalBytes: order.bytes))
+            }
+            try await OwnThread.run("backup") { try VolumeBackups.settle(staging, order) }
+            try Task.checkCancellation()
+            return try await volumes.install(staging, as: name, labels: existing?.definition.labels ?? order.labels) ?? ""
+        }
+        log.info("the volume \(name) is restored from \(order.snapshot) in \(order.repository.name)")
+        update { $0.known.insert(name) }
+        return result
+    }
+
+    private func checkReplaceable(_ volume: Volume) throws(Failure) {
+        let other = "restore under another name with --as"
+        guard volume.definition.isFolder else {
+            throw Failure(.failedPrecondition, "the volume \(volume.name) is mounted from elsewhere: \(other)")
+        }
+        try volumes.checkUsable(volume.name)
+        let users = volumes.users(of: volume.name)
+        if users.isEmpty { return }
+        let containers = users.filter { $0.kind == .container }.map(\.name).joined(separator: " ")
+        let advice = containers.isEmpty ? "wait until it has stopped" : "run `swarmctl rm --force \(containers)` there"
+        throw Failure(
+            .conflict,
+            "the volume \(volume.name) on \(hostname) is in use by \(users.map(\.name).joined(separator: ", ")): "
+                + "\(advice), or \(other)")
+    }
+
+    /// Checks that the download is a volume, and syncs it, which restic does not.
+    private static func settle(_ staging: String, _ order: RestoreOrder) throws {
+        // A link in its place would let containers mount any directory of the node.
+        guard let data = try? File.open("\(staging)/\(Restic.dataFolder)", O_RDONLY | O_DIRECTORY | O_NOFOLLOW) else {
+            throw Failure(.dataLoss, "the backup \(order.snapshot) has no directory \(Restic.dataFolder), so it is not a volume's")
+        }
+        guard syncFileSystem(data.number) == 0 else {
+            throw Failure(.internal, "cannot write the restored volume \(order.volume) to the disk: \(Errno.current)")
+        }
+    }
+}
