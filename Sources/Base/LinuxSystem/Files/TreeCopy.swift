@@ -134,7 +134,8 @@ public enum TreeCopy {
         try checked(utimensat(folder, name, [status.st_atim, status.st_mtim], AT_SYMLINK_NOFOLLOW))
     }
 
-    private static func link(_ name: [CChar], in folder: Int32) throws(Errno) -> [CChar] {
+    /// A symlink's target, null-terminated.
+    package static func link(_ name: [CChar], in folder: Int32) throws(Errno) -> [CChar] {
         var target = [CChar](repeating: 0, count: Int(PATH_MAX) + 1)
         let count = try checked(
             target.withUnsafeMutableBufferPointer { buffer in
@@ -147,8 +148,9 @@ public enum TreeCopy {
         OwnedDescriptor(adopting: try retrying { openat(folder, name, flags | O_CLOEXEC, 0o600) })
     }
 
-    /// The directory's names as raw bytes, because file names need not be UTF-8.
-    private static func names(in folder: Int32) throws(Errno) -> [[CChar]] {
+    /// The directory's names as null-terminated bytes, because file names need not be UTF-8. `EFBIG` if there are
+    /// more than `maximum`.
+    package static func names(in folder: Int32, maximum: Int = .max) throws(Errno) -> [[CChar]] {
         let again = try open([46, 0], in: folder, O_RDONLY | O_DIRECTORY)
         let number = again.release()
         guard let stream = fdopendir(number) else {
@@ -168,6 +170,7 @@ public enum TreeCopy {
                 bytes.prefix { $0 != 0 }.map { CChar(bitPattern: $0) }
             }
             if name != [46] && name != [46, 46] { found.append(name + [0]) }
+            if found.count > maximum { throw .fileTooLarge }
         }
     }
 }

@@ -1,0 +1,15 @@
+/// The counters of one pass or inventory, from its start.
+public struct PassProgress: Hashable, Sendable {
+    /// Allocated bytes of the entries handled so far, read or not. Ends at ``TreeSurvey/bytes`` for a still tree.
+    public var visitedBytes: UInt64
+    /// File content that was read.
+    public var readBytes: UInt64
+    /// The size of the emitted batches; for a ``TreeSnapshot``, the content that was copied without reflinks.
+    public var sentBytes: UInt64
+
+    public init(visitedBytes: UInt64 = 0, readBytes: UInt64 = 0, sentBytes: UInt64 = 0) {
+        self.visitedBytes = visitedBytes
+        self.readBytes = readBytes
+        self.sentBytes = sentBytes
+    }
+}
