@@ -77,17 +77,17 @@ extension AppTests {
             try deploy("three")
             #expect(try rows() == "one\ntwo\nthree\n")
             let drained = try lab.exec("n1", ["swarmctl", "node", "update", "--availability", "drain", node])
-            #expect(drained.errors.contains("stopped until the node takes tasks again"))
-            try lab.waitUntil("it waits, and says for what") {
-                try lab.tasks(of: "rows_db").contains {
-                    $0.error.hasPrefix("its volumes are on node \(node), which is drained")
-                }
-            }
+            #expect(drained.errors.contains("rows_db"))
+            try lab.waitUntil("it takes its volume along") { try rows() == "one\ntwo\nthree\nthree\n" }
+            let next = try #require(try lab.tasks(of: "rows_db").first(where: \.isRunning)).node
+            #expect(next != node)
             try lab.on("n1", "node", "update", "--availability", "active", node)
-            try lab.waitUntil("it goes on") { try rows() == "one\ntwo\nthree\nthree\n" }
             try lab.on("n1", "stack", "rm", "rows")
             try AppTests.remove("busy")
-            try lab.on(node, "volume", "rm", "rows_data")
+            try lab.waitUntil("the old node has deleted its copy") {
+                try lab.on(node, "volume", "ls", "--quiet", "--filter", "name=rows_data").isEmpty
+            }
+            try lab.on(next, "volume", "rm", "rows_data")
         }
 
         /// Neither the file nor the command names a volume: the image declares it.
@@ -114,16 +114,17 @@ extension AppTests {
                 return try lab.exec(node, ["cat", "/var/lib/swarm/volumes/\(name)/_data/all"]).output
             }
             try create()
-            let node = try #require(try lab.tasks(of: "unnamed").first(where: \.isRunning)).node
+            var node = try #require(try lab.tasks(of: "unnamed").first(where: \.isRunning)).node
             try lab.on("n1", "service", "update", "--no-resolve-image", "--env-add", "ROW=two", "unnamed")
             try lab.waitUntil("the next task has the row of the first") { try rows(on: node) == "one\ntwo\n" }
             let drained = try lab.exec("n1", ["swarmctl", "node", "update", "--availability", "drain", node])
-            #expect(drained.errors.contains("stopped until the node takes tasks again"))
-            try lab.waitUntil("it waits for its node") {
-                try lab.tasks(of: "unnamed").contains { $0.error.hasPrefix("its volumes are on node \(node)") }
-            }
+            #expect(drained.errors.contains("unnamed"))
             try lab.on(node, "volume", "prune", "--force")
+            try lab.waitUntil("it takes its volume along") {
+                try lab.tasks(of: "unnamed").contains { $0.isRunning && $0.node != node }
+            }
             try lab.on("n1", "node", "update", "--availability", "active", node)
+            node = try #require(try lab.tasks(of: "unnamed").first(where: \.isRunning)).node
             try lab.waitUntil("it goes on") { try rows(on: node) == "one\ntwo\ntwo\n" }
             try AppTests.remove("unnamed")
             func left() throws -> String {

@@ -113,7 +113,7 @@ final class OpenFile: Sendable {
         var status = statvfs()
         guard fstatvfs(descriptor, &status) == 0 else { throw FileError("statvfs", path()) }
         let unit = UInt64(status.f_frsize)
-        let reserve = ImageStoreLimits.reservedBytes(ofDisk: UInt64(status.f_blocks) * unit)
+        let reserve = DiskRoom.reservedBytes(ofDisk: UInt64(status.f_blocks) * unit)
         let free = UInt64(status.f_bavail) * unit
         guard free >= reserve + UInt64(bytes) else {
             throw FileError(

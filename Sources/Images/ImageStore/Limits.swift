@@ -39,9 +39,6 @@ enum ImageStoreLimits {
     /// Symbolic links followed inside an archive of `docker save`.
     static let maximumArchiveLinkHops = 8
 
-    /// The disk space that images leave free: 256 MiB or a twentieth of the disk, whichever is smaller.
-    static func reservedBytes(ofDisk bytes: UInt64) -> UInt64 { min(256 << 20, bytes / 20) }
-
     /// The minimum disk usage of a file or directory on most file systems.
     static let smallestFileBytes = 4 << 10
     /// Maximum bytes written between two checks of the free space.

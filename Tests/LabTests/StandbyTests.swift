@@ -1,0 +1,43 @@
+import Foundation
+import Testing
+
+@Suite(.serialized, .lab("standby", number: 42, managers: 1, workers: 2)) struct StandbyTests {
+    @Test func aLostNodesTaskContinuesWithTheCopyAndItsOwnDataIsKeptAside() throws {
+        let stack = try CountingStack(
+            "safe", on: "n2",
+            service: "x-disconnect: {replace-after: 31s}, deploy: {placement: {constraints: [node.role==worker]}}",
+            data: "{x-standby: 1s}")
+        let lab = stack.lab
+        let written = try stack.rows(on: "n2").count
+        try lab.waitUntil("the copy follows") { try stack.rows(on: "n3").count > written + 200 }
+        #expect(try lab.on("n1", "volume", "ls", "--cluster").contains("n3"))
+        let copied = try stack.rows(on: "n3").count
+
+        try lab.lab("partition", "n2")
+        try lab.waitUntil("the old task has stopped by itself", seconds: 60) {
+            try lab.on("n2", "ps", "--quiet").isEmpty
+        }
+        #expect(try lab.on("n3", "ps", "--quiet").isEmpty, "two tasks never run at once")
+        // Both volumes show one moment: the task writes a row to `log` just before it writes it to `data`.
+        let (data, log) = (try stack.rows(on: "n3").count, try stack.rows(on: "n3", in: "safe_log").count)
+        #expect(data >= copied && [data, data + 1].contains(log), "\(data) and \(log) rows")
+        try stack.awaitWriting(on: "n3", seconds: 60)
+        try stack.expectRows(on: "n3", atLeast: data + 1)
+        #expect(try stack.task()?.error.contains("continues with the data of") == true)
+
+        let lost = try stack.rows(on: "n2")
+        try #require(lost.count > data)
+        try lab.lab("heal")
+        try lab.waitUntil("the old volumes are kept aside, and their node has the next copy", seconds: 60) {
+            try stack.volumes(on: "n2").count == 4 && !stack.rows(on: "n2").isEmpty
+        }
+        let aside = try #require(try stack.volumes(on: "n2").first { $0.hasPrefix("safe_data-aside-") })
+        #expect(try stack.rows(on: "n2", in: aside) == lost)
+        #expect(try stack.task()?.node == "n3")
+
+        // A drain uses the standby copy, and loses nothing.
+        try lab.on("n1", "node", "update", "--availability", "drain", "n3")
+        try stack.awaitWriting(on: "n2")
+        try stack.expectRows(on: "n2", atLeast: try stack.rows(on: "n3").count + 1)
+    }
+}
