@@ -80,7 +80,9 @@ public actor Daemon {
             registry: RegistryAdapter(images: machine.images),
             endContainers: { [self] in try await endContainers() },
             check: { spec, tables in
-                try ServiceValidation.validate(spec, existing: tables.service(named: spec.name), in: tables)
+                let existing = tables.service(named: spec.name)
+                try ServiceValidation.validate(spec, existing: existing, in: tables)
+                try ServiceValidation.checkRepositories(spec, existing, tables, zones: SystemTimeZones.rules)
                 return []
             })
         let buildKit = BuildKitServer(

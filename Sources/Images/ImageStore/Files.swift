@@ -1,5 +1,6 @@
 import CArchive
 import Glibc
+import LinuxSystem
 import Primitives
 
 /// A failed system call on a file: operation, path and error number.
