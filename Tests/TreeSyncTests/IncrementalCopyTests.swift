@@ -5,7 +5,8 @@ import Primitives
 import Testing
 import TreeSync
 
-@Suite struct IncrementalCopyTests {
+/// Serialized, because the syncfs of another test would clean the pages that a test of mappings needs dirty.
+@Suite(.serialized) struct IncrementalCopyTests {
     @Test func onlyChangedBlocksAreSentAndPatchedInPlace() async throws {
         let scratch = try Scratch()
         try put(filled(80 * block), scratch.source + "/hot")
