@@ -17,7 +17,8 @@ import TreeSync
         #expect(batches.count > 5 && batches.allSatisfy { $0.count <= 2 << 20 })
         try scratch.apply(batches)
         let patched = try File.open(scratch.target + "/hot", O_RDONLY)
-        #expect(try scratch.copy(with: sender).readBytes == 0)
+        let unchanged = try scratch.copy(with: sender)
+        #expect(unchanged.readBytes == 0 && unchanged.sentBytes == 0)
 
         try put([1], scratch.source + "/hot", at: 5 * block)
         let progress = try scratch.copy(with: sender)

@@ -4,7 +4,8 @@ public struct PassProgress: Hashable, Sendable {
     public var visitedBytes: UInt64
     /// File content that was read.
     public var readBytes: UInt64
-    /// The size of the emitted batches; for a ``TreeSnapshot``, the content that was copied without reflinks.
+    /// The size of the emitted batches, or 0 if the pass has found no change. For a ``TreeSnapshot``, the content that
+    /// was copied without reflinks.
     public var sentBytes: UInt64
 
     public init(visitedBytes: UInt64 = 0, readBytes: UInt64 = 0, sentBytes: UInt64 = 0) {

@@ -2,6 +2,8 @@
 final class BatchEmitter<Record: BatchRecord> {
     private var encoder: BatchEncoder<Record>
     private let emit: ([UInt8]) throws -> Void
+    private var hasRecords = false
+    /// Stays 0 for a stream without records.
     private(set) var sentBytes: UInt64 = 0
 
     init(rootCount: Int, emit: @escaping ([UInt8]) throws -> Void) {
@@ -10,13 +12,14 @@ final class BatchEmitter<Record: BatchRecord> {
     }
 
     func send(_ record: Record) throws {
+        hasRecords = true
         if let batch = encoder.add(record) { try deliver(batch) }
     }
 
     func finish() throws { try deliver(encoder.finish()) }
 
     private func deliver(_ batch: [UInt8]) throws {
-        sentBytes += UInt64(batch.count)
+        if hasRecords { sentBytes += UInt64(batch.count) }
         try emit(batch)
     }
 }
