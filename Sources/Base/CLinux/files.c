@@ -23,6 +23,14 @@ int clinux_openat2(int directory, const char *path, uint64_t flags, uint64_t mod
 
 int clinux_syncfs(int fd) { return syncfs(fd); }
 
+int clinux_punch_hole(int fd, int64_t offset, int64_t count) {
+    return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, count);
+}
+
+int clinux_write_back(int fd) {
+    return sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+}
+
 int64_t clinux_file_system_type(int fd) {
     struct statfs status;
     return fstatfs(fd, &status) < 0 ? -1 : (int64_t)status.f_type;

@@ -151,6 +151,10 @@ int clinux_netlink_open(int protocol, int timeout_milliseconds);
 
 int clinux_openat2(int directory, const char *path, uint64_t flags, uint64_t mode, uint64_t resolve);
 int clinux_syncfs(int fd);
+/// fallocate(2): frees a range of a file, which then reads as zeros. The file keeps its size.
+int clinux_punch_hole(int fd, int64_t offset, int64_t count);
+/// sync_file_range(2): writes a file's dirty pages and waits for them. Flushes neither metadata nor the disk's cache.
+int clinux_write_back(int fd);
 /// statfs(2), f_type: the file system's magic number.
 int64_t clinux_file_system_type(int fd);
 /// statx(2): 1 if the file is the root of a mount, 0 if not, -1 with errno.

@@ -145,7 +145,7 @@ struct CopySession {
                 let time = Clock.wallTime
                 try await BlockingStream.run { stream in
                     let file = try BatchFile(creating: spool)
-                    try sender.pass(progress: { _ in try stream.check() }, emit: { try file.append($0) })
+                    try sender.pass(isFrozen: true, progress: { _ in try stream.check() }, emit: file.append)
                     try file.finish(isDurable: false)
                 }
                 return time
