@@ -87,7 +87,7 @@ struct CopySession {
             for name in transfer.volumes { try await volumes.setLocked(true, name) }
             if state.stage < .final, transfer.volumes.allSatisfy({ volumes.claims.activeUsers(of: $0).isEmpty }) {
                 let time = Clock.wallTime
-                try await send()
+                try await send(isLast: true)
                 return try await commit(.final, time)
             }
         }
@@ -159,12 +159,14 @@ struct CopySession {
 
     /// Sends a pass over the live volumes.
     ///
+    /// - Parameter isLast: the tasks have stopped and wait for this pass.
     /// - Returns: whether it has read or sent anything.
     @discardableResult
-    private func send() async throws -> Bool {
+    private func send(isLast: Bool = false) async throws -> Bool {
         let isNews = Atomic(false)
         try await send { [sender, sending] stream in
             let total = try sender.pass(
+                isFrozen: isLast,
                 progress: { progress in
                     try stream.check()
                     sending.change { $0.copiedBytes = progress.visitedBytes }
