@@ -22,10 +22,10 @@ DEPS := libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev 
 # The pkg-config names of the libraries that the programs link.
 LIBRARIES := libsodium libseccomp libarchive libisal libnftables
 # Servers and tools that the tests use.
-TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker
+TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
-CLIENT_DEPS := docker-compose prometheus ansible chromium python3-pip
+CLIENT_DEPS := docker-compose prometheus ansible chromium python3-pip openssh-server
 DOCKER_PY := docker==7.1.0
 # QEMU for the cgroup v2 tests, and tools to extract the kernel from Debian's package.
 CGROUP2_DEPS := qemu-system-x86 cpio kmod xz-utils binutils

@@ -26,7 +26,8 @@ public struct Restic: Sendable {
         program: String? = Restic.installedProgram
     ) throws(Failure) {
         guard let program else {
-            throw Failure(.failedPrecondition, "backups need restic, which this node lacks: run `apt install restic` there")
+            throw Failure(
+                .failedPrecondition, "backups need restic, which this node lacks: run `apt install restic` there")
         }
         self.repository = repository
         self.program = program

@@ -80,12 +80,14 @@ struct SFTPServer: Hashable {
         }
         host = String(rest.filter { $0 != "[" && $0 != "]" })
         func isPlain(_ text: String, _ others: String) -> Bool {
-            !text.hasPrefix("-") && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || others.contains($0)) }
+            !text.hasPrefix("-")
+                && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || others.contains($0)) }
         }
         guard !host.isEmpty, isPlain(host, "._-:"), isPlain(user, "._-@") else {
             throw Failure(
                 .invalidArgument,
-                "an SFTP location is sftp:USER@HOST:/PATH or sftp://USER@HOST:PORT//PATH, without a password: use --identity")
+                "an SFTP location is sftp:USER@HOST:/PATH or sftp://USER@HOST:PORT//PATH, without a password: use --identity"
+            )
         }
     }
 
@@ -93,7 +95,9 @@ struct SFTPServer: Hashable {
     func command(key: String?, knownHosts: String?) -> [String] {
         var words = ["ssh", "-o", "BatchMode=yes", "-o", "StrictHostKeyChecking=yes", "-o", "ServerAliveInterval=60"]
         if let key { words += ["-i", key, "-o", "IdentitiesOnly=yes"] }
-        if let knownHosts { words += ["-o", "UserKnownHostsFile=\(knownHosts)", "-o", "GlobalKnownHostsFile=/dev/null"] }
+        if let knownHosts {
+            words += ["-o", "UserKnownHostsFile=\(knownHosts)", "-o", "GlobalKnownHostsFile=/dev/null"]
+        }
         if let port { words += ["-p", "\(port)"] }
         if !user.isEmpty { words += ["-l", user] }
         return words + [host, "-s", "sftp"]
@@ -120,7 +124,9 @@ extension BackupRepository {
         if try SFTPServer(location) == nil, !sshKey.isEmpty || !knownHosts.isEmpty {
             throw refuse("an SSH key and known hosts apply only to sftp:")
         }
-        if !authorities.isEmpty, backend == .local || backend == .sftp { throw refuse("this storage uses no certificates") }
+        if !authorities.isEmpty, backend == .local || backend == .sftp {
+            throw refuse("this storage uses no certificates")
+        }
         if usesMachineRole, backend.credentials.isEmpty { throw refuse("this storage has no machine roles") }
         let hasCredentials = backend.credentials.contains { $0.allSatisfy { environment[$0]?.isEmpty == false } }
         guard hasCredentials || usesMachineRole || backend.credentials.isEmpty else {

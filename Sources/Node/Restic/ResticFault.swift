@@ -13,16 +13,19 @@ enum ResticFault {
         let detail = quote.isEmpty ? "" : " (\(quote))"
         let addAgain = "run `swarmctl volume repository add \(name)` with"
         if has("no space left", "quota exceeded", "insufficient storage", "ssh_fx_no_space") {
-            return Failure(.resourceExhausted, "a disk is full, of the repository \(name) or of the node: make room\(detail)")
+            return Failure(
+                .resourceExhausted, "a disk is full, of the repository \(name) or of the node: make room\(detail)")
         }
         if let limit = outcome.stalledFor {
             return Failure(
                 .deadlineExceeded,
-                "the repository \(name) made no progress for \(limit.inWords): check its server and the network\(detail)")
+                "the repository \(name) made no progress for \(limit.inWords): check its server and the network\(detail)"
+            )
         }
         if has("wrong password or no key found") {
             return Failure(
-                .unauthenticated, "wrong password for the repository \(name): \(addAgain) the right one in RESTIC_PASSWORD")
+                .unauthenticated,
+                "wrong password for the repository \(name): \(addAgain) the right one in RESTIC_PASSWORD")
         }
         if has("already locked") {
             return Failure(.conflict, "the repository \(name) is locked by another restic: try again later\(detail)")
@@ -35,14 +38,16 @@ enum ResticFault {
             "permission denied", "access denied", "unauthorized", "forbidden", "signature we calculated",
             "access key id you provided")
         {
-            return Failure(.permissionDenied, "the repository \(name) refuses access: \(addAgain) valid credentials\(detail)")
+            return Failure(
+                .permissionDenied, "the repository \(name) refuses access: \(addAgain) valid credentials\(detail)")
         }
         if has("unable to open config file"), has("does not exist", "no such file or directory") {
             return Failure(
                 .notFound, "there is no repository at \(name): check the location, and that a shared folder is mounted")
         }
         if has("dial tcp", "connection re", "timed out", "service unavailable", "bad gateway", "could not resolve") {
-            return Failure(.unavailable, "cannot reach the repository \(name): check its server and the network\(detail)")
+            return Failure(
+                .unavailable, "cannot reach the repository \(name): check its server and the network\(detail)")
         }
         return Failure(.internal, "restic failed on the repository \(name) with exit code \(outcome.exitCode)\(detail)")
     }

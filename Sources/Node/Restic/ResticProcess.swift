@@ -69,7 +69,9 @@ struct ResticProcess: Sendable {
         do throws(Errno) {
             let output = try Pipe()
             let errors = try Pipe()
-            let pipes = [SharedDescriptor(try output.reading.duplicate()), SharedDescriptor(try errors.reading.duplicate())]
+            let pipes = [
+                SharedDescriptor(try output.reading.duplicate()), SharedDescriptor(try errors.reading.duplicate()),
+            ]
             let pid = try spawn(output: output.writing.number, errors: errors.writing.number)
             _ = consume output
             _ = consume errors
@@ -107,7 +109,8 @@ struct ResticProcess: Sendable {
             }
             if let killAt {
                 if now >= killAt { kill(-pid, SIGKILL) }
-            } else if cancellation.isRequested.load(ordering: .relaxed) || output.isTooLong || now - watch.since > stall {
+            } else if cancellation.isRequested.load(ordering: .relaxed) || output.isTooLong || now - watch.since > stall
+            {
                 if now - watch.since > stall { stalledFor = stall }
                 kill(pid, SIGINT)
                 killAt = now + exitTimeout

@@ -66,7 +66,9 @@ public struct ResticSnapshot: Hashable, Sendable {
     static func list(in lines: [[UInt8]]) throws(Failure) -> [ResticSnapshot] {
         guard let line = lines.last(where: { $0.first == UInt8(ascii: "[") }) else { return [] }
         return try DockerJSON.decode([Entry].self, answer: line).compactMap { entry in
-            guard let tags = SnapshotTags(entry.tags ?? []), let time = Timestamp(rfc3339: entry.time) else { return nil }
+            guard let tags = SnapshotTags(entry.tags ?? []), let time = Timestamp(rfc3339: entry.time) else {
+                return nil
+            }
             return ResticSnapshot(id: entry.id, time: time, host: entry.hostname ?? "", tags: tags)
         }.sorted { ($0.time, $0.id) < ($1.time, $1.id) }
     }

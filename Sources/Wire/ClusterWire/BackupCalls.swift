@@ -1,5 +1,6 @@
 public import ClusterMessages
 public import ClusterModel
+import GRPCCore
 
 // From a manager to a volume's node. The node abandons the work when the call ends.
 extension NodeCalls {

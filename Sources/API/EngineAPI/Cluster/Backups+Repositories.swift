@@ -10,7 +10,8 @@ extension BackupRequests {
     func repositories() throws -> Response {
         try Reply.json(
             (tables.cluster?.repositories ?? []).map {
-                Docker.Repository(Name: $0.name, AddedAt: $0.addedAt.rfc3339, Services: Self.users(of: $0.name, in: tables))
+                Docker.Repository(
+                    Name: $0.name, AddedAt: $0.addedAt.rfc3339, Services: Self.users(of: $0.name, in: tables))
             })
     }
 
@@ -32,7 +33,8 @@ extension BackupRequests {
     /// Never empty.
     func allRepositories() throws -> [BackupRepository] {
         if let all = tables.cluster?.repositories, !all.isEmpty { return all }
-        throw Failure(.failedPrecondition, "the cluster has no repository: run `swarmctl volume repository add LOCATION`")
+        throw Failure(
+            .failedPrecondition, "the cluster has no repository: run `swarmctl volume repository add LOCATION`")
     }
 
     /// Stores a repository once its credentials have opened it. The client chooses a new repository's password, so that
@@ -56,7 +58,8 @@ extension BackupRequests {
             // An unmounted folder must not become a second repository.
             guard known == nil else {
                 throw Failure(
-                    .failedPrecondition, "\(failure.message); to begin anew, run `swarmctl volume repository rm \(name)` first")
+                    .failedPrecondition,
+                    "\(failure.message); to begin anew, run `swarmctl volume repository rm \(name)` first")
             }
             if password == nil { return try Reply.json(Docker.RepositoryAdded(Name: name, Status: .missing)) }
             try await port.create(repository)
@@ -77,7 +80,8 @@ extension BackupRequests {
         }
         let others = stored.repositories.filter { $0.name != repository.name }
         guard others.count < ModelLimits.repositories else {
-            throw Failure(.resourceExhausted, "the cluster has \(ModelLimits.repositories) repositories, which is the limit")
+            throw Failure(
+                .resourceExhausted, "the cluster has \(ModelLimits.repositories) repositories, which is the limit")
         }
         stored.repositories = (others + [repository]).sorted { $0.name < $1.name }
         return stored
@@ -94,7 +98,8 @@ extension BackupRequests {
             }
             let users = Self.users(of: name, in: tables).joined(separator: ", ")
             guard users.isEmpty else {
-                throw Failure(.conflict, "the repository \(name) is in use by \(users): remove x-backup from their volumes first")
+                throw Failure(
+                    .conflict, "the repository \(name) is in use by \(users): remove x-backup from their volumes first")
             }
             stored.repositories.removeAll { $0.name == name }
             return [.update(.cluster(stored), bySpec: false)]

@@ -39,7 +39,8 @@ extension BackupRequests {
         if let fault = faults.first {
             // The unreadable repository may have a newer backup.
             let usual = policy?.labels[BackupPolicy.Label.repository.rawValue].map { ", such as \($0)" } ?? ""
-            throw Failure(.unavailable, fault + (repositories.count > 1 ? "; or name a repository with --from\(usual)" : ""))
+            throw Failure(
+                .unavailable, fault + (repositories.count > 1 ? "; or name a repository with --from\(usual)" : ""))
         }
         var found = all.filter { $0.volume == volume.name }
         var wanted = ""
@@ -59,7 +60,8 @@ extension BackupRequests {
             wanted += " from before \(until.rfc3339.prefix(19))Z"
         }
         guard let backup = found.last else {
-            throw Failure(.notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
+            throw Failure(
+                .notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
         }
         guard backup.isLive else { return (backup, []) }
         let other = found.last { !$0.isLive }.map {
@@ -103,8 +105,9 @@ extension BackupRequests {
 
     /// Plain containers are known only to the node, which checks again.
     private func checkUnused(_ name: String, on node: Node) throws {
-        guard node.volumes.named(name) != nil else { return }
-        if tables.transfers.contains(where: { $0.phase.isMoving && $0.source == node.id && $0.volumes.contains(name) }) {
+        guard tables.ownVolumes(of: node).named(name) != nil else { return }
+        if tables.transfers.contains(where: { $0.phase.isMoving && $0.source == node.id && $0.volumes.contains(name) })
+        {
             throw Failure(.conflict, "the volume \(name) is being moved: wait until it has arrived, or use --as")
         }
         let users = tables.tasks(on: node.id).filter {
@@ -138,7 +141,7 @@ extension BackupRequests {
 
     private func consequences(of restore: VolumeRestore, lost: Node?) -> [String] {
         var notes: [String] = []
-        if restore.node.volumes.named(restore.name) != nil {
+        if tables.ownVolumes(of: restore.node).named(restore.name) != nil {
             notes.append("the present volume \(restore.name) is kept under another name")
         }
         if let lost {

@@ -60,7 +60,9 @@ struct BackupRequests: Sendable {
         let named = try filters["repository"].map(repository(at:))
         let (backups, faults) = await backups(in: named.isEmpty ? tables.cluster?.repositories ?? [] : named)
         let isNamed = filters.pattern("name")
-        let shown = backups.filter { isNamed($0.volume) && (filters["node"].isEmpty || filters["node"].contains($0.host)) }
+        let shown = backups.filter {
+            isNamed($0.volume) && (filters["node"].isEmpty || filters["node"].contains($0.host))
+        }
         return try Reply.json(Docker.VolumeBackupList(Backups: shown.map(Docker.VolumeBackup.init), Warnings: faults))
     }
 
@@ -76,10 +78,12 @@ struct BackupRequests: Sendable {
     func backUp() throws -> Response {
         let volume = try VolumeReference(query, in: tables)
         guard let node = volume.holder else {
-            throw Failure(.notFound, "there is no volume \(volume.text) in a node's folder: see `swarmctl volume ls --cluster`")
+            throw Failure(
+                .notFound, "there is no volume \(volume.text) in a node's folder: see `swarmctl volume ls --cluster`")
         }
         guard node.status.state == .ready else {
-            throw Failure(.unavailable, "the volume \(volume.name) is on \(node.hostname), which is \(node.status.state)")
+            throw Failure(
+                .unavailable, "the volume \(volume.name) is on \(node.hostname), which is \(node.status.state)")
         }
         let label = BackupPolicy.Label.repository.rawValue
         let policy = tables.backupPolicy(of: volume.name, on: node)
@@ -150,7 +154,7 @@ struct VolumeReference {
 extension ClusterTables {
     /// The backup labels that a service gives the volume. Those with a command are preferred, as in the node's schedule.
     func backupPolicy(of name: String, on node: Node) -> (service: ServiceID, labels: [String: String])? {
-        guard let volume = node.volumes.named(name) else { return nil }
+        guard let volume = ownVolumes(of: node).named(name) else { return nil }
         func fits(_ template: String) -> Bool {
             guard let start = template.firstIndex(of: "{"), let end = template.lastIndex(of: "}") else { return false }
             return name.hasPrefix(template[..<start]) && name.hasSuffix(template[end...].dropFirst())

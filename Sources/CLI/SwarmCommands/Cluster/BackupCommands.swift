@@ -54,7 +54,8 @@ struct BackupCommand: EngineCommand {
             try await target.commit()
         } catch {
             target.abandon()
-            let rest = file == "-" ? "do not use the output" : file == nil ? "nothing was stored" : "no file was written"
+            let rest =
+                file == "-" ? "do not use the output" : file == nil ? "nothing was stored" : "no file was written"
             throw (error as? CommandFailure) ?? CommandFailure("the backup failed, \(rest): \(error)")
         }
         let say = file == "-" ? Console.error : Console.line

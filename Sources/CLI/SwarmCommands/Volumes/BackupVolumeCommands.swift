@@ -25,9 +25,11 @@ struct VolumeBackupCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let query = [("volume", volume)] + BackupAnswer.query(repository: to)
-        let result = try await BackupAnswer.follow(try await engine.stream("POST", ["swarm", "backups"], query), of: volume)
+        let result = try await BackupAnswer.follow(
+            try await engine.stream("POST", ["swarm", "backups"], query), of: volume)
         let live = result.Live == true ? " (live: files may have changed while they were read)" : ""
-        Console.line("Saved \(volume) in \(result.Repository ?? "") as \(BackupAnswer.short(result.Snapshot ?? ""))\(live)")
+        Console.line(
+            "Saved \(volume) in \(result.Repository ?? "") as \(BackupAnswer.short(result.Snapshot ?? ""))\(live)")
     }
 }
 
@@ -46,7 +48,8 @@ struct VolumeRestoreCommand: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Volume to restore: NAME or NODE/NAME") var volume: String
-    @Option(help: "Last backup up to yesterday, 'DATE [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)")
+    @Option(
+        help: "Last backup up to yesterday, 'DATE [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)")
     var at: String?
     @Option(name: .customLong("as"), help: "Restore under this name") var newName: String?
     @Option(help: "Repository (default: all of the cluster's)") var from: String?

@@ -40,7 +40,8 @@ struct RepositoryAdd: EngineCommand {
         var request = BackupRepositories.request(for: location, environment: machineRole ? [:] : here.environment)
         request.Password = here.environment[BackupRepositories.passwordVariable]
         if let envFile {
-            var given = try FlagValue.pairs(FlagValue.environment(try EnvironmentFile.read(envFile), own: here.environment))
+            var given = try FlagValue.pairs(
+                FlagValue.environment(try EnvironmentFile.read(envFile), own: here.environment))
             request.Password = given.removeValue(forKey: BackupRepositories.passwordVariable) ?? request.Password
             // The file is complete: a session token from the environment would not fit its key.
             request.Env = given
@@ -134,7 +135,8 @@ enum BackupRepositories {
             // Printed before the repository exists, so that an interruption cannot lose it.
             Console.line("Creating the repository \(added.Name) with this password. It is not shown again:\n")
             Console.line("    \(password)\n")
-            Console.line("Keep it outside the cluster: without it, the backups cannot be read once the cluster is lost.")
+            Console.line(
+                "Keep it outside the cluster: without it, the backups cannot be read once the cluster is lost.")
             request.Password = password
             added = try await engine.post(path, [], request)
         }

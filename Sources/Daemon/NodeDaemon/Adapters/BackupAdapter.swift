@@ -8,6 +8,7 @@ import LinuxSystem
 import NIOCore
 import Primitives
 import Restic
+import WorkerNode
 
 /// Runs restic on this manager for repositories, and calls the volumes' nodes for their data.
 struct BackupAdapter: BackupPort {
@@ -31,7 +32,8 @@ struct BackupAdapter: BackupPort {
         try await restic(repository).snapshots().map { snapshot in
             let tags = snapshot.tags
             var backup = StoredBackup(
-                id: snapshot.id, repository: repository.name, volume: tags.volume, host: snapshot.host, time: snapshot.time)
+                id: snapshot.id, repository: repository.name, volume: tags.volume, host: snapshot.host,
+                time: snapshot.time)
             (backup.isScheduled, backup.isLive, backup.labels) = (tags.isScheduled, tags.isLive, tags.labels)
             return backup
         }
@@ -47,7 +49,9 @@ struct BackupAdapter: BackupPort {
         for try await piece in clusterBackup {
             bytes += piece.readableBytes
             guard bytes <= Self.clusterBackupBytes else {
-                throw Failure(.resourceExhausted, "the backup is larger than \(Self.clusterBackupBytes) bytes: write it to a file")
+                throw Failure(
+                    .resourceExhausted, "the backup is larger than \(Self.clusterBackupBytes) bytes: write it to a file"
+                )
             }
             try content.descriptor.write(all: piece.readableBytesView)
         }
@@ -91,7 +95,9 @@ struct BackupAdapter: BackupPort {
                 for try await message in messages {
                     if message.snapshot.isEmpty { progress(.init(message)) } else { result = .init(message) }
                 }
-                guard let result else { throw Failure(.unknown, "\(node.hostname) has ended the call without a result") }
+                guard let result else {
+                    throw Failure(.unknown, "\(node.hostname) has ended the call without a result")
+                }
                 return result
             }
         } catch let error as RPCError {

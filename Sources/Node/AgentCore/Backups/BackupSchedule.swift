@@ -52,7 +52,8 @@ public struct BackupSchedule: Sendable {
                     // A last run in the future, after the clock was set back, must not suspend the backups.
                     entry.dueAt = plan.policy.times.next(after: min(last, time), in: plan.zone)
                 } else {
-                    entry.dueAt = min(known?.dueAt ?? time + BackupScheduleLimits.firstDelay, time + BackupScheduleLimits.firstDelay)
+                    entry.dueAt = min(
+                        known?.dueAt ?? time + BackupScheduleLimits.firstDelay, time + BackupScheduleLimits.firstDelay)
                 }
             }
             entries[plan.order.volume] = entry
@@ -66,7 +67,9 @@ public struct BackupSchedule: Sendable {
         var jobs: [(job: Job, delay: Duration)] = sorted.compactMap { entry in
             entry.dueAt.map { (.backUp(entry.plan), max($0 - time, wait(entry.backups))) }
         }
-        jobs += sorted.filter { $0.needsPrune && !$0.plan.policy.keep.isEmpty }.map { (.prune($0.plan), wait($0.prunes)) }
+        jobs += sorted.filter { $0.needsPrune && !$0.plan.policy.keep.isEmpty }.map {
+            (.prune($0.plan), wait($0.prunes))
+        }
         return jobs.min { $0.delay < $1.delay }
     }
 

@@ -36,7 +36,8 @@ struct BackupRun: Sendable {
         let began = Clock.wallTime
         guard let volume = try folders.find(name) else { throw Failure(.notFound, "\(hostname) has no volume \(name)") }
         guard volume.definition.isFolder else {
-            throw Failure(.failedPrecondition, "the volume \(name) is mounted from elsewhere: back it up where it is stored")
+            throw Failure(
+                .failedPrecondition, "the volume \(name) is mounted from elsewhere: back it up where it is stored")
         }
         try tasks.volumes.checkUsable(name)
         // While the directory is open, no other one can get its inode number.
@@ -79,7 +80,9 @@ struct BackupRun: Sendable {
         let result = try await container.exec(
             ["/bin/sh", "-c", policy.before], timeout: BackupLimits.beforeTimeout,
             outputBytesMax: WorkerLimits.programOutputBytes)
-        if let fault = result.fault(of: "the command before the backup, in \(user.name)", within: BackupLimits.beforeTimeout) {
+        if let fault = result.fault(
+            of: "the command before the backup, in \(user.name)", within: BackupLimits.beforeTimeout)
+        {
             throw Failure(.failedPrecondition, fault)
         }
         return nil
@@ -148,6 +151,7 @@ struct BackupRun: Sendable {
             let marked = try await restic.snapshots(of: name).last { $0.host == hostname }
             return Saved(id: marked?.id ?? first.id, time: first.time)
         }
+        let secondBegan = Clock.wallTime
         var second = pass
         (second.parent, second.isUrgent) = (first.id, true)
         do {
@@ -155,6 +159,9 @@ struct BackupRun: Sendable {
             await discard(first.id)
             return saved
         } catch let excess as FreezeExcess {
+            // restic may have finished between the thaw and its cancellation.
+            let late = try await restic.snapshots(of: name).filter { $0.host == hostname && $0.time >= secondBegan }
+            for snapshot in late where !snapshot.tags.isLive { await discard(snapshot.id) }
             first.warning = excess.warning
             return first
         }
@@ -209,7 +216,9 @@ struct BackupRun: Sendable {
 
     /// True also if the files cannot be examined.
     private func hasChanged(since time: Timestamp) async -> Bool {
-        let last = try? await OwnThread.run("backup") { [data = folders.data(name)] in try TreeSurvey(of: [data]).lastChange }
+        let last = try? await OwnThread.run("backup") { [data = folders.data(name)] in
+            try TreeSurvey(of: [data]).lastChange
+        }
         return last.map { $0 + BackupLimits.changeTimeTolerance >= time } ?? true
     }
 

@@ -88,7 +88,8 @@ public final class VolumeBackups: Sendable {
     private func plans(for orders: [BackupOrder]) -> [BackupSchedule.Plan] {
         var plans: [String: BackupSchedule.Plan] = [:]
         for order in orders where plans[order.volume]?.policy.before.isEmpty ?? true {
-            guard let policy = try? BackupPolicy(labels: order.labels), (try? volumes.folders.find(order.volume)) != nil,
+            guard let policy = try? BackupPolicy(labels: order.labels),
+                (try? volumes.folders.find(order.volume)) != nil,
                 (try? volumes.checkUsable(order.volume)) != nil
             else { continue }
             let record = BackupRecord.read(of: order.volume, in: volumes.folders)
@@ -106,9 +107,11 @@ public final class VolumeBackups: Sendable {
             defer { state.known = ordered }
             return state.known.union(ordered)
         }
+        let reported = volumes.catalog.list
         for name in names.sorted() {
             let saved = BackupRecord.read(of: name, in: volumes.folders).saved.map(Timestamp.init(nanoseconds:))
-            volumes.setBackupStatus(schedule.status(of: name, savedAt: saved), of: name)
+            let status = schedule.status(of: name, savedAt: saved)
+            if let volume = reported.named(name), volume.backup != status { volumes.setBackupStatus(status, of: name) }
         }
     }
 
@@ -120,7 +123,8 @@ public final class VolumeBackups: Sendable {
                 schedule.onSuccess(job, warning: result.warning)
             case .prune(let plan):
                 try await turns.take("") { [self] in
-                    try await restic(plan.order.repository).keep(plan.policy.keep, of: plan.order.volume, host: hostname)
+                    try await restic(plan.order.repository).keep(
+                        plan.policy.keep, of: plan.order.volume, host: hostname)
                 }
                 schedule.onSuccess(job)
             }
@@ -157,7 +161,9 @@ public final class VolumeBackups: Sendable {
     }
 
     /// The volume changes only once all files are downloaded.
-    func restore(_ order: RestoreOrder, report: @escaping @Sendable (BackupProgress) -> Void) async throws -> BackupProgress {
+    func restore(_ order: RestoreOrder, report: @escaping @Sendable (BackupProgress) -> Void) async throws
+        -> BackupProgress
+    {
         let name = order.volume
         try VolumeName.check(name)
         let existing = try volumes.folders.find(name)
@@ -179,9 +185,10 @@ public final class VolumeBackups: Sendable {
             try await restic.restore(order.snapshot, into: staging) {
                 report(BackupProgress("restoring", doneBytes: min($0.doneBytes, order.bytes), totalBytes: order.bytes))
             }
-            try await OwnThread.run("backup") { try VolumeBackups.settle(staging, order) }
+            try checkDownload(staging, order)
             try Task.checkCancellation()
-            return try await volumes.install(staging, as: name, labels: existing?.definition.labels ?? order.labels) ?? ""
+            return try await volumes.install(staging, as: name, labels: existing?.definition.labels ?? order.labels)
+                ?? ""
         }
         log.info("the volume \(name) is restored from \(order.snapshot) in \(order.repository.name)")
         update { $0.known.insert(name) }
@@ -204,14 +211,16 @@ public final class VolumeBackups: Sendable {
                 + "\(advice), or \(other)")
     }
 
-    /// Checks that the download is a volume, and syncs it, which restic does not.
-    private static func settle(_ staging: String, _ order: RestoreOrder) throws {
+    private func checkDownload(_ staging: String, _ order: RestoreOrder) throws(Failure) {
         // A link in its place would let containers mount any directory of the node.
-        guard let data = try? File.open("\(staging)/\(Restic.dataFolder)", O_RDONLY | O_DIRECTORY | O_NOFOLLOW) else {
-            throw Failure(.dataLoss, "the backup \(order.snapshot) has no directory \(Restic.dataFolder), so it is not a volume's")
+        do throws(Errno) {
+            _ = try File.open("\(staging)/\(Restic.dataFolder)", O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
+        } catch {
+            throw Failure(.dataLoss, "the backup \(order.snapshot) is not a volume's: \(Restic.dataFolder): \(error)")
         }
-        guard syncFileSystem(data.number) == 0 else {
-            throw Failure(.internal, "cannot write the restored volume \(order.volume) to the disk: \(Errno.current)")
+        guard (try? File.names(in: staging)) == [Restic.dataFolder] else {
+            throw Failure(
+                .dataLoss, "the backup \(order.snapshot) is not a volume's: it has more than \(Restic.dataFolder)")
         }
     }
 }

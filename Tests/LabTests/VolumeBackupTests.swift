@@ -1,0 +1,161 @@
+import Foundation
+import Testing
+
+extension Lab {
+    /// Runs a shell script on a host, and returns its output. A nonzero exit fails the test.
+    @discardableResult
+    fileprivate func script(_ host: String, _ text: String) throws -> String {
+        let result = try exec(host, ["sh", "-ec", text])
+        guard result.status == 0 else { throw LabError("\(host): \(text): \(result.errors)\(result.output)") }
+        return result.output.trimmingCharacters(in: .whitespacesAndNewlines)
+    }
+
+    /// The error output of a script that must fail.
+    fileprivate func refusal(_ host: String, _ text: String) throws -> String {
+        let result = try exec(host, ["sh", "-ec", text])
+        #expect(result.status != 0, "\(text)")
+        return result.errors
+    }
+
+    fileprivate static func data(_ volume: String) -> String { "/var/lib/swarm/volumes/\(volume)/_data" }
+}
+
+private func has(_ program: String) -> Bool { (try? Command.run(["sh", "-c", "command -v \(program)"]))?.status == 0 }
+
+/// Backups to a folder. Each test continues with the state of the one before.
+@Suite(
+    .serialized, .enabled(if: has("restic"), "needs restic: apt install restic"),
+    .lab("volume-backup", number: 61, managers: 1, workers: 1))
+struct VolumeBackupTests {
+    private let lab: Lab
+    /// All hosts see the lab's folder.
+    private var repository: String { "\(lab.folder)/repository" }
+    private var passwordFile: String { "\(lab.folder)/password" }
+    private var restic: String { "restic --no-cache -r \(repository) -p \(passwordFile)" }
+
+    init() throws { lab = try #require(Lab.current) }
+
+    @Test func aStacksVolumeIsBackedUpByItselfAndResticReadsIt() throws {
+        let printed = try lab.on("n1", "volume", "repository", "add", repository)
+        let password = try #require(printed.split(separator: "\n").first { $0.hasPrefix("    ") })
+        try password.dropFirst(4).write(toFile: passwordFile, atomically: true, encoding: .utf8)
+        let text = """
+            services:
+              db:
+                image: box:1
+                init: true
+                command: [sh, -c, 'while :; do echo row >>/data/rows; sleep 0.1; done']
+                volumes: ["data:/data"]
+                deploy: {placement: {constraints: [node.hostname==n2]}}
+            volumes:
+              data:
+                x-backup: {to: "\(repository)", keep: 7d, before: "echo dumped >/data/dump", freeze: 10s}
+            """
+        let file = "\(lab.folder)/compose.yml"
+        try text.write(toFile: file, atomically: true, encoding: .utf8)
+        try lab.on("n1", "stack", "deploy", "--quiet", "--resolve-image", "never", "-c", file, "shop")
+        try lab.waitUntil("the first backup is made", seconds: 60) {
+            try lab.on("n1", "volume", "ls", "--backups", "--format", "{{.Name}} {{.Node}} {{.Kind}}")
+                == "shop_data n2 scheduled"
+        }
+        try lab.script("n2", "echo first >\(Lab.data("shop_data"))/mark")
+        let saved = try lab.on("n1", "volume", "backup", "shop_data")
+        #expect(saved.hasPrefix("Saved shop_data") && !saved.contains("live"))
+        // The node may still hold the lock of its keep rules.
+        try lab.waitUntil("restic finds no error") { try lab.exec("n1", ["sh", "-c", "\(restic) check"]).status == 0 }
+        let out = "\(lab.folder)/plain"
+        let files = try lab.script(
+            "n1", "\(restic) restore latest --target \(out) >&2; cd \(out)/_data; cat mark dump rows")
+        #expect(files.hasPrefix("first\ndumped\nrow\n"))
+        #expect(try lab.refusal("n1", "swarmctl volume repository rm -f \(repository)").contains("in use by shop_db"))
+    }
+
+    @Test func aRestoreKeepsThePresentVolumeAndRefusesOneInUse() throws {
+        try lab.script("n2", "echo second >\(Lab.data("shop_data"))/mark")
+        #expect(try lab.refusal("n1", "swarmctl volume restore shop_data").contains("service scale shop_db=0"))
+        try lab.on("n1", "volume", "restore", "shop_data", "--as", "earlier")
+        #expect(try lab.script("n2", "cat \(Lab.data("earlier"))/mark") == "first")
+        try lab.on("n1", "service", "scale", "shop_db=0")
+        try lab.waitUntil("the task has exited") { try lab.on("n2", "ps", "--quiet").isEmpty }
+        let printed = try lab.on("n1", "volume", "restore", "shop_data")
+        let kept = try #require(printed.components(separatedBy: "is now ").last?.prefix { $0 != ":" })
+        let marks = try lab.script("n2", "cat \(Lab.data("shop_data"))/mark \(Lab.data(String(kept)))/mark")
+        #expect(marks == "first\nsecond")
+    }
+
+    @Test func aNewClusterNeedsOnlyThePassword() throws {
+        try lab.on("n1", "backup", "--key-file", "\(lab.folder)/key", "--to", repository)
+        try lab.on("n1", "leave", "--force")
+        try lab.on("n1", "init", "--advertise-addr", lab.address(of: "n1"))
+        let add = "swarmctl volume repository add \(repository)"
+        #expect(try lab.refusal("n1", add).contains("give its password"))
+        #expect(try lab.refusal("n1", "RESTIC_PASSWORD=other \(add)").contains("wrong password"))
+        try lab.script("n1", "\(add) --password-file \(passwordFile); swarmctl volume restore shop_data")
+        #expect(try lab.script("n1", "cat \(Lab.data("shop_data"))/mark") == "first")
+        let file = "\(lab.folder)/cluster.backup"
+        try lab.script("n1", "\(restic) dump --tag cluster latest cluster.backup >\(file); swarmctl leave --force")
+        try lab.on("n1", "restore", "--key-file", "\(lab.folder)/key", "--advertise-addr", lab.address(of: "n1"), file)
+        #expect(try lab.on("n1", "service", "ls", "--format", "{{.Name}}") == "shop_db")
+    }
+}
+
+/// Backups to servers that the tests start on a host of the lab.
+@Suite(
+    .serialized, .enabled(if: has("restic"), "needs restic: apt install restic"),
+    .lab("remote-backup", number: 62, managers: 1))
+struct RemoteBackupTests {
+    private let lab: Lab
+
+    init() throws { lab = try #require(Lab.current) }
+
+    private func serving(_ command: String, port: Int, _ body: () throws -> Void) throws {
+        let pid = try lab.script("registry", "\(command) >\(lab.folder)/server-\(port).log 2>&1 & echo $!")
+        defer { _ = try? lab.exec("registry", ["sh", "-c", "kill \(pid)"]) }
+        try lab.waitUntil("the server listens") { try lab.script("registry", "ss -Hltn").contains(":\(port) ") }
+        try body()
+    }
+
+    private func backUpAndRestore(_ volume: String, in location: String) throws {
+        try lab.on("n1", "run", "--rm", "-v", "\(volume):/data", "box:1", "sh", "-c", "echo rows >/data/file")
+        try lab.waitUntil("the manager knows the volume") {
+            try lab.on("n1", "volume", "ls", "--cluster").contains(volume)
+        }
+        try lab.on("n1", "volume", "backup", volume, "--to", location)
+        try lab.on("n1", "volume", "restore", volume, "--from", location, "--as", "\(volume)-again")
+        #expect(try lab.script("n1", "cat \(Lab.data("\(volume)-again"))/file") == "rows")
+    }
+
+    @Test(.enabled(if: has("moto_server"), "needs an S3 server: pip install 'moto[server]'"))
+    func aVolumeIsBackedUpToS3() throws {
+        let location = "s3:http://\(lab.registryAddress):9000/bucket/cluster"
+        let variables = "AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test-secret RESTIC_PASSWORD=password"
+        try serving("moto_server -H \(lab.registryAddress) -p 9000", port: 9000) {
+            try lab.script("n1", "\(variables) swarmctl volume repository add \(location)")
+            try backUpAndRestore("in-s3", in: location)
+            try lab.script("n1", "\(variables) restic --no-cache -r \(location) check --read-data")
+        }
+    }
+
+    @Test(.enabled(if: has("/usr/sbin/sshd"), "needs sshd: apt install openssh-server"))
+    func aVolumeIsBackedUpBySFTPOnlyToAKnownHost() throws {
+        let (folder, address) = (lab.folder, lab.registryAddress)
+        try lab.script(
+            "registry",
+            """
+            mkdir -p /run/sshd; cd \(folder)
+            for name in host user; do ssh-keygen -q -N '' -t ed25519 -f $name.key; done
+            echo "[\(address)]:2222 $(cat host.key.pub)" >known; echo "[\(address)]:2222 $(cat user.key.pub)" >other
+            """)
+        let server =
+            "/usr/sbin/sshd -D -e -f /dev/null -h \(folder)/host.key -p 2222 -o PidFile=none -o StrictModes=no "
+            + "-o AuthorizedKeysFile=\(folder)/user.key.pub -o 'Subsystem=sftp internal-sftp'"
+        let location = "sftp://root@\(address):2222/\(folder)/by-sftp"
+        let add = "RESTIC_PASSWORD=password swarmctl volume repository add \(location) --identity \(folder)/user.key"
+        try serving(server, port: 2222) {
+            #expect(try lab.refusal("n1", "\(add) --known-hosts \(folder)/other").contains("host key"))
+            try lab.script("n1", "\(add) --known-hosts \(folder)/known")
+            try backUpAndRestore("by-sftp", in: location)
+            try lab.script("n1", "RESTIC_PASSWORD=password restic --no-cache -r \(folder)/by-sftp check --read-data")
+        }
+    }
+}

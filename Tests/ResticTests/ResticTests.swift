@@ -1,0 +1,125 @@
+import ClusterModel
+import Foundation
+import LinuxSystem
+import Primitives
+import Testing
+
+@testable import Restic
+
+/// TEST_RESTIC names another version of the program.
+private let program = ProcessInfo.processInfo.environment["TEST_RESTIC"] ?? Restic.installedProgram
+
+@Suite(.serialized, .enabled(if: program != nil, "needs restic: apt install restic"))
+final class ResticTests {
+    private let folder = "/tmp/restic-test-" + UUID().uuidString
+
+    init() throws {
+        try File.createFolders("\(folder)/volume/_data")
+        try File.replace("\(folder)/volume/_data/file", with: Array("rows".utf8))
+    }
+
+    deinit { try? File.removeTree(folder) }
+
+    private func restic(_ location: String? = nil, password: String = "right-one") throws -> Restic {
+        try Restic(
+            BackupRepository(location: location ?? "\(folder)/repository", password: password), stateFolder: folder,
+            runFolder: folder, program: program)
+    }
+
+    private func pass(_ tags: SnapshotTags, host: String = "n1") -> Restic.Pass {
+        Restic.Pass(folder: "\(folder)/volume", host: host, tags: tags)
+    }
+
+    private func failure(_ body: () async throws -> Void) async -> Failure? {
+        do { try await body() } catch { return error as? Failure }
+        return nil
+    }
+
+    @Test func aBackupIsRestoredWithItsTagsAndTime() async throws {
+        let restic = try restic()
+        #expect(await failure { try await restic.open() }?.code == .notFound)
+        try await restic.create()
+        let stranger = try self.restic(password: "wrong-one")
+        #expect(await failure { try await stranger.open() }?.code == .unauthenticated)
+        var pass = pass(SnapshotTags(volume: "data", isLive: true, labels: ["a,b": "c d=\"e\""]))
+        pass.copiedAt = Timestamp(rfc3339: "2026-01-02T03:04:05Z")
+        try await restic.mark(try await restic.backUp(pass), isLive: false)
+        pass.tags.isLive = false
+        let snapshot = try #require(try await restic.snapshots(of: "data").last)
+        #expect(snapshot.tags == pass.tags && snapshot.host == "n1" && snapshot.time == pass.copiedAt)
+        #expect(try await restic.bytes(of: snapshot.id) == 4)
+        try await restic.restore(snapshot.id, into: "\(folder)/restored")
+        #expect(try File.readText("\(folder)/restored/_data/file") == "rows")
+    }
+
+    @Test func keepRulesSpareManualBackupsAndThoseOfOtherHostsAndVolumes() async throws {
+        let restic = try restic()
+        try await restic.create()
+        let scheduled = SnapshotTags(volume: "data", isScheduled: true)
+        var ids: [String] = []
+        for pass in [
+            pass(scheduled), pass(scheduled, host: "n2"), pass(SnapshotTags(volume: "data")),
+            pass(SnapshotTags(volume: "other", isScheduled: true)), pass(scheduled),
+        ] { ids.append(String(try await restic.backUp(pass).prefix(8))) }
+        let policy = try BackupPolicy(labels: ["swarm.backup": "/x", "swarm.backup.keep": "1"])
+        try await restic.keep(try #require(policy).keep, of: "data", host: "n1")
+        #expect(try await restic.snapshots().map { String($0.id.prefix(8)) } == Array(ids.dropFirst()))
+    }
+
+    @Test(arguments: [true, false])
+    func aServerThatAnswers503OrNothingFailsInTimeWithoutShowingPasswords(isSilent: Bool) async throws {
+        let server = try FailingServer(isSilent: isSilent)
+        defer { server.stop() }
+        var restic = try restic("rest:http://user:url-secret@127.0.0.1:\(server.port)/")
+        restic.timeouts.open = .seconds(3)
+        let began = Clock.now
+        let failure = try #require(await failure { try await restic.open() })
+        #expect(failure.code == .deadlineExceeded || !isSilent && failure.code == .unavailable, "\(failure)")
+        #expect(!failure.description.contains("url-secret"))
+        #expect(Clock.now - began < .seconds(20))
+    }
+
+    @Test func cancellationEndsTheProgram() async throws {
+        let server = try FailingServer(isSilent: true)
+        defer { server.stop() }
+        let restic = try restic("rest:http://127.0.0.1:\(server.port)/")
+        let task = Task { try await restic.open() }
+        try await Task.sleep(for: .seconds(1))
+        let began = Clock.now
+        task.cancel()
+        await #expect(throws: CancellationError.self) { try await task.value }
+        #expect(Clock.now - began < .seconds(15))
+    }
+}
+
+/// An HTTP server on loopback that answers every request with 503, or never.
+private final class FailingServer: Sendable {
+    let port: UInt16
+    private let listener: SharedDescriptor
+
+    init(isSilent: Bool) throws {
+        let listener = SharedDescriptor(OwnedDescriptor(adopting: socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)))
+        var address = sockaddr_in()
+        (address.sin_family, address.sin_addr.s_addr) = (sa_family_t(AF_INET), UInt32(0x7f00_0001).bigEndian)
+        var size = socklen_t(MemoryLayout<sockaddr_in>.size)
+        let number = listener.descriptor.number
+        let isListening = withUnsafeMutablePointer(to: &address) {
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                bind(number, $0, size) == 0 && listen(number, 16) == 0 && getsockname(number, $0, &size) == 0
+            }
+        }
+        try #require(isListening)
+        (self.listener, port) = (listener, UInt16(bigEndian: address.sin_port))
+        if isSilent { return }
+        try SystemThread.start(name: "503") {
+            let answer = "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+            while case let client = accept(listener.descriptor.number, nil, nil), client >= 0 {
+                let connection = OwnedDescriptor(adopting: client)
+                _ = try? connection.read(upTo: 4096)
+                _ = send(connection.number, answer, answer.utf8.count, Int32(MSG_NOSIGNAL))
+            }
+        }
+    }
+
+    func stop() { shutdown(listener.descriptor.number, Int32(SHUT_RDWR)) }
+}

@@ -1,0 +1,26 @@
+import Primitives
+import Testing
+
+@testable import SwarmCommands
+
+@Suite struct BackupMomentTests {
+    /// Two hours east of UTC, where it is already 11 March.
+    private func moment(_ text: String) throws -> BackupMoment {
+        try BackupMoment(text, now: try #require(Timestamp(rfc3339: "2026-03-10T23:00:00Z"))) { _ in 7200 }
+    }
+
+    @Test(arguments: [
+        ("yesterday", "2026-03-10T21:59:59.999999999Z"), ("yesterday 14:00", "2026-03-10T12:00:59.999999999Z"),
+        ("2026-03-01", "2026-03-01T21:59:59.999999999Z"), ("2026-03-01 14:00:05", "2026-03-01T12:00:05.999999999Z"),
+        ("2026-03-01T14:00:00Z", "2026-03-01T14:00:00.000000000Z"), ("90m ago", "2026-03-10T21:30:00.000000000Z"),
+        ("2 days ago", "2026-03-08T23:00:00.000000000Z"),
+    ])
+    func timesAreLocalAndIncludeTheirEnd(text: String, expected: String) throws {
+        #expect(try moment(text).query.1 == expected)
+    }
+
+    @Test func otherTextsAreIDsOrRefused() throws {
+        #expect(try moment("A1e6767b") == .snapshot("a1e6767b"))
+        for text in ["2d", "tomorrow", "-3h ago", ""] { #expect(throws: CommandFailure.self) { try moment(text) } }
+    }
+}
