@@ -28,6 +28,14 @@ import Testing
         #expect(plain.user == "" && plain.host == "store" && plain.port == nil)
     }
 
+    @Test func anErrorWithoutAReasonIsToleratedOnlyIfItsFileIsGone() {
+        func line(_ item: String) -> String {
+            #"{"message_type":"error","error":{},"during":"archival","item":"\#(item)"}"#
+        }
+        #expect(Restic.hasOnlyVanishedFiles(line("gone"), in: "/proc/self"))
+        #expect(!Restic.hasOnlyVanishedFiles(line("gone") + "\n" + line("status"), in: "/proc/self"))
+    }
+
     @Test func aMessageNamesAFullDiskAndMasksSecrets() {
         let repository = BackupRepository(
             location: "rest:http://u:in-url@store/", password: "the-password",

@@ -24,7 +24,7 @@ enum ResticLimits {
     /// Maximum output of a run without its status lines; enough for about 50,000 snapshots.
     static let outputBytes = 64 << 20
     /// How much of the end of the error output is kept, and how much of it a message quotes.
-    static let errorBytes = 16 << 10
+    static let errorBytes = 1 << 20
     static let quotedBytes = 240
     /// Maximum size of a volume's labels in a tag.
     static let labelBytes = 32 << 10

@@ -111,7 +111,9 @@ public struct Restic: Sendable {
             ($0.folder, $0.isBackground, $0.progress) = (pass.folder, !pass.isUrgent, progress)
         }
         let id = try snapshot(in: outcome)
-        if outcome.exitCode == 0 || pass.tags.isLive && Restic.hasOnlyVanishedFiles(outcome.errors) { return id }
+        if outcome.exitCode == 0 || pass.tags.isLive && Restic.hasOnlyVanishedFiles(outcome.errors, in: pass.folder) {
+            return id
+        }
         try? await forget(id)
         let reason = ResticFault.quote(outcome.errors, of: repository)
         throw Failure(.dataLoss, "some files of the volume \(pass.tags.volume) cannot be read: \(reason)")
@@ -120,10 +122,15 @@ public struct Restic: Sendable {
     /// The exit code for a snapshot that lacks unreadable files.
     private static let incompleteCode: Int32 = 3
 
-    /// Whether all unreadable files were deleted during the pass. Version 0.14 prints only their error numbers.
-    private static func hasOnlyVanishedFiles(_ errors: String) -> Bool {
-        errors.split(separator: "\n").filter { $0.contains(#""message_type":"error""#) }
-            .allSatisfy { $0.contains("no such file or directory") || $0.contains(#""Err":\#(ENOENT)}"#) }
+    /// Whether all unreadable files were deleted during the pass. Version 0.14 prints only an error number, or no reason.
+    static func hasOnlyVanishedFiles(_ errors: String, in folder: String) -> Bool {
+        struct Line: Decodable { var item: String }
+        return errors.split(separator: "\n").filter { $0.contains(#""message_type":"error""#) }.allSatisfy { line in
+            if line.contains("no such file or directory") || line.contains(#""Err":\#(ENOENT)}"#) { return true }
+            guard let item = try? DockerJSON.decode(Line.self, answer: Array(line.utf8)).item else { return false }
+            var status = stat()
+            return lstat(item.hasPrefix("/") ? item : "\(folder)/\(item)", &status) != 0 && errno == ENOENT
+        }
     }
 
     /// Stores a file's content as a snapshot with the one file `name`.

@@ -3,6 +3,9 @@ import Primitives
 
 /// Turns a failed run of restic into a message. Version 0.14 has one exit code for all errors, so their texts decide.
 enum ResticFault {
+    /// Newer versions retry this error of S3 for a quarter of an hour. `restic init` creates the bucket.
+    static let missingBucket = "The specified bucket does not exist"
+
     /// - Returns: `notFound` if the location has no repository, `unauthenticated` for a wrong password, `conflict` if
     ///   the repository is locked.
     static func failure(_ outcome: ResticProcess.Outcome, of repository: BackupRepository) -> Failure {
@@ -15,6 +18,9 @@ enum ResticFault {
         if has("no space left", "quota exceeded", "insufficient storage", "ssh_fx_no_space") {
             return Failure(
                 .resourceExhausted, "a disk is full, of the repository \(name) or of the node: make room\(detail)")
+        }
+        if outcome.errors.contains(missingBucket) {
+            return Failure(.notFound, "there is no repository at \(name): its bucket does not exist")
         }
         if let limit = outcome.stalledFor {
             return Failure(

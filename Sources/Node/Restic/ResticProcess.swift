@@ -109,7 +109,8 @@ struct ResticProcess: Sendable {
             }
             if let killAt {
                 if now >= killAt { kill(-pid, SIGKILL) }
-            } else if cancellation.isRequested.load(ordering: .relaxed) || output.isTooLong || now - watch.since > stall
+            } else if cancellation.isRequested.load(ordering: .relaxed) || output.isHopeless
+                || now - watch.since > stall
             {
                 if now - watch.since > stall { stalledFor = stall }
                 kill(pid, SIGINT)
@@ -169,18 +170,22 @@ private struct ResticOutput {
     private var lines: [[UInt8]] = []
     private var rest: [UInt8] = []
     private var keptBytes = 0
+    private var lacksBucket = false
     private(set) var errors: [UInt8] = []
     private(set) var status: Status?
     /// Everything that restic has written to both pipes.
     private(set) var bytes: UInt64 = 0
 
     var isTooLong: Bool { keptBytes + rest.count > ResticLimits.outputBytes }
+    /// Whether restic is to be stopped because of its output.
+    var isHopeless: Bool { isTooLong || lacksBucket }
     var allLines: [[UInt8]] { rest.isEmpty ? lines : lines + [rest] }
 
     mutating func add(_ piece: [UInt8], isError: Bool) {
         bytes += UInt64(piece.count)
         if isError {
             errors = (errors + piece).suffix(ResticLimits.errorBytes)
+            if String(decoding: piece, as: UTF8.self).contains(ResticFault.missingBucket) { lacksBucket = true }
             return
         }
         if isTooLong { return }
