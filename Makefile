@@ -33,6 +33,7 @@ CGROUP2_DEPS := qemu-system-x86 cpio kmod xz-utils binutils
 PACKAGE_DEPS := debootstrap e2fsprogs zsh fish
 # Programs that the benchmarks compare with; their services are never started.
 BENCH_DEPS := etcd-server openssl docker.io runc docker-registry
+BENCH_DEPS += rsync restic postgresql-15
 
 .PHONY: help
 help: ## Show this list.
@@ -188,6 +189,14 @@ bench-build: bench-deps build ## Measure image builds, compared with Docker's bu
 .PHONY: bench-rollout
 bench-rollout: deps build ## Update a web service 20 times under RATE (200) requests a second, and count what is lost.
 	@Tests/benchmarks/rollout.py $(RELEASE)
+
+.PHONY: bench-move
+bench-move: bench-deps build ## Move and back up a volume of GIGABYTES (2) under writes, compared with rsync and restic.
+	@Tests/benchmarks/move.py $(RELEASE)
+
+.PHONY: bench-standby
+bench-standby: bench-deps build ## Cut the power of PostgreSQL's node LOSSES (20) times, and check what its standby copy loses.
+	@Tests/benchmarks/standby.py $(RELEASE)
 
 .PHONY: bench-names
 bench-names: bench-deps build ## Measure the containers' resolver against Docker's, and how fast a change reaches all nodes.
