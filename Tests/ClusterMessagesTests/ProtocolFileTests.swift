@@ -78,7 +78,8 @@ import Testing
         Checked("TransferOrder", TransferOrder.self), Checked("BackupOrder", BackupOrder.self),
         Checked("CopyMessage", CopyMessage.self), Checked("CopyStart", CopyStart.self),
         Checked("CopyStart.Volume", CopyStart.Volume.self), Checked("CopyAnswer", CopyAnswer.self),
-        Checked("VolumeUsage", VolumeUsage.self),
+        Checked("VolumeUsage", VolumeUsage.self), Checked("RestoreOrder", RestoreOrder.self),
+        Checked("BackupProgress", BackupProgress.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {

@@ -105,7 +105,7 @@ public struct Restic: Sendable {
         var arguments = ["backup", "--json", "--host=" + pass.host] + pass.tags.texts.map { "--tag=" + $0 }
         arguments += pass.parent.map { ["--parent=" + $0] } ?? ["--force"]
         if let time = pass.copiedAt {
-            arguments += ["--ignore-inode", "--time=" + time.rfc3339.prefix(19).replacing("T", with: " ")]
+            arguments += ["--time=" + time.rfc3339.prefix(19).replacing("T", with: " ")]
         }
         let outcome = try await run(arguments + [Restic.dataFolder], accepting: [0, Restic.incompleteCode]) {
             ($0.folder, $0.isBackground, $0.progress) = (pass.folder, !pass.isUrgent, progress)

@@ -135,7 +135,7 @@ struct BackupRun: Sendable {
             report(BackupProgress("copying the files"))
             try await refresh(copy)
             let time = try await frozen {
-                try await refresh(copy)
+                try await refresh(copy, isFrozen: true)
                 return Clock.wallTime
             }
             pass.copiedAt = time
@@ -201,11 +201,11 @@ struct BackupRun: Sendable {
         let isRequested = Atomic(false)
     }
 
-    private func refresh(_ copy: TreeSnapshot) async throws {
+    private func refresh(_ copy: TreeSnapshot, isFrozen: Bool = false) async throws {
         let cancellation = Cancellation()
         try await withTaskCancellationHandler {
             try await OwnThread.run("backup") {
-                try copy.refresh { _ in
+                try copy.refresh(isFrozen: isFrozen) { _ in
                     if cancellation.isRequested.load(ordering: .relaxed) { throw CancellationError() }
                 }
             }
