@@ -132,7 +132,7 @@ import Testing
         func leftToDo() -> [ControlLoopKind: Transaction] {
             var random = SeededRandom(seed: 1)
             var found: [ControlLoopKind: Transaction] = [:]
-            for kind in [ControlLoopKind.nodes, .replicas, .restarts, .allocation, .scheduling, .reaping] {
+            for kind in [ControlLoopKind.volumes, .nodes, .replicas, .restarts, .allocation, .scheduling, .reaping] {
                 var loop = kind.makeLoop(hostRoutes: [], mtu: 1398)
                 let output = loop.run(world.tables, changes: nil, now: world.now, random: &random)
                 found[kind] = output.transactions.first

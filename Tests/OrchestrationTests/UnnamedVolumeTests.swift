@@ -8,7 +8,7 @@ import Testing
 /// Services whose image declares an anonymous volume, which only the nodes know about.
 @Suite struct UnnamedVolumeTests {
     private static let loops: [ControlLoopKind] = [
-        .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping,
+        .volumes, .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping,
     ]
 
     private func settle(_ world: inout World) throws {
@@ -48,8 +48,11 @@ import Testing
         try run(&world, db, node: 1)
         try tell(&world, 1, db.id, by: "db.1")
         #expect(world.tables.volumeTie(of: db) == (label == nil ? .firm : .none))
+        // No node can take the volume at the time of the drain.
+        if label == nil { for node in [0, 2] { try drain(&world, node, .pause) } }
         try drain(&world, 1, .drain)
         try settle(&world)
+        for node in [0, 2] { try drain(&world, node, .active) }
         try end(&world, of: db)
         try settle(&world)
         guard label == nil else {

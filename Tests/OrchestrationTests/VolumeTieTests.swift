@@ -8,7 +8,7 @@ import Testing
 /// Services with named node-local volumes, and no label that sets their placement policy.
 @Suite struct VolumeTieTests {
     private static let loops: [ControlLoopKind] = [
-        .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping,
+        .volumes, .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping,
     ]
 
     private func settle(_ world: inout World) throws {
@@ -74,9 +74,12 @@ import Testing
         let old = try run(&world, db, node: 1)
         // Older agents do not report volumes.
         if isTold { for node in 0..<3 { try tell(&world, node, volume("other"), node == 1 ? volume() : volume("x")) } }
+        // No node can take the volume at the time of the drain.
+        for node in [0, 2] { try drain(&world, node, .pause) }
         try drain(&world, 1)
         try settle(&world)
         #expect(try world.stored(old).desiredState == .shutdown)
+        for node in [0, 2] { try drain(&world, node, .active) }
         try end(&world, old)
         try settle(&world)
         #expect(try wait(of: db, in: world) == "its volumes are on node n2, which is drained" + Self.wayOut)

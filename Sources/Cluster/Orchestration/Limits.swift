@@ -66,6 +66,8 @@ public enum OrchestrationLimits {
     static let targetAbsence = Duration.seconds(300)
     /// How long a move may fail to send its last changes before its tasks return to their old node.
     static let switchFaultTime = Duration.seconds(60)
+    /// How long a drained node may fail to send its volumes before the move is cancelled.
+    static let drainFaultTime = Duration.seconds(300)
     /// How long a failed move stays in the state.
     static let transferMemory = Duration.seconds(600)
     static let transferFaultBytes = 500

@@ -39,7 +39,7 @@ struct OwnAssignments: Hashable, Sendable {
         let spec = tables.services[task.serviceID]?.spec
         let logins = task.status.state.isTerminal ? nil : tables.cluster?.logins(for: task.spec.container)
         let assigned = task.asAssigned {
-            $0.stopsAfter = spec?.disconnect(.stopAfter)
+            $0.stopsAfter = tables.stopAfter(of: task, spec)
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
             if let logins { $0.logins = logins }
@@ -91,6 +91,16 @@ extension ClusterTables {
             own.add(transfer, with: transfer.source == node ? transfer.target : transfer.source, self)
         }
         return own
+    }
+
+    /// How long the task runs on without managers. One that shares volumes with a standby copy must have stopped by
+    /// the takeover too, whatever its own service asks for.
+    fileprivate func stopAfter(of task: ClusterTask, _ spec: ServiceSpec?) -> Duration? {
+        let own = spec?.disconnect(.stopAfter)
+        let slot = VolumeTransfer.Slot(of: task)
+        let shared = transfers.filter { $0.source == task.nodeID && $0.phase.isSending && $0.slots.contains(slot) }
+            .flatMap(\.slots).compactMap { services[$0.service]?.spec }.filter { $0.standbyInterval != nil }
+        return ([own] + shared.map { $0.disconnect(.stopAfter) }).compactMap { $0 }.min()
     }
 
     /// The backups of the task's volumes, by its service's current spec. A task that has ended counts too, as long as
@@ -150,6 +160,10 @@ extension ClusterTables {
             return isSame ? .nobody : .some([after.id])
         case (.node(let node), nil), (nil, .node(let node)): return node.manager == nil ? .nobody : .everybody
         case (.service(let before), .service(let after)):
+            // Tasks of other services may share its volumes, and with them this setting.
+            if before.spec.disconnect(.stopAfter) != after.spec.disconnect(.stopAfter), !transfers.isEmpty {
+                return .everybody
+            }
             let isTold =
                 before.spec.disconnect(.stopAfter) == after.spec.disconnect(.stopAfter)
                 && before.spec.backupLabels == after.spec.backupLabels

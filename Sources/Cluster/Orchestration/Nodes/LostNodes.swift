@@ -19,10 +19,8 @@ extension ClusterTables {
         guard task.status.container != nil, let node = task.nodeID, nodes[node] != nil,
             let service = services[task.serviceID], volumeTie(of: service) == .firm
         else { return false }
-        let spec = service.spec
-        if spec.isSticky { return true }
         var next = task
-        next.spec = spec.task
+        next.spec = service.spec.task
         return home(of: next) == node
     }
 

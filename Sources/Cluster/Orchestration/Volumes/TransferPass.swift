@@ -61,6 +61,13 @@ struct TransferPass {
         if transfers.contains(where: { $0.phase.isHandedOver && $0.overlaps(transfer) }) {
             return transfer.cancelled(transfer.phase == .standby ? "" : "a standby copy has taken over", at: now)
         }
+        // A move that began as a standby copy is one still: cancelling it would delete the only data within reach.
+        if transfer.phase.isMoving, let source, source.status.state == .down, let group,
+            let copy = target.copy(for: transfer), copy.dataTime != nil,
+            copy.stage != .final || !target.isAvailable, !services(of: transfer, on: source).isEmpty
+        {
+            return failover(transfer, from: source, to: target, group, copy.dataTime)
+        }
         return switch transfer.phase {
         case .standby: standby(transfer, from: source, to: target, group)
         case .copying: copying(transfer, from: source, to: target, group, &random)
@@ -79,7 +86,8 @@ struct TransferPass {
             // Stay for a while, so that the slots' next tasks learn the time of their data.
             return isPromoted && hasPassed(OrchestrationLimits.transferMemory, since: transfer.since) ? nil : transfer
         }
-        if isPromoted, !transfer.volumes.contains(where: source.hasOriginal) { return nil }
+        let isLeft = stopTasks(on: source, using: transfer)
+        if isPromoted, !isLeft, !transfer.volumes.contains(where: source.hasOriginal) { return nil }
         // The target is gone, or no longer has the volumes. The source's are all that is left, unless they have moved on.
         if transfer.volumes.contains(where: { tables.holders(ofVolume: $0).isEmpty }), transfer.phase == .switched {
             return nil
@@ -104,24 +112,49 @@ struct TransferPass {
 
     /// Stops the tasks that were prepared for a cancelled move, and removes the transfer once its copy is deleted.
     private mutating func clear(_ transfer: VolumeTransfer, on target: Node?) -> VolumeTransfer? {
-        let isTargetAgain = transfers.contains {
-            $0.phase != .cancelled && $0.overlaps(transfer) && $0.target == target?.id
-        }
-        if let target, !isTargetAgain, target.hasAnyCopy(for: transfer) {
-            for task in transfer.slots.flatMap(tables.tasks(in:)) where task.isActive && task.nodeID == target.id {
-                batch.add(.update(task.desiring(.shutdown)))
+        if let target {
+            let isTargetAgain = transfers.contains {
+                ($0.phase == .switching || $0.phase.isHandedOver) && $0.overlaps(transfer) && $0.target == target.id
             }
+            let isOwner = transfer.volumes.contains(where: target.hasOriginal)
+            let isLeft = !isTargetAgain && !isOwner && stopTasks(on: target, using: transfer)
+            if isLeft || target.hasAnyCopy(for: transfer) { return transfer }
         }
-        if target?.hasAnyCopy(for: transfer) == true { return transfer }
         // Users are still to learn why it failed, and a drain is not to try the same node again at once.
         return transfer.fault.isEmpty || hasPassed(OrchestrationLimits.transferMemory, since: transfer.since)
             ? nil : transfer
+    }
+
+    /// Stops the tasks that were sent to a node that has lost the transfer's volumes, or will not get them. They would
+    /// write to abandoned data, or create the volumes again, empty.
+    ///
+    /// - Returns: whether any of them has not ended. The node's order keeps it from creating the volumes until then.
+    private mutating func stopTasks(on node: Node, using transfer: VolumeTransfer) -> Bool {
+        var isLeft = false
+        for task in tables.tasks(on: node.id).sorted(by: { $0.id < $1.id })
+        where task.slot > 0 && !task.isOfJob && !task.status.state.isTerminal {
+            // Later tasks that may run anywhere would be sent here and stopped again and again.
+            let isTied = tables.services[task.serviceID]?.spec.localVolumeTie == .firm
+            let isSent = task.meta.createdAt <= transfer.since || isTied && tables.home(of: task) ?? node.id != node.id
+            guard isSent, tables.volumeNames(of: task, on: node).contains(where: transfer.volumes.contains) else {
+                continue
+            }
+            if task.isActive { batch.add(.update(task.desiring(.shutdown))) }
+            isLeft = true
+        }
+        return isLeft
     }
 
     // MARK: New transfers
 
     private var hasRoom: Bool {
         transfers.count < ModelLimits.transfers && StoredFeature.refusal(of: [.volumeTransfer], in: tables) == nil
+    }
+
+    /// The targets of other nodes' volumes of the same names. They may not have reported their copies yet.
+    private func nodesBusy(with transfer: VolumeTransfer) -> Set<NodeID> {
+        let others = transfers.filter { $0.phase != .cancelled && $0.source != transfer.source }
+        return Set(others.filter { $0.volumes.contains(where: transfer.volumes.contains) }.map(\.target))
     }
 
     /// Starts a move for each task that takes its volumes along, or stops the task if it has nowhere to go.
@@ -133,7 +166,9 @@ struct TransferPass {
                 since: now, slots: group.slots, isOfDrain: true)
             let related = transfers.filter { $0.overlaps(move) }
             if related.contains(where: { $0.phase.isMoving || $0.phase.isHandedOver }) { continue }
+            let failed = related.filter { $0.phase == .cancelled && !$0.fault.isEmpty }.map(\.target)
             if let standby = related.first(where: { $0.phase == .standby && $0.volumes == group.volumes }),
+                !failed.contains(standby.target), failed.count < OrchestrationLimits.drainMoveAttempts,
                 let target = tables.nodes[standby.target], choice.obstacle(to: group, from: node, on: target) == nil
             {
                 var next = standby.entering(.copying, at: now)
@@ -141,10 +176,9 @@ struct TransferPass {
                 transfers = transfers.map { $0.id == standby.id ? next : $0 }
                 continue
             }
-            let failed = related.filter { $0.phase == .cancelled && !$0.fault.isEmpty }.map(\.target)
             let taken = related.filter { $0.phase == .standby }.map(\.target)
             guard hasRoom, failed.count < OrchestrationLimits.drainMoveAttempts,
-                let target = choice.best(for: group, from: node, without: Set(failed + taken))
+                let target = choice.best(for: group, from: node, without: nodesBusy(with: move).union(failed + taken))
             else {
                 batch.add(.update(task.desiring(.shutdown)))
                 continue
@@ -169,7 +203,8 @@ struct TransferPass {
             var target = present.flatMap { tables.nodes[$0.target] }.flatMap { isOfUse($0, for: group) ? $0.id : nil }
             if target != nil, present?.volumes == group.volumes { continue }
             if target == nil, hasRoom {
-                target = choice.best(for: group, from: node, without: Set(related.map(\.target)))
+                target = choice.best(
+                    for: group, from: node, without: nodesBusy(with: standby).union(related.map(\.target)))
             }
             guard let target else {
                 outcome.lacksStandby = true

@@ -13,9 +13,10 @@ extension TransferPass {
         }
         // The source has lost its volumes. Without an order, the target keeps a complete copy under another name.
         guard let group, transfer.volumes.allSatisfy(group.volumes.contains) else { return nil }
-        var next = transfer.with("")
+        var next = transfer
         if !group.slots.isEmpty { next.slots = group.slots }
         if source.status.state == .down { return failover(next, from: source, to: target, group, dataTime) }
+        next.fault = ""
         if let interval = tables.standbyInterval(of: group) {
             next.interval = interval
             return next
@@ -25,13 +26,13 @@ extension TransferPass {
     }
 
     /// The services that ask for the standby copy.
-    private func services(of transfer: VolumeTransfer, on source: Node) -> [Service] {
+    func services(of transfer: VolumeTransfer, on source: Node) -> [Service] {
         transfer.volumes.compactMap(source.volumes.named).flatMap { tables.services(naming: $0, on: source) }
             .filter { $0.spec.standbyInterval != nil }
     }
 
     /// Hands the volumes of a down node over to their copy, once its tasks must have stopped.
-    private mutating func failover(
+    mutating func failover(
         _ transfer: VolumeTransfer, from source: Node, to target: Node, _ group: VolumeGroup, _ dataTime: Timestamp?
     ) -> VolumeTransfer {
         let waiting = services(of: transfer, on: source).filter { !tables.activeTasks(of: $0.id).isEmpty }
@@ -42,13 +43,16 @@ extension TransferPass {
         guard let dataTime, group.volumes == transfer.volumes else {
             return transfer.with("the copy on node \(target.hostname) was not complete when its source was lost")
         }
-        guard source.status.since - dataTime <= transfer.interval + OrchestrationLimits.standbyLag else {
+        let interval = waiting.compactMap(\.spec.standbyInterval).min() ?? transfer.interval
+        guard source.status.since - dataTime <= interval + OrchestrationLimits.standbyLag else {
             return transfer.with(
                 "the copy on node \(target.hostname) has the data of \(dataTime.rfc3339), which is too old to take over by "
                     + "itself: `swarmctl volume move --force \(source.hostname)/\(transfer.volumes[0]) \(target.hostname)` uses it"
             )
         }
-        if let obstacle = choice.obstacle(to: group, from: source, on: target) {
+        // While switching, the successors have their room on the target already.
+        let isPlaced = transfer.phase == .switching && target.isAvailable
+        if !isPlaced, let obstacle = choice.obstacle(to: group, from: source, on: target) {
             _ = hasPassed(OrchestrationLimits.standbySearchInterval, since: now)
             return transfer.with(PlacementExplanation.isSame(transfer.fault, obstacle) ? transfer.fault : obstacle)
         }
@@ -78,6 +82,12 @@ extension TransferPass {
                 ? transfer.cancelled(fault, at: now) : next.with(fault)
         }
         if source.status.state != .ready { return next.with("node \(source.hostname) is down") }
+        // A user who follows a move can cancel it, but a drain has to end by itself.
+        if transfer.isOfDrain, let fault = source.fault(of: transfer) {
+            if transfer.fault.isEmpty { next.since = now }
+            return hasPassed(OrchestrationLimits.drainFaultTime, since: next.since)
+                ? transfer.cancelled(fault, at: now) : next.with(fault)
+        }
         let isCaughtUp = target.copy(for: transfer).map { $0.stage >= .caughtUp } ?? false
         guard isCaughtUp || !target.isAvailable else { return next }
         if let obstacle = choice.obstacle(to: group, from: source, on: target) {
@@ -113,10 +123,12 @@ extension TransferPass {
         if let fault = reasonToGiveUp(transfer, from: source, to: target, tasks) {
             return transfer.cancelled(fault, at: now)
         }
-        var next = transfer
+        var next = transfer.with("")
         // A task that was placed on the source just before this phase follows too.
         next.slots = Set(transfer.slots + (group?.slots ?? []).filter { $0.number > 0 }).sorted()
-        if next.slots == transfer.slots, source.fault(of: transfer) == nil, replace(tasks, on: source, &random) {
+        if next.slots == transfer.slots, source.fault(of: transfer) == nil,
+            replace(tasks, on: source, by: target.id, &random)
+        {
             next.since = now
         }
         return next
@@ -145,14 +157,20 @@ extension TransferPass {
     /// changes can be copied only after all of them have exited.
     ///
     /// - Returns: whether the tasks are stopped now.
-    private mutating func replace(_ tasks: [ClusterTask], on source: Node, _ random: inout SeededRandom) -> Bool {
+    private mutating func replace(
+        _ tasks: [ClusterTask], on source: Node, by target: NodeID, _ random: inout SeededRandom
+    ) -> Bool {
         let active = tasks.filter { $0.isActive && !$0.status.state.isTerminal }
         let leaving = active.filter { $0.nodeID == source.id }
+        // A slot has one prepared task at most. The loop that prepared these on the source does so again on the target.
+        let misplaced = leaving.filter(\.awaitsPredecessor)
+        for task in misplaced { batch.add(.update(task.desiring(.remove))) }
+        if !misplaced.isEmpty { return false }
         var isPrepared = !leaving.isEmpty
         var seen: Set<VolumeTransfer.Slot> = []
         for task in leaving where seen.insert(.init(of: task)).inserted {
             let successors = active.filter { TaskSlot(of: $0) == TaskSlot(of: task) && $0.nodeID != source.id }
-            if successors.contains(where: { $0.status.state >= .ready }) { continue }
+            if successors.contains(where: { $0.nodeID == target && $0.status.state >= .ready }) { continue }
             isPrepared = false
             guard successors.isEmpty, let service = tables.services[task.serviceID] else { continue }
             let successor = TaskFactory.successor(

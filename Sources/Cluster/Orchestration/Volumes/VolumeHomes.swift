@@ -44,7 +44,12 @@ extension ClusterTables {
                 // The volumes may have moved, or the last container may have been prepared for a move that failed.
                 let hasVolumes = volumeNames(of: task, on: home).compactMap(home.volumes.named)
                     .contains { isOwn($0, of: home.id) }
-                return hasVolumes ? home.id : placeOfVolumes(of: task, among: users ?? VolumeUsers(self)) ?? home.id
+                if hasVolumes { return home.id }
+                if let place = placeOfVolumes(of: task, among: users ?? VolumeUsers(self)) { return place }
+                // Another service may have been the last to use them. Their names suffice if no other slot has these.
+                let names = task.spec.container.mounts.compactMap(\.folderName)
+                let isAlone = spec.mode == .replicated(1) || names.allSatisfy { $0.contains(".Task.Slot") }
+                return (isAlone ? placeOfVolumes(of: task, among: nil) : nil) ?? home.id
             }
         }
         return placeOfVolumes(of: task, among: spec.mode == .replicated(1) ? nil : users ?? VolumeUsers(self))

@@ -22,7 +22,10 @@ public enum VolumeMoves {
         let related = cluster.transfers.filter { $0.overlaps(move) }
         let standby = related.first { $0.phase == .standby && $0.target == to }
         if source.status.state != .ready {
-            guard let standby, let dataTime = target.copy(for: standby)?.dataTime else {
+            // A move that began as a standby copy has a complete copy too.
+            guard let standby = related.first(where: { $0.phase.isSending && $0.target == to }),
+                let dataTime = target.copy(for: standby)?.dataTime
+            else {
                 throw refuse(
                     "node \(source.hostname) is down, and there is no standby copy; `swarmctl volume restore` uses a backup"
                 )

@@ -58,6 +58,9 @@ extension ClusterTables {
                 && target.copy(for: transfer)?.dataTime != nil
             guard transfer.phase.isHandedOver || isDue, services[task.serviceID]?.spec.localVolumeTie != VolumeTie.none
             else { return false }
+            // The volumes may have moved on since, while the slot had no task.
+            let holders = transfer.volumes.flatMap(holders(ofVolume:)).map(\.id)
+            guard isDue || holders.isEmpty || holders.contains(target.id) else { return false }
             // From its first container elsewhere on, the slot follows the nodes' reports again.
             return lastContainer(in: TaskSlot(of: task)).map { $0.nodeID == transfer.source } ?? true
         }

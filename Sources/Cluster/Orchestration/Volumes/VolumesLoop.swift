@@ -52,18 +52,27 @@ public struct VolumesLoop: ControlLoop {
         for transfer in transfers {
             for slot in transfer.slots { sources[slot.service, default: []].append(transfer.source) }
         }
-        let moving = Set(transfers.filter(\.phase.isMoving).map(\.source))
+        // The sources to check when a task of a node changes.
+        var watchers: [NodeID: [NodeID]] = [:]
+        for transfer in transfers {
+            watchers[transfer.phase == .cancelled ? transfer.target : transfer.source, default: []].append(
+                transfer.source)
+        }
         for change in changes {
             switch change.after ?? change.before {
             case .task(let task):
                 if let nodes = sources[task.serviceID] { touched.formUnion(nodes) }
-                if let node = task.nodeID, protected.contains(task.serviceID) || moving.contains(node) {
-                    touched.insert(node)
-                }
+                guard let node = task.nodeID else { continue }
+                touched.formUnion(watchers[node] ?? [])
+                if protected.contains(task.serviceID) { touched.insert(node) }
             case .node(let node):
                 if !node.volumes.isEmpty { touched.insert(node.id) }
                 touched.formUnion(transfers.filter { $0.source == node.id || $0.target == node.id }.map(\.source))
-                if case .node(let before) = change.before, before.takesTasks(like: node) { continue }
+                if case .node(let before) = change.before, before.takesTasks(like: node),
+                    before.volumes.count == node.volumes.count
+                {
+                    continue
+                }
                 touched.formUnion(unprotected)
             case .service(let service):
                 touched.formUnion(sources[service.id] ?? [])
