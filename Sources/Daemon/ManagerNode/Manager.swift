@@ -1,5 +1,5 @@
 import ClusterMessages
-public import ClusterModel
+import ClusterModel
 public import ClusterState
 public import ClusterWire
 public import Consensus

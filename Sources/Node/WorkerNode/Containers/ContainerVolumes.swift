@@ -59,6 +59,7 @@ extension VolumeRequest {
             name: name.isEmpty ? NodeVolumes.anonymousName(mount.target, task.id) : name, target: mount.target,
             definition: definition, copiesImageContent: copiesImageContent && mount.subpath.isEmpty,
             isAnonymous: name.isEmpty)
+        if task.serviceID.value != 0 { slot = VolumeTransfer.Slot(of: task) }
         guard name.isEmpty, task.handsOnVolumes, let slot = VolumeSlot(of: task, at: mount.target) else { return }
         inheritance = VolumeInheritance(slot: slot, startsAfterFormer: task.desiredState < .running)
     }

@@ -11,6 +11,8 @@ public struct VolumeRequest: Hashable, Sendable {
     /// The volume is created for this container and removed with it, unless later tasks inherit it.
     public var isAnonymous: Bool
     public var inheritance: VolumeInheritance?
+    /// Nil for a plain container.
+    var slot: VolumeTransfer.Slot?
     /// The mount point in the container.
     public var target: String
     public var definition: VolumeDefinition
@@ -57,7 +59,7 @@ extension NodeVolumes {
             let isTask = user.kind == .task
             let isOfTaskAlone = isTask && isAnonymous && wish.inheritance == nil
             volumes.append(
-                try await whenClaimable(name, by: user) { [self] in
+                try await whenClaimable(name, by: user, in: wish.slot) { [self] in
                     // A task's private volumes need not be durable: the task does not survive a power failure.
                     let volume = try await make(name, wanted, isDurable: !isOfTaskAlone, mayRedefine: isTask)
                     try folders.reclaim(name)

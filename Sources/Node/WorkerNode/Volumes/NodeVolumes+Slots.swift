@@ -31,7 +31,8 @@ extension NodeVolumes {
     /// Marks the unused slot volumes of a removed service for delayed removal, including those whose tasks were removed
     /// earlier.
     public func abandon(_ service: ServiceID) {
-        for name in catalog.ofSlots where catalog.service(of: name) == service && claims.users(of: name).isEmpty {
+        for name in catalog.ofSlots
+        where catalog.service(of: name) == service && claims.users(of: name).isEmpty && catalog.copy(of: name) == nil {
             do {
                 try folders.abandon(name)
             } catch { log.error("cannot mark the volume \(name), which no task wants any more: \(error)") }

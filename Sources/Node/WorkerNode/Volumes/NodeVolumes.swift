@@ -22,7 +22,7 @@ public final class NodeVolumes: Sendable {
     /// Directory volumes of running containers. They need no unmount, but an `unmount` event is still emitted.
     let bound = Mutex<Set<BoundFolder>>([])
     /// The transfers of the node's current orders.
-    let transfers = Mutex<[VolumeTransfer]>([])
+    let transfers = Mutex<[(transfer: VolumeTransfer, isSource: Bool)]>([])
     /// Told about changes that the managers wait for.
     let observer = Mutex<(@Sendable () -> Void)?>(nil)
 

@@ -25,14 +25,14 @@ struct VolumeFreezer: Sendable {
     /// Runs `body` while the volumes' containers are frozen. One call runs at a time.
     ///
     /// - Throws: ``Failure`` `deadlineExceeded` at the limit, at which the containers are thawed and `body` is
-    ///   cancelled; `conflict` if another container started meanwhile, whose writes `body` may have seen.
+    ///   cancelled; `conflict` if a container started or was thawed meanwhile, whose writes `body` may have seen.
     func frozen<Result: Sendable>(
         _ names: [String], limit: Duration, _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         try await volumes.turns.take(marker) {
             try Task.checkCancellation()
             let running = await runningContainers(of: names)
-            if running.isEmpty { return try await checked(names, knowing: [], body) }
+            if running.isEmpty { return try await checked(names, frozen: [], body) }
             var containers: [Container] = []
             // A container that a user has paused stays paused.
             for (_, container) in running where try await !container.isPaused() { containers.append(container) }
@@ -42,7 +42,7 @@ struct VolumeFreezer: Sendable {
                 let outcome: Swift.Result<Result?, any Error>
                 do {
                     for container in frozen { try await container.pause() }
-                    group.addTask { try await checked(names, knowing: running.map(\.user), body) }
+                    group.addTask { try await checked(names, frozen: running, body) }
                     group.addTask {
                         try await Task.sleep(for: limit)
                         throw Failure(
@@ -62,9 +62,14 @@ struct VolumeFreezer: Sendable {
     }
 
     private func checked<Result: Sendable>(
-        _ names: [String], knowing users: [VolumeUser], _ body: () async throws -> Result
+        _ names: [String], frozen: [(user: VolumeUser, container: Container)], _ body: () async throws -> Result
     ) async throws -> Result {
         let result = try await body()
+        // Stopping a container thaws it.
+        for (user, container) in frozen where try await !container.isPaused() || !container.process.isAlive {
+            throw Failure(.conflict, "\(user.name) was stopped or unpaused while the files of its volume were read")
+        }
+        let users = frozen.map(\.user)
         if let other = await runningContainers(of: names).first(where: { !users.contains($0.user) }) {
             throw Failure(.conflict, "\(other.user.name) started while the files of its volume were read")
         }

@@ -35,6 +35,10 @@ enum VolumeLimits {
     static let sendCeiling = Duration.seconds(30)
     /// How often an idle session checks whether a round is due.
     static let idleInterval = Duration.milliseconds(100)
+    /// How often an idle session checks that its target still listens.
+    static let probeInterval = Duration.seconds(1)
+    /// Maximum size of the labels and the last user that another node sends with a volume.
+    static let copiedRecordBytes = 64 << 10
     /// How long a machine's shutdown waits for the last refresh of its standby copies.
     static let flushTimeout = Duration.seconds(20)
     /// How long a manager's request waits for the volumes' sizes.

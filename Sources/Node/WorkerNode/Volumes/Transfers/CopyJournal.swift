@@ -37,6 +37,16 @@ struct CopyJournal: Sendable {
     /// Applies the stored passes, which must be durable.
     func commit(_ copy: VolumeCopy, of names: [String]) async throws {
         try File.createFolders(folder, mode: 0o700)
+        // A disk that fills up while the passes are applied would leave the copy between two moments.
+        let bytes = try TreeSurvey(of: [folder]).bytes
+        let room = try DiskRoom(at: folder).usableBytes
+        guard bytes <= room else {
+            try discard()
+            throw Failure(
+                .resourceExhausted,
+                "its disk has room for \(room >> 20) MiB, and the latest changes may need \(bytes >> 20) MiB: free some "
+                    + "space there (`swarmctl system df`)")
+        }
         try File.synchronizeFolder(of: folder)
         try VolumeMarker.write(Commit(volumes: names, copy: copy), to: commitFile)
         try await recover()

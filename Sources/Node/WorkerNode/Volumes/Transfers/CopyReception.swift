@@ -19,6 +19,7 @@ struct CopyReception {
         guard start.volumes.map(\.name) == transfer.volumes else {
             throw Failure(.invalidArgument, "the source offers other volumes than the managers have ordered")
         }
+        for volume in start.volumes { try check(volume) }
         let key = try TreeKey(bytes: start.key)
         try await journal.recover()
         try await checkRoom(for: start.bytes)
@@ -34,6 +35,17 @@ struct CopyReception {
         }
         try await answers.write(.state(state))
         return state
+    }
+
+    /// The labels must not make the copy a volume of a slot that the managers have not named.
+    private func check(_ volume: CopyStart.Volume) throws(Failure) {
+        let slot = VolumeSlot(labels: volume.labels).map { VolumeTransfer.Slot(service: $0.service, number: $0.number) }
+        // A transfer has no slots if a user moves volumes without tasks.
+        guard volume.estimatedBytes <= VolumeLimits.copiedRecordBytes,
+            transfer.slots.isEmpty || slot.map(transfer.slots.contains) ?? true
+        else {
+            throw Failure(.invalidArgument, "the labels of \(volume.name) are too large, or name another task's slot")
+        }
     }
 
     private func checkRoom(for bytes: UInt64) async throws {
@@ -71,6 +83,9 @@ struct CopyReception {
                 guard pass == nil, next.transfer == transfer.id, next.stage >= state.stage,
                     (next.stage >= .consistent) == (next.dataTime != nil)
                 else { throw Failure(.invalidArgument, "the source commits a state that the copy cannot have") }
+                guard transfer.volumes.allSatisfy({ volumes.catalog.copy(of: $0)?.transfer == transfer.id }) else {
+                    throw Failure(.conflict, "its copy was removed")
+                }
                 if state.stage >= .consistent, passes > 0 {
                     try await journal.commit(next, of: transfer.volumes)
                 } else {

@@ -18,6 +18,7 @@ struct CopySession {
     private var lastRound: Instant?
     /// How long the last pass of a move took, and when it ended.
     private var lastPass: (duration: Duration, end: Instant)?
+    private var lastProbe = Clock.now
 
     private var volumes: NodeVolumes { sending.freezer.volumes }
     private var transfer: VolumeTransfer { sending.order.transfer }
@@ -42,13 +43,14 @@ struct CopySession {
             writers.continuation.yield(writer)
             while true { try await Task.sleep(for: VolumeLimits.sendCeiling) }
         } reading: { answers in
+            let sender = TreeSender(roots: roots, key: key)
+            var answers = answers.makeAsyncIterator()
+            // First, because the writing side never runs if the call fails at once.
+            let state = try await readState(from: &answers, for: sender)
             var found = writers.stream.makeAsyncIterator()
             guard let writer = await found.next() else { throw Failure(.unavailable, "the connection was lost") }
-            var session = CopySession(
-                sending: sending, sender: TreeSender(roots: roots, key: key), writer: writer,
-                answers: answers.makeAsyncIterator(), state: VolumeCopy(transfer: transfer.id))
+            var session = CopySession(sending: sending, sender: sender, writer: writer, answers: answers, state: state)
             do {
-                try await session.readState()
                 while true { try await session.step() }
             } catch let error as WriteError {
                 // The target's reason for ending the call is in its answer.
@@ -66,14 +68,14 @@ struct CopySession {
         do { try await writer.write(message) } catch { throw WriteError(cause: error) }
     }
 
-    private mutating func readState() async throws {
+    private static func readState(
+        from answers: inout RPCAsyncSequence<CopyAnswer, any Error>.AsyncIterator, for sender: TreeSender
+    ) async throws -> VolumeCopy {
         while let answer = try await answers.next(isolation: #isolation) {
             switch answer {
             case .inventory(let batch):
-                try await OwnThread.run("volume-copy") { [sender] in try sender.take(inventory: batch) }
-            case .state(let copy):
-                state = copy
-                return
+                try await OwnThread.run("volume-copy") { try sender.take(inventory: batch) }
+            case .state(let copy): return copy
             }
         }
         try Task.checkCancellation()
@@ -98,12 +100,18 @@ struct CopySession {
             {
                 return try await catchUp()
             }
-        } else if transfer.phase != .switching, state.stage < .final {
+        } else if state.stage < .final, transfer.phase != .switching || lastRound == nil {
+            // While tasks are about to stop, only a new session freezes them: its round clears an earlier fault.
             let interval = transfer.phase == .standby ? transfer.interval : VolumeLimits.sendCeiling
             let flush = sending.read { $0.flushRequest }
             if lastRound.map({ last in Clock.now >= last + interval || flush.map { $0 > last } == true }) ?? true {
                 return try await refresh()
             }
+        }
+        // An empty pass reveals a broken session before the next round depends on it.
+        if Clock.now >= lastProbe + VolumeLimits.probeInterval {
+            try await write(.endOfPass)
+            lastProbe = Clock.now
         }
         try await Task.sleep(
             for: transfer.phase == .switching ? VolumeLimits.handoverInterval : VolumeLimits.idleInterval)
@@ -199,7 +207,7 @@ struct CopySession {
         // A volume that was replaced or removed meanwhile must not pass for the one that was copied.
         try sending.checkOriginals()
         try await write(.commit(VolumeCopy(transfer: transfer.id, stage: stage, dataTime: time)))
-        try await readState()
+        state = try await CopySession.readState(from: &answers, for: sender)
         sending.report("")
         sending.change { $0.hasCommitted = true }
     }

@@ -9,10 +9,10 @@ import Synchronization
 /// Copies of other nodes' volumes, and volumes that are being handed over. Both live in the volumes' directory, and a
 /// marker file keeps containers from using them.
 extension NodeVolumes {
-    /// The transfer that names this node's volume, or its copy of another node's.
+    /// The phase of the transfer that a copy belongs to.
     private func phase(of name: String) -> VolumeTransfer.Phase? {
         let copy = catalog.copy(of: name)
-        return transfers.withLock { $0.first { $0.id == copy?.transfer }?.phase }
+        return transfers.withLock { $0.first { $0.transfer.id == copy?.transfer }?.transfer.phase }
     }
 
     /// Throws for a copy, and for a volume that is being handed over.
@@ -28,11 +28,26 @@ extension NodeVolumes {
         }
     }
 
+    /// Keeps a task from creating an empty volume in place of one that a transfer has taken from this node, or has
+    /// failed to bring here.
+    private func checkPresence(of name: String, for slot: VolumeTransfer.Slot?) throws(Failure) {
+        guard let slot else { return }
+        let isElsewhere = transfers.withLock { all in
+            all.contains { transfer, isSource in
+                transfer.volumes.contains(name) && transfer.slots.contains(slot)
+                    && (isSource ? transfer.phase.isHandedOver : !transfer.phase.isHandedOver)
+            }
+        }
+        if isElsewhere, try folders.find(name) == nil {
+            throw Failure(.conflict, "the data of the volume \(name) is on another node")
+        }
+    }
+
     /// Runs `body` under the volume's lock in `turns`, once the container may claim the volume. A task may be prepared
     /// on a copy that is about to become the volume. It also waits for a moment, because its assignment may be faster
     /// than the order that came with it.
     func whenClaimable<Result: Sendable>(
-        _ name: String, by user: VolumeUser, _ body: @Sendable () async throws -> Result
+        _ name: String, by user: VolumeUser, in slot: VolumeTransfer.Slot?, _ body: @Sendable () async throws -> Result
     ) async throws -> Result {
         let end = Clock.now + (user.kind == .task ? VolumeLimits.orderTimeout : .zero)
         while true {
@@ -40,6 +55,7 @@ extension NodeVolumes {
                 let isArriving = phase(of: name).map { $0 == .switching || $0.isHandedOver } ?? false
                 do throws(Failure) {
                     if !(isArriving && user.kind == .task) { try checkUsable(name) }
+                    try checkPresence(of: name, for: slot)
                 } catch {
                     if Clock.now >= end { throw error }
                     return nil
@@ -126,6 +142,7 @@ extension NodeVolumes {
                 else { return }
                 switch end {
                 case .promote:
+                    try folders.reclaim(name)
                     try folders.mark(name, as: nil)
                     catalog.change(name) { $0.copy = nil }
                     report("create", volume)

@@ -59,7 +59,7 @@ final class Sending: Sendable {
     func run(_ connections: NodeConnections) async {
         var backoff = Backoff(first: VolumeLimits.sendPause, ceiling: VolumeLimits.sendCeiling)
         while !Task.isCancelled {
-            let order = order
+            let (order, flush) = read { ($0.order, $0.flushRequest) }
             do {
                 let originals = try originals()
                 change { ($0.originals, $0.hasCommitted) = (originals, false) }
@@ -74,8 +74,8 @@ final class Sending: Sendable {
             }
             if read({ $0.hasCommitted }) { backoff.reset() }
             let end = Clock.now + backoff.onFailure(now: Clock.now)
-            // A new phase or address ends the pause.
-            while Clock.now < end, self.order == order, !Task.isCancelled {
+            // A new phase or address ends the pause, and so does the machine's shutdown.
+            while Clock.now < end, self.order == order, read({ $0.flushRequest }) == flush, !Task.isCancelled {
                 try? await Task.sleep(for: VolumeLimits.idleInterval)
             }
         }

@@ -42,7 +42,9 @@ public actor VolumeTransfers {
     private var orders: [TransferID: TransferOrder] = [:]
     private var jobs: [TransferID: Job] = [:]
     private var sendings: [TransferID: Sending] = [:]
-    /// Waits for the jobs of vanished orders, and then cleans up after them.
+    /// Waits for the jobs of vanished orders, and then tries once to clean up after them; false if that failed.
+    private var settling: Task<Bool, Never>?
+    /// Repeats a failed cleanup.
     private var tidying: Task<Void, Never>?
     private var isStopped = false
 
@@ -58,7 +60,7 @@ public actor VolumeTransfers {
     public func follow(_ all: [TransferOrder]) {
         guard !isStopped else { return }
         orders = Dictionary(all.map { ($0.transfer.id, $0) }) { $1 }
-        volumes.transfers.withLock { $0 = all.map(\.transfer) }
+        volumes.transfers.withLock { $0 = all.map { ($0.transfer, isSource: $0.transfer.source == node) } }
         for order in all {
             let (id, duty) = (order.transfer.id, Duty(order.transfer, on: node))
             sendings[id]?.change { $0.order = order }
@@ -72,11 +74,13 @@ public actor VolumeTransfers {
             (jobs[id], sendings[id]) = (nil, nil)
         }
         tidying?.cancel()
-        tidying = Task { [tidying] in
+        let settled = Task { [tidying] in
             await tidying?.value
             for job in ended.values { await job.task?.value }
-            await retrying { try await self.tidy() }
+            return (try? await tidy()) != nil
         }
+        settling = settled
+        tidying = Task { if await !settled.value { await retrying { try await self.tidy() } } }
         publishFaults()
     }
 
@@ -92,10 +96,10 @@ public actor VolumeTransfers {
     /// stopped, a takeover then loses nothing.
     public func flush() async {
         let start = Clock.now
-        let standbys = sendings.values.filter { $0.order.transfer.phase == .standby }
+        let standbys = sendings.values.filter { $0.read { $0.order.transfer.phase == .standby || $0.lastRound != nil } }
         for sending in standbys { sending.change { $0.flushRequest = start } }
         while Clock.now < start + VolumeLimits.flushTimeout,
-            standbys.contains(where: { $0.read { $0.fault.isEmpty && $0.lastRound.map { $0 < start } ?? true } })
+            standbys.contains(where: { $0.read { $0.lastRound.map { $0 < start } ?? true } })
         {
             do { try await Task.sleep(for: VolumeLimits.handoverInterval) } catch { return }
         }
@@ -188,13 +192,17 @@ public actor VolumeTransfers {
     /// Ends the locks and copies that have no order.
     private func tidy() async throws {
         try await tidyLocks()
+        var failure: (any Error)?
         for (id, names) in volumes.catalog.copies where orders[id] == nil {
-            try await CopyJournal(of: id, in: volumes).recover()
             // A new transfer of the same volume uses the copy as its base.
-            let wanted = orders.values.map(\.transfer).filter { $0.target == node && $0.phase.isSending }.flatMap(
-                \.volumes)
-            try await volumes.endCopies(of: id, named: names.filter { !wanted.contains($0) }, .abandon)
+            let wanted = orders.values.map(\.transfer).filter { $0.target == node && $0.phase.isSending }
+                .flatMap(\.volumes)
+            do {
+                try await CopyJournal(of: id, in: volumes).recover()
+                try await volumes.endCopies(of: id, named: names.filter { !wanted.contains($0) }, .abandon)
+            } catch { failure = error }
         }
+        if let failure { throw failure }
     }
 
     // MARK: Receiving
@@ -208,7 +216,7 @@ public actor VolumeTransfers {
         let end = Clock.now + VolumeLimits.orderTimeout
         while orders[id] == nil, Clock.now < end { try await Task.sleep(for: VolumeLimits.handoverInterval) }
         // The copies of earlier transfers must be at rest before this one takes them.
-        await tidying?.value
+        _ = await settling?.value
         for name in orders[id]?.transfer.volumes ?? [] {
             guard let other = volumes.catalog.copy(of: name)?.transfer, other != id, let job = jobs[other] else {
                 continue
