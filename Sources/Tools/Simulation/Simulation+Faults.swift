@@ -149,6 +149,11 @@ extension Simulation {
             trace("agent \(agent.description.hostname) does not reach manager \(manager)")
             agent.partedFrom[manager] = now + chance.pick(300_000...15_000_000)
         }
+        if isDue(options.agentOutages) {
+            coverage.note(.agentOutage)
+            trace("agent \(agent.description.hostname) is cut off for long")
+            agent.cutOff(until: now + chance.pick(45_000_000...90_000_000))
+        }
         if isDue(options.agentCutOffs) {
             coverage.note(.agentCutOff)
             trace("agent \(agent.description.hostname) is cut off")

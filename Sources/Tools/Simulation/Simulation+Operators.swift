@@ -33,6 +33,8 @@ extension Simulation {
             propose(restorations(tables), through: process)
         } else if chance.perMinute(options.nodeRemovals, every: Self.interval) {
             if let agent = chance.pick(agents) { remove(agent, through: process) }
+        } else if chance.perMinute(options.volumeOperations, every: Self.interval) {
+            propose(volumeOperation(tables), through: process)
         } else if chance.perMinute(options.operations, every: Self.interval) {
             let (changes, interest) = operation(tables)
             propose(changes, through: process, as: interest)
@@ -179,7 +181,7 @@ extension Simulation {
             order: action != .continue && chance.percent(50) ? .startFirst : .stopFirst)
     }
 
-    private func workers(_ tables: ClusterTables) -> [Node] { tables.nodes.sorted.filter { !isMachine($0.id) } }
+    func workers(_ tables: ClusterTables) -> [Node] { tables.nodes.sorted.filter { !isMachine($0.id) } }
 
     private func set(_ availability: NodeAvailability, _ node: Node) -> [Change] {
         var node = node
@@ -188,7 +190,7 @@ extension Simulation {
         return [.update(.node(node), bySpec: true)]
     }
 
-    private func update(_ service: Service, _ change: (inout ServiceSpec) -> Void) -> [Change] {
+    func update(_ service: Service, _ change: (inout ServiceSpec) -> Void) -> [Change] {
         var spec = service.spec
         change(&spec)
         return [.update(.service(ServiceUpdates.updated(service, to: spec, now: time)), bySpec: true)]
@@ -240,7 +242,7 @@ extension Simulation {
                 }
             }
         }
-        return nil
+        return volumesProblem(tables)
     }
 
     private func problem(of service: Service, _ tables: ClusterTables) -> String? {

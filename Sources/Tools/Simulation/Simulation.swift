@@ -25,6 +25,7 @@ public final class Simulation {
 
     let options: SimulationOptions
     let chance: Chance
+    let volumeChance: Chance
     let scheduler = Scheduler()
     private(set) var network: SimulatedNetwork
     private(set) var managers: [SimulatedManager] = []
@@ -33,6 +34,7 @@ public final class Simulation {
     var checker = RaftChecker()
     var clusterChecker = ClusterChecker()
     var withdrawalChecker = WithdrawalChecker()
+    var dataChecker = DataChecker()
     /// Registers with a write of unknown outcome that is about to be retried.
     var doubted: Set<Int> = []
     var history: History
@@ -66,6 +68,7 @@ public final class Simulation {
     ///   - story: receives each trace line.
     public init(seed: UInt64, faultSeconds: Int? = nil, story: ((String) -> Void)? = nil) {
         chance = Chance(runOf: seed)
+        volumeChance = Chance(volumesOf: seed)
         var options = SimulationOptions(seed: seed)
         options.faultSeconds = faultSeconds ?? options.faultSeconds
         self.options = options
@@ -111,6 +114,7 @@ public final class Simulation {
         lastNode = agents.count - 1
         for agent in agents { agent.start() }
         if !agents.isEmpty { planOperations() }
+        if !agents.isEmpty { planVolumeSteps() }
         planFaults()
         planRoles()
         try run(until: options.faultSeconds * 1_000_000)

@@ -117,7 +117,9 @@ struct TransferPass {
                 ($0.phase == .switching || $0.phase.isHandedOver) && $0.overlaps(transfer) && $0.target == target.id
             }
             let isOwner = transfer.volumes.contains(where: target.hasOriginal)
-            let isLeft = !isTargetAgain && !isOwner && stopTasks(on: target, using: transfer)
+            let isLeft =
+                !isTargetAgain && !isOwner && tables.nodes[transfer.source] != nil
+                && stopTasks(on: target, using: transfer)
             if isLeft || target.hasAnyCopy(for: transfer) { return transfer }
         }
         // Users are still to learn why it failed, and a drain is not to try the same node again at once.
@@ -135,7 +137,9 @@ struct TransferPass {
         where task.slot > 0 && !task.isOfJob && !task.status.state.isTerminal {
             // Later tasks that may run anywhere would be sent here and stopped again and again.
             let isTied = tables.services[task.serviceID]?.spec.localVolumeTie == .firm
-            let isSent = task.meta.createdAt <= transfer.since || isTied && tables.home(of: task) ?? node.id != node.id
+            let isSent =
+                task.meta.createdAt <= transfer.since.past(at: now)
+                || isTied && tables.home(of: task) ?? node.id != node.id
             guard isSent, tables.volumeNames(of: task, on: node).contains(where: transfer.volumes.contains) else {
                 continue
             }

@@ -1,6 +1,6 @@
 import Primitives
 
-/// The random source of a run. There is only one, so the seed determines the whole run.
+/// A random source of a run. All are derived from the seed, which so determines the whole run.
 final class Chance {
     var random: SeededRandom
 
@@ -12,6 +12,11 @@ final class Chance {
     /// 0 does not change the run.
     convenience init(runOf seed: UInt64) {
         self.init(seed: seed ^ 0x5349_4d55_4c41_5445)
+    }
+
+    /// The stream for the steps of transfers, so that they do not change runs that have none.
+    convenience init(volumesOf seed: UInt64) {
+        self.init(seed: seed ^ 0x564f_4c55_4d45_5321)
     }
 
     func percent(_ percent: Int) -> Bool { Int.random(in: 0..<100, using: &random) < percent }

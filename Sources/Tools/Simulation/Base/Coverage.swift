@@ -9,7 +9,7 @@ public enum Fault: Int, CaseIterable, Sendable {
     case diskFull, slowSync, corruptedWrite
     case clockDrift, wallClockJump, machineSuspended
     case agentKilled, agentRebooted, agentCutOff, agentSessionBroken, containerFailed, agentRecordLost
-    case agentPartedFromManager, agentSessionHalfOpen, agentWithdrawalLate
+    case agentPartedFromManager, agentSessionHalfOpen, agentWithdrawalLate, agentOutage
 }
 
 /// The kinds of directive that a member gives its shell.
@@ -39,6 +39,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case slotsChecked, nodeLost, nodeDrained, drainedTaskRelieved, servingTaskRelieved, nodeRemoved,
         removedNodeTurnedAway, serviceScaled, serviceUpdated, serviceRebalanced, serviceRemoved
     case updateCompleted, rollbackCompleted, jobSlotDone, servingTaskStopped, volumeFoundAgain
+    case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
     case clusterConverged, servicesConverged
 }
 

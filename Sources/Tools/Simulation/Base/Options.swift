@@ -86,19 +86,26 @@ public struct SimulationOptions: Sendable {
     public let volumePercent: Int
     /// The percentage of endpoint withdrawals that a machine applies seconds late.
     public let lateWithdrawalPercent: Int
+    /// Moves, cancellations and other operator actions on volumes, per minute.
+    public let volumeOperations: Int
+    /// Losses of a worker that are long enough for a standby copy to take over, per minute.
+    public let agentOutages: Int
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
         func rate(_ most: Int) -> Int { chance.percent(45) ? 0 : chance.pick(1...most) }
         self.seed = seed
+        // Runs about volumes need several workers, and minutes for a takeover. They are chosen by the seed itself, so
+        // that all other runs draw the same options.
+        let isOfVolumes = seed % 12 == 10
         managers = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5][chance.pick(0...9)]
         let changesMembership = chance.percent(50)
         joiners = changesMembership ? chance.pick(1...3) : 0
         promotesLearners = chance.percent(60)
         clients = chance.pick(2...6)
         keys = chance.pick(1...4)
-        faultSeconds = chance.pick(20...60)
-        workers = chance.percent(60) ? 0 : chance.pick(1...4)
+        faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : 1)
+        workers = isOfVolumes ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3)
         operations = chance.pick(5...60)
         heartbeatSeconds = chance.pick(1...4)
@@ -107,7 +114,7 @@ public struct SimulationOptions: Sendable {
         agentReboots = rate(6)
         agentCutOffs = rate(8)
         readPercent = chance.pick(20...70)
-        thinkMilliseconds = chance.pick(10...400)
+        thinkMilliseconds = chance.pick(10...400) + (isOfVolumes ? 2_000 : 0)
         valueBytes = chance.pick(0...200)
         entriesBetweenSnapshots = UInt64(chance.pick(8...150))
         entriesKeptBehindSnapshot = UInt64(chance.percent(30) ? 0 : chance.pick(0...40))
@@ -150,6 +157,8 @@ public struct SimulationOptions: Sendable {
         jobPercent = rate(60)
         volumePercent = rate(60)
         lateWithdrawalPercent = rate(100)
+        volumeOperations = isOfVolumes ? chance.pick(6...40) : 0
+        agentOutages = isOfVolumes ? rate(2) : 0
     }
 }
 

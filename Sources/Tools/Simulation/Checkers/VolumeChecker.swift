@@ -13,6 +13,8 @@ struct VolumeChecker {
     }
 
     private var places: [String: Place] = [:]
+    /// Volumes that have been part of a move or a standby copy. ``DataChecker`` follows those.
+    private var transferred: Set<String> = []
 
     mutating func check(
         _ change: StateChange, _ tables: ClusterTables, _ coverage: CoverageCounter
@@ -20,8 +22,10 @@ struct VolumeChecker {
         if case .node(let removed) = change.before, change.after == nil {
             places = places.filter { $0.value.node != removed.id }
         }
+        if case .cluster(let cluster) = change.after { transferred.formUnion(cluster.transfers.flatMap(\.volumes)) }
         guard case .task(let task) = change.after, let node = task.nodeID,
-            let volume = task.spec.container.mounts.first?.folderName, tables.nodes[node] != nil
+            let volume = task.spec.container.mounts.first?.folderName, tables.nodes[node] != nil,
+            !transferred.contains(volume)
         else { return }
         var before: ClusterTask?
         if case .task(let task) = change.before { before = task }

@@ -376,6 +376,7 @@ extension ManagerProcess {
                 let changes = Array(committed.changes[known...])
                 world.withdrawalChecker.note(changes, at: world.now)
                 try world.clusterChecker.check(changes, tables, world.coverage)
+                try world.checkData(changes, tables)
             }
             if case .membership(let membership) = entry.kind {
                 try world.membershipApplied(membership, at: entry.index)

@@ -14,6 +14,10 @@ final class SimulatedAgent {
     unowned let world: Simulation
     private(set) var description: NodeDescription
     private var toldVolumes: [NodeVolume]?
+    var volumes = SimulatedVolumes()
+    /// Whether a transfer may have changed the volumes since their last report.
+    var hasVolumeNews = false
+    private(set) var startedAt: Microseconds = 0
     /// Nil while the daemon is down.
     var daemon: Agent?
     private var records: [TaskID: TaskRecord] = [:]
@@ -63,6 +67,7 @@ final class SimulatedAgent {
         life += 1
         world.trace("agent \(description.hostname) starts")
         daemon = Agent()
+        startedAt = world.now
         // Remove containers that have no task record.
         for id in containers.keys where records[id] == nil { containers[id] = nil }
         for (id, record) in records.sorted(by: { $0.key < $1.key }) {
@@ -118,7 +123,7 @@ final class SimulatedAgent {
     }
 
     func cutOff(until time: Microseconds) {
-        cutOffUntil = time
+        cutOffUntil = world.options.agentOutages > 0 ? max(time, cutOffUntil) : time
         session?.breakUp()
     }
 
@@ -126,6 +131,7 @@ final class SimulatedAgent {
     func retire() {
         crash(isReboot: false)
         containers = [:]
+        volumes = SimulatedVolumes()
         (records, earlierRecords) = ([:], [:])
         isRetired = true
     }
@@ -220,7 +226,7 @@ final class SimulatedAgent {
     // MARK: Directives
 
     /// Feeds an event to the daemon and performs the resulting directives.
-    private func act(_ event: (inout Agent) -> [Agent.Directive]) {
+    func act(_ event: (inout Agent) -> [Agent.Directive]) {
         guard var running = daemon else { return }
         daemon = nil
         let directives = event(&running)
@@ -238,12 +244,13 @@ final class SimulatedAgent {
         }
     }
 
-    /// Records the task's volume, which stays on the machine's disk regardless of the task's fate.
-    private func useVolume(of task: ClusterTask) {
-        guard let name = task.spec.container.mounts.first?.folderName else { return }
-        var volumes = (description.volumes ?? []).filter { $0.name != name }
-        volumes.append(NodeVolume(name: name, usedAt: wallClock, usedBy: "\(task.serviceName).\(task.slot)"))
-        description.volumes = volumes.bounded
+    /// Updates the volumes in the node's description. The next report carries them.
+    func describeVolumes() { description.volumes = volumes.described }
+
+    func reportVolumes() {
+        guard let session, let volumes = description.volumes, volumes != toldVolumes else { return }
+        toldVolumes = volumes
+        session.submit { duties, id in duties.volumes(id, volumes) }
     }
 
     func report(_ task: TaskID, _ status: TaskStatus) {
@@ -288,7 +295,7 @@ extension SimulatedAgent {
         case .cancelPreparation: break
         case .start(let id):
             requireFresh(id)
-            later(5...100) { [self] in started(id) }
+            later(5...100) { [self] in startOnceVolumeIsOwn(id) }
         case .probe(let id, _, _):
             later(5...50) { [self] in act { $0.onHealthResult(id, exitCode: 0, now: now, wallClock: wallClock) } }
         case .ask(let id, _):
@@ -334,19 +341,23 @@ extension SimulatedAgent {
             let failure = Failure(.notFound, "no such image: \(task.spec.container.image)")
             return act { $0.onPrepared(task.id, .failure(failure), now: now, wallClock: wallClock) }
         }
-        useVolume(of: task)
+        claimVolume(of: task)
+    }
+
+    func createContainer(of task: ClusterTask) {
         containers[task.id] = Container(state: .created)
         let status = ContainerStatus(containerID: "\(task.id)")
         act { $0.onPrepared(task.id, .success(status), now: now, wallClock: wallClock) }
     }
 
-    private func started(_ id: TaskID) {
+    func started(_ id: TaskID) {
         guard containers[id] != nil, !isUnlucky else {
             let failure = Failure(.internal, "the container does not start")
             return act { $0.onStarted(id, .failure(failure), now: now, wallClock: wallClock) }
         }
         containers[id]?.state = .running
         world.coverage.note(.containerStarted)
+        checkData(atStartOf: id)
         let image = records[id]?.task.spec.container.image
         let isBad = image == "bad"
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }
