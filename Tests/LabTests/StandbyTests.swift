@@ -23,7 +23,7 @@ import Testing
         #expect(data >= copied && [data, data + 1].contains(log), "\(data) and \(log) rows")
         try stack.awaitWriting(on: "n3", seconds: 60)
         try stack.expectRows(on: "n3", atLeast: data + 1)
-        #expect(try stack.task()?.error.contains("continues with the data of") == true)
+        #expect(try lab.on("n1", "service", "ps", "--no-trunc", "safe_db").contains("continues with the data of"))
 
         let lost = try stack.rows(on: "n2")
         try #require(lost.count > data)

@@ -2,15 +2,21 @@
 ///
 /// Ordered by value, which is also the order of the text.
 public struct Identifier<Entity>: Hashable, Comparable, Sendable, CustomStringConvertible, LosslessStringConvertible {
-    public let value: UInt128
+    /// Not a single UInt128: on x86-64, Swift 6.3 corrupts the stack when an async function or closure gets one there.
+    @usableFromInline let high: UInt64
+    @usableFromInline let low: UInt64
 
-    public init(value: UInt128) {
-        self.value = value
+    @inlinable public init(value: UInt128) {
+        high = UInt64(truncatingIfNeeded: value >> 64)
+        low = UInt64(truncatingIfNeeded: value)
     }
+
+    @inlinable public var value: UInt128 { UInt128(high) << 64 | UInt128(low) }
 
     /// A fresh id; the caller owns the source of randomness.
     public init(using random: inout some RandomNumberGenerator) {
-        value = UInt128(random.next()) << 64 | UInt128(random.next())
+        high = random.next()
+        low = random.next()
     }
 
     /// Reads exactly 25 base-36 digits, either case; nil for anything else or a value above 128 bits.
@@ -25,7 +31,7 @@ public struct Identifier<Entity>: Hashable, Comparable, Sendable, CustomStringCo
             if overflow || carry { return nil }
             value = sum
         }
-        self.value = value
+        self.init(value: value)
     }
 
     public var description: String {
@@ -40,7 +46,7 @@ public struct Identifier<Entity>: Hashable, Comparable, Sendable, CustomStringCo
         }
     }
 
-    public static func < (a: Self, b: Self) -> Bool { a.value < b.value }
+    @inlinable public static func < (a: Self, b: Self) -> Bool { a.value < b.value }
 }
 
 private enum IdentifierText {

@@ -184,10 +184,7 @@ actor PlainContainers {
             }
         case .start(let id): Task { await launch(id) }
         case .stop(let id, let order): Task { await end(id, order) }
-        // Do not merge these cases into one closure that captures the flag: Swift 6.3.1 leaves the stack corrupted
-        // after it on x86-64.
-        case .remove(let id, true): Task { await remove(id, withVolumes: true) }
-        case .remove(let id, false): Task { await remove(id, withVolumes: false) }
+        case .remove(let id, let withVolumes): Task { await remove(id, withVolumes: withVolumes) }
         case .probe(let id, let timeout): Task { await probe(id, timeout: timeout) }
         case .tell(let id, let notice): tell(id, notice)
         }

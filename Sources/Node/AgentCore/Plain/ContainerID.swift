@@ -3,12 +3,14 @@ public import Primitives
 
 /// A plain container's id: 256 random bits, written as 64 hexadecimal digits.
 public struct ContainerID: Hashable, Comparable, Sendable, CustomStringConvertible, LosslessStringConvertible {
-    public let high: UInt128
-    public let low: UInt128
+    /// The first half, which is the container's id in networks and volumes: they know only task ids.
+    public let task: TaskID
+    /// The second half. An ``Identifier`` too, because a UInt128 must not be passed to async functions.
+    private let rest: Identifier<ContainerID>
 
     public init(high: UInt128, low: UInt128) {
-        self.high = high
-        self.low = low
+        task = TaskID(value: high)
+        rest = Identifier(value: low)
     }
 
     /// Nil unless it is 64 hexadecimal digits in lower case.
@@ -31,7 +33,7 @@ public struct ContainerID: Hashable, Comparable, Sendable, CustomStringConvertib
     public var description: String {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(32)
-        for part in [high, low] {
+        for part in [task.value, rest.value] {
             for shift in stride(from: 120, through: 0, by: -8) {
                 bytes.append(UInt8(truncatingIfNeeded: part >> shift))
             }
@@ -39,8 +41,5 @@ public struct ContainerID: Hashable, Comparable, Sendable, CustomStringConvertib
         return Hexadecimal.text(of: bytes)
     }
 
-    /// The container's id in networks and volumes, which know only task ids.
-    public var task: TaskID { TaskID(value: high) }
-
-    public static func < (a: Self, b: Self) -> Bool { (a.high, a.low) < (b.high, b.low) }
+    public static func < (a: Self, b: Self) -> Bool { (a.task, a.rest) < (b.task, b.rest) }
 }
