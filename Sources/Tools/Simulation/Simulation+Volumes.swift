@@ -92,18 +92,23 @@ extension Simulation {
             try dataChecker.checkHandover(
                 of: name, by: transfer, original: writes(on: transfer.source), copy: writes(on: transfer.target) ?? [],
                 isFenced: options.clockJumps == 0, at: tables.index, coverage)
+            try dataChecker.checkFencing(of: name, by: transfer, writers: unfencedNodes(name))
         }
     }
 
-    func checkWrite(to name: String, on agent: SimulatedAgent) {
+    /// The nodes on which a task runs with the volume, and whose daemons have had the time to stop it.
+    private func unfencedNodes(_ name: String) -> [NodeID] {
         // Containers outlive their daemon, and a new daemon counts the time without managers from its start.
         let fencingTime = Int(Standby.replaceAfter.wholeMilliseconds) * 1000
-        let rivals = agents.filter {
-            $0 !== agent && $0.daemon != nil && $0.startedAt + fencingTime < now && !$0.writers(of: name).isEmpty
-        }
+        return agents.filter { $0.daemon != nil && $0.startedAt + fencingTime < now && !$0.writers(of: name).isEmpty }
+            .map(\.id)
+    }
+
+    func checkWrite(to name: String, on agent: SimulatedAgent) {
+        let rivals = unfencedNodes(name).filter { $0 != agent.id }
         let writes = agent.volumes.folders[name]?.writes ?? []
         checkData { checker throws(Violation) in
-            try checker.checkWrite(to: name, writes, on: agent.id, rivals: rivals.map(\.id), coverage)
+            try checker.checkWrite(to: name, writes, on: agent.id, rivals: rivals, coverage)
         }
     }
 

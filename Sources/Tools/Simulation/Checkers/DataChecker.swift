@@ -87,6 +87,16 @@ struct DataChecker {
         records[name] = record
     }
 
+    /// Checks that a takeover waits until the source's tasks have stopped by themselves.
+    ///
+    /// - Parameter writers: the nodes on which a task runs with the volume, although their daemons could have stopped it.
+    func checkFencing(of name: String, by transfer: VolumeTransfer, writers: [NodeID]) throws(Violation) {
+        guard let record = record(of: name), !record.unfenced.contains(transfer.source),
+            !removed.contains(transfer.source), writers.contains(transfer.source)
+        else { return }
+        throw .safety("\(name) is \(transfer.phase) while a task on node \(transfer.source) writes to it")
+    }
+
     // MARK: The nodes
 
     mutating func noteCreation(of name: String, on node: NodeID, by task: TaskID) {
