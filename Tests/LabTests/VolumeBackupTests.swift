@@ -129,7 +129,9 @@ struct RemoteBackupTests {
     func aVolumeIsBackedUpToS3() throws {
         let location = "s3:http://\(lab.registryAddress):9000/bucket/cluster"
         let variables = "AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test-secret RESTIC_PASSWORD=password"
-        try serving("moto_server -H \(lab.registryAddress) -p 9000", port: 9000) {
+        // The lab's hosts have their own PATH, and no DNS server for the server's lookup of its own name.
+        let server = try Command.run(["sh", "-c", "command -v moto_server"]).output.trimmingCharacters(in: .newlines)
+        try serving("RES_OPTIONS='timeout:1 attempts:1' \(server) -H \(lab.registryAddress) -p 9000", port: 9000) {
             try lab.script("n1", "\(variables) swarmctl volume repository add \(location)")
             try backUpAndRestore("in-s3", in: location)
             try lab.script("n1", "\(variables) restic --no-cache -r \(location) check --read-data")

@@ -55,6 +55,13 @@ enum ResticFault {
             return Failure(
                 .unavailable, "cannot reach the repository \(name): check its server and the network\(detail)")
         }
+        // restic may exit before it has passed on the reason that ssh gives.
+        if has("unable to start the sftp session") {
+            return Failure(
+                .unavailable,
+                "ssh cannot log in to \(name): check that its server runs, its host key (--known-hosts), and the key "
+                    + "for the login (--identity)")
+        }
         return Failure(.internal, "restic failed on the repository \(name) with exit code \(outcome.exitCode)\(detail)")
     }
 
