@@ -292,7 +292,8 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
-            "ConnectionFaults", "CArchive", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
+            "ConnectionFaults", "CArchive", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix, nioSSL,
+            asyncHTTPClient, nioHTTP1,
         ]),
     tests(
         "WorkerNode",
@@ -320,7 +321,8 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
-            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", grpc, logging, nioCore, nioPosix, x509,
+            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", grpc, logging, nioCore, nioPosix,
+            x509,
         ]),
     tests(
         "NodeDaemon",

@@ -109,7 +109,8 @@ final class NodeRuntime: Sendable {
         _ surroundings: Surroundings, _ log: Logger
     ) {
         containersSocket = surroundings.containersSocket
-        transfers = VolumeTransfers(node: credentials.current.identity.node, tasks: agent.tasks, connections: connections)
+        transfers = VolumeTransfers(
+            node: credentials.current.identity.node, tasks: agent.tasks, connections: connections)
         backups = VolumeBackups(
             tasks: agent.tasks, hostname: agent.tasks.hostname, stateFolder: surroundings.folder.path,
             runFolder: surroundings.runFolder, log: log)
@@ -186,7 +187,8 @@ final class NodeRuntime: Sendable {
             onRefusal: { [log, complaints = RepeatedLogFilter()] refusal in
                 if complaints.isNews(refusal, at: Clock.now) { log.warning("a connection is refused: \(refusal)") }
             },
-            services: worker.services(tasks) + [tasks.imageService, transfers.service, backups.service] + slot.services, links: slot.links,
+            services: worker.services(tasks) + [tasks.imageService, transfers.service, backups.service] + slot.services,
+            links: slot.links,
             tunnels: tunnels, connections: accepted)
         var failure: (any Error)?
         do {

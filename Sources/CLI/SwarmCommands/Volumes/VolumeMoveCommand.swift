@@ -36,7 +36,8 @@ struct VolumeMoveCommand: EngineCommand {
             }
             return Console.line(volume)
         }
-        var query = [("volume", volume), ("to", try await engine.nodeName(node))]
+        let target = try await engine.nodeName(node)
+        var query = [("volume", volume), ("to", target)]
         if let bwlimit { query.append(("bwlimit", String(try FlagValue.bytes(bwlimit)))) }
         if force { query.append(("force", "true")) }
         func post(_ query: [(String, String)]) async throws -> MoveWatch {
