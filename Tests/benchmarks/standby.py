@@ -221,7 +221,8 @@ def bring_back(lab, node):
     lab.command("heal")
     lab.command("start", node)
     lab.wait_ready()
-    kept = wait(f"{node} keeps its volume aside", lambda: lab.kept_aside(node, VOLUME))
+    # The volume gets its label just before its new name.
+    kept = wait(f"{node} keeps its volume aside", lambda: [name for name in lab.kept_aside(node, VOLUME) if name != VOLUME])
     if len(kept) != 1 or not before or listing(kept[0]) != before:
         raise Fault(f"{node} has kept {', '.join(kept)} aside, which is not its volume as it was at the loss")
     lab.on(node, "volume", "rm", kept[0])
