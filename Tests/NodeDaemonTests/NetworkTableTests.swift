@@ -162,8 +162,7 @@ import Testing
             ),
             (["parent": "eth0"], nil, "the subnet of the LAN"),
         ] as [([String: String], String?, String)])
-    func `Invalid macvlan settings are rejected`(options: [String: String], subnet: String?, part: String) throws
-    {
+    func `Invalid macvlan settings are rejected`(options: [String: String], subnet: String?, part: String) throws {
         var request = Docker.NetworkCreate(Name: "lan")
         request.Driver = "macvlan"
         request.Options = options

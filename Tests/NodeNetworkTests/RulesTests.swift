@@ -229,8 +229,7 @@ import Testing
         """
     }
 
-    @Test func `A table owned by another process is skipped, and reported until it has a rule for swarm0`()
-    {
+    @Test func `A table owned by another process is skipped, and reported until it has a rule for swarm0`() {
         let ruleset = firewalld("ct state { established, related } accept") + docker
         #expect(ForeignForwarding.additions(ruleset) == ForeignForwarding.additions(docker))
         #expect(

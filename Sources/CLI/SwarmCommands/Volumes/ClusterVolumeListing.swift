@@ -72,8 +72,8 @@ enum ClusterVolumeListing {
 extension Docker.VolumeTransfer {
     /// The bytes that the present pass has yet to read; nil if unknown.
     var bytesLeft: Int64? {
-        guard let TotalBytes, let CopiedBytes else { return nil }
-        return TotalBytes - min(TotalBytes, max(0, CopiedBytes))
+        guard let total = TotalBytes, let copied = CopiedBytes else { return nil }
+        return total - min(total, max(0, copied))
     }
 }
 

@@ -1,3 +1,5 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
+
 // Repositories and backups of volumes: extensions of Docker's API.
 extension Docker {
     /// The request that adds a repository, or replaces its credentials.
