@@ -17,6 +17,7 @@ import Testing
     @Test func anIdSurvivesAnAsyncCallOnTheStack() async {
         #expect(MemoryLayout<ID>.alignment == 8)
         let found = await Self.echo(1, 1, 1, 1, 1, 1, ID(value: 1 << 100), 1)
-        #expect(found.value == 1 << 100 + 7)
+        let wanted = ID(value: 1 << 100 + 7)
+        #expect(found == wanted)
     }
 }
