@@ -35,6 +35,7 @@ public struct FakeEngine: Sendable {
             containers: engine.containers, files: files, networks: FakeNetworks(), builds: builds, metrics: metrics,
             registry: engine.registry, endContainers: endContainers, check: check)
         api.clusterVolumes = clusterVolumes
+        api.backups = UnreachableBackups()
         var logger = Logger(label: "engine")
         logger.logLevel = .error
         let (listening, continuation) = AsyncStream.makeStream(of: Void.self)
