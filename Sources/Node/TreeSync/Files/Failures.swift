@@ -46,7 +46,7 @@ struct TreeBudget {
 
 /// Keeps writes out of a disk's reserve.
 struct DiskAllowance {
-    /// What may be written before the free space is read again.
+    /// Bytes that may be written before the free space is read again.
     private var bytesLeft: UInt64 = 0
 
     mutating func take(_ count: Int, on disk: borrowing OwnedDescriptor, for path: some CustomStringConvertible)

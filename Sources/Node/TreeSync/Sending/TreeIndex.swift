@@ -23,7 +23,7 @@ final class IndexedInode {
     }
 }
 
-/// What the receiver has, if it has applied every complete pass.
+/// The receiver's files, provided that it has applied every complete pass.
 final class TreeIndex {
     /// Nil for a root of which nothing is known: the next pass empties it.
     var roots: [IndexedInode?]

@@ -10,7 +10,7 @@ import Synchronization
 
 /// Carries out this node's part in moves and standby copies, as its orders say.
 public actor VolumeTransfers {
-    /// What a transfer's phase asks of this node.
+    /// This node's work in a phase of a transfer.
     private enum Duty: Hashable {
         case send, keepLocked, unlock
         case giveUp(isCopied: Bool)
