@@ -36,6 +36,20 @@ import Testing
         #expect(!Restic.hasOnlyVanishedFiles(line("gone") + "\n" + line("status"), in: "/proc/self"))
     }
 
+    @Test func onlyTheReasonOfAnErrorShowsThatItsFileHasVanished() {
+        func isTolerated(_ error: String, _ item: String, during: String = "archival") -> Bool {
+            Restic.hasOnlyVanishedFiles(
+                #"{"message_type":"error","error":\#(error),"during":"\#(during)","item":"\#(item)"}"#, in: "/proc/self"
+            )
+        }
+        #expect(isTolerated(#"{"message":"lstat status: no such file or directory"}"#, "status"))
+        #expect(isTolerated(#"{"Op":"lstat","Path":"status","Err":2}"#, "status"))
+        #expect(isTolerated("{}", "status", during: "scan"))
+        #expect(!isTolerated(#"{"message":"read a: no such file or directory: input/output error"}"#, "status"))
+        #expect(!isTolerated(#"{"Op":"read","Path":"a\ufffd","Err":5}"#, #"a\ufffd"#))
+        #expect(!Restic.hasOnlyVanishedFiles("Warning: at least one source file could not be read", in: "/proc/self"))
+    }
+
     @Test func aMessageNamesAFullDiskAndMasksSecrets() {
         let repository = BackupRepository(
             location: "rest:http://u:in-url@store/", password: "the-password",

@@ -11,7 +11,8 @@ private let program = ProcessInfo.processInfo.environment["TEST_RESTIC"] ?? Rest
 
 @Suite(.serialized, .enabled(if: program != nil, "needs restic: apt install restic"))
 final class ResticTests {
-    private let folder = "/tmp/restic-test-" + UUID().uuidString
+    /// On a disk, because a tmpfs does not notice writes through mappings.
+    private let folder = "/var/tmp/restic-test-" + UUID().uuidString
 
     init() throws {
         try File.createFolders("\(folder)/volume/_data")
@@ -50,6 +51,8 @@ final class ResticTests {
         #expect(try await restic.bytes(of: snapshot.id) == 4)
         try await restic.restore(snapshot.id, into: "\(folder)/restored")
         #expect(try File.readText("\(folder)/restored/_data/file") == "rows")
+        #expect(await failure { _ = try await restic.bytes(of: "0123abcd") }?.code == .notFound)
+        #expect(await failure { try await restic.mark("0123abcd", isLive: false) }?.code == .notFound)
     }
 
     @Test func keepRulesSpareManualBackupsAndThoseOfOtherHostsAndVolumes() async throws {
@@ -64,6 +67,65 @@ final class ResticTests {
         let policy = try BackupPolicy(labels: ["swarm.backup": "/x", "swarm.backup.keep": "1"])
         try await restic.keep(try #require(policy).keep, of: "data", host: "n1")
         #expect(try await restic.snapshots().map { String($0.id.prefix(8)) } == Array(ids.dropFirst()))
+    }
+
+    /// A shell script in the place of restic.
+    private func restic(script: String) throws -> Restic {
+        try File.replace("\(folder)/program", with: Array("#!/bin/sh\n\(script)\n".utf8), mode: 0o700)
+        return try Restic(
+            BackupRepository(location: "\(folder)/repository", password: "p"), stateFolder: folder, runFolder: folder,
+            program: "\(folder)/program")
+    }
+
+    @Test func aFailedListingIsNotAnEmptyOne() async throws {
+        let restic = try restic(script: "echo 'could not load snapshots: open x: permission denied' >&2; echo '[]'")
+        #expect(await failure { _ = try await restic.snapshots() }?.code == .permissionDenied)
+    }
+
+    @Test(.enabled(if: (try? ResticProcess.mountWithoutLinks(of: "/var/tmp")) != nil, "needs root and Linux 5.14"))
+    func aBackupFollowsNoLinkOutOfTheVolume() async throws {
+        try File.replace("\(folder)/outside", with: Array("secret".utf8))
+        try #require(symlink(folder, "\(folder)/volume/_data/link") == 0)
+        let restic = try restic(script: #"echo "{\"snapshot_id\":\"$(cat _data/file _data/link/outside)\"}""#)
+        #expect(try await restic.backUp(pass(SnapshotTags(volume: "data"))) == "rows")
+    }
+
+    @Test func aWriteThroughAMappingAfterALiveBackupIsInTheNext() async throws {
+        let restic = try restic()
+        try await restic.create()
+        let file = SharedDescriptor(try File.open("\(folder)/volume/_data/file", O_RDWR))
+        let page = try #require(mmap(nil, 4, PROT_READ | PROT_WRITE, MAP_SHARED, file.descriptor.number, 0))
+        try #require(page != MAP_FAILED)
+        defer { munmap(page, 4) }
+        var pass = pass(SnapshotTags(volume: "data", isLive: true))
+        for letter in "bc".utf8 {
+            page.storeBytes(of: letter, as: UInt8.self)
+            pass.parent = try await restic.backUp(pass)
+        }
+        try await restic.restore(try #require(pass.parent), into: "\(folder)/restored")
+        #expect(try File.readText("\(folder)/restored/_data/file") == "cows")
+    }
+
+    @Test func aBackupThatAnotherOnesLockKeepsFromRemovalIsNotListed() async throws {
+        var restic = try restic()
+        restic.timeouts.lockRetry = .zero
+        try await restic.create()
+        let id = try await restic.backUp(pass(SnapshotTags(volume: "data")))
+        let pipe = try LinuxSystem.Pipe()
+        let input = SharedDescriptor(try pipe.reading.duplicate())
+        let other = Task { [restic] in try await restic.store(input, as: "endless", tag: "other", host: "n2") }
+        defer { other.cancel() }
+        let deadline = Clock.now + .seconds(30)
+        while try !File.names(in: "\(folder)/repository/locks").contains(where: { !$0.contains("tmp") }) {
+            try #require(Clock.now < deadline)
+            try await Task.sleep(for: .milliseconds(50))
+        }
+        try await restic.forget(id)
+        #expect(try File.names(in: "\(folder)/repository/snapshots").count == 2)
+        #expect(try await restic.snapshots().isEmpty)
+        other.cancel()
+        _ = consume pipe
+        _ = await other.result
     }
 
     @Test(arguments: [true, false])

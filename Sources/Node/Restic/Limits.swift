@@ -15,6 +15,10 @@ public struct ResticTimeouts: Hashable, Sendable {
 
 enum ResticLimits {
     static let lockAttempts = 5
+    /// Maximum number of ids on one command line. The others are removed after the next backup.
+    static let forgottenSnapshots = 1000
+    /// The length of an id as restic abbreviates it.
+    static let shortIDCharacters = 8
     /// How often a run is checked for cancellation and progress.
     static let pollMilliseconds: Int32 = 100
     static let progressInterval = Duration.seconds(1)

@@ -1,3 +1,4 @@
+import CLinux
 public import ClusterModel
 import DockerSchema
 import Glibc
@@ -10,6 +11,8 @@ public import Primitives
 public struct Restic: Sendable {
     /// The only entry at the top of a volume's snapshot, wherever it was read from.
     public static let dataFolder = "_data"
+
+    private static let list = "see `swarmctl volume ls --backups`"
 
     public let repository: BackupRepository
     public var timeouts = ResticTimeouts()
@@ -47,13 +50,24 @@ public struct Restic: Sendable {
     /// - Parameter volume: nil lists those of all volumes.
     /// - Returns: oldest first.
     public func snapshots(of volume: String? = nil) async throws -> [ResticSnapshot] {
+        try await listing().snapshots.filter { volume == nil || $0.tags.volume == volume }
+    }
+
+    private func listing() async throws -> SnapshotListing {
         let outcome = try await run(["snapshots", "--json", "--no-lock"]) { $0.stall = timeouts.open }
-        return try ResticSnapshot.list(in: outcome.lines).filter { volume == nil || $0.tags.volume == volume }
+        // restic prints an empty list and exits with 0.
+        if outcome.errors.contains("could not load snapshots") { throw ResticFault.failure(outcome, of: repository) }
+        return try SnapshotListing(outcome.lines)
     }
 
     /// The size of a snapshot's files.
     public func bytes(of snapshot: String) async throws -> UInt64 {
         let outcome = try await run(["stats", "--json", "--no-lock", "--", snapshot])
+        // restic prints a size of 0 and exits with 0.
+        if outcome.errors.contains("Ignoring \"") {
+            throw Failure(
+                .notFound, "the backup \(snapshot) in \(repository.name) is removed or unreadable: \(Self.list)")
+        }
         guard let bytes = Summary(in: outcome)?.bytes else {
             throw Failure(.internal, "restic has not told the size of the backup \(snapshot) in \(repository.name)")
         }
@@ -107,6 +121,7 @@ public struct Restic: Sendable {
         if let time = pass.copiedAt {
             arguments += ["--time=" + time.rfc3339.prefix(19).replacing("T", with: " ")]
         }
+        if pass.tags.isLive { try await Restic.writeBack("\(pass.folder)/\(Restic.dataFolder)") }
         let outcome = try await run(arguments + [Restic.dataFolder], accepting: [0, Restic.incompleteCode]) {
             ($0.folder, $0.isBackground, $0.progress) = (pass.folder, !pass.isUrgent, progress)
         }
@@ -114,9 +129,18 @@ public struct Restic: Sendable {
         if outcome.exitCode == 0 || pass.tags.isLive && Restic.hasOnlyVanishedFiles(outcome.errors, in: pass.folder) {
             return id
         }
-        try? await forget(id)
-        let reason = ResticFault.quote(outcome.errors, of: repository)
+        var reason = ResticFault.quote(outcome.errors, of: repository)
+        do { try await forget(id) } catch { reason += "; remove the incomplete backup with `restic forget \(id)`" }
         throw Failure(.dataLoss, "some files of the volume \(pass.tags.volume) cannot be read: \(reason)")
+    }
+
+    /// restic skips files whose times are the parent's, and a write through a shared mapping sets them only if its page is
+    /// clean. A failed writeback is no reason to omit a backup.
+    private static func writeBack(_ path: String) async throws {
+        try await OwnThread.run("restic") {
+            guard let folder = try? File.open(path, O_RDONLY | O_DIRECTORY) else { return }
+            _ = clinux_syncfs(folder.number)
+        }
     }
 
     /// The exit code for a snapshot that lacks unreadable files.
@@ -124,13 +148,22 @@ public struct Restic: Sendable {
 
     /// Whether all unreadable files were deleted during the pass. Version 0.14 prints only an error number, or no reason.
     static func hasOnlyVanishedFiles(_ errors: String, in folder: String) -> Bool {
-        struct Line: Decodable { var item: String }
-        return errors.split(separator: "\n").filter { $0.contains(#""message_type":"error""#) }.allSatisfy { line in
-            if line.contains("no such file or directory") || line.contains(#""Err":\#(ENOENT)}"#) { return true }
-            guard let item = try? DockerJSON.decode(Line.self, answer: Array(line.utf8)).item else { return false }
-            var status = stat()
-            return lstat(item.hasPrefix("/") ? item : "\(folder)/\(item)", &status) != 0 && errno == ENOENT
-        }
+        struct Line: Decodable { var item, during: String }
+        let lines = errors.split(separator: "\n").filter { $0.contains(#""message_type":"error""#) }
+        return !lines.isEmpty
+            && lines.allSatisfy { text in
+                // A file's name cannot imitate these, because its quotes are escaped.
+                let reasons = [#": no such file or directory"},"during""#, #""Err":\#(ENOENT)}"#]
+                if reasons.contains(where: { text.contains($0) }) { return true }
+                guard let line = try? DockerJSON.decode(Line.self, answer: Array(text.utf8)) else { return false }
+                // The scan only estimates the size.
+                if line.during == "scan" { return true }
+                // restic replaces the bytes of a name that are not UTF-8.
+                if line.item.unicodeScalars.contains("\u{fffd}") { return false }
+                var status = stat()
+                let path = line.item.hasPrefix("/") ? line.item : "\(folder)/\(line.item)"
+                return lstat(path, &status) != 0 && errno == ENOENT
+            }
     }
 
     /// Stores a file's content as a snapshot with the one file `name`.
@@ -141,19 +174,38 @@ public struct Restic: Sendable {
 
     /// Adds or removes the tag `live`, which gives the snapshot a new id.
     public func mark(_ snapshot: String, isLive: Bool) async throws {
-        try await run(["tag", isLive ? "--add" : "--remove", SnapshotTags.live, "--", snapshot])
+        let outcome = try await run(["tag", isLive ? "--add" : "--remove", SnapshotTags.live, "--", snapshot])
+        // restic exits with 0 if it cannot read or rewrite the snapshot.
+        if outcome.lines.contains(Array("no snapshots were modified".utf8)) {
+            throw Failure(.notFound, "restic cannot tag the backup \(snapshot) in \(repository.name): \(Self.list)")
+        }
     }
 
     /// Removes a snapshot. Its data stays until the next prune.
-    public func forget(_ snapshot: String) async throws { try await run(["forget", "--", snapshot]) }
+    ///
+    /// Removal needs an exclusive lock, which any other node's backup prevents. A second snapshot then marks this one as
+    /// discarded, so that it is neither restored nor counted by keep rules.
+    public func forget(_ snapshot: String) async throws {
+        do {
+            try await run(["forget", "--", snapshot])
+        } catch let failure as Failure where failure.code == .conflict || failure.code == .permissionDenied {
+            let content = SharedDescriptor(try File.inMemory(named: "discarded", Array(snapshot.utf8)))
+            _ = try await store(content, as: "discarded", tag: SnapshotListing.markerPrefix + snapshot, host: "swarmd")
+        }
+    }
 
     /// Removes the host's scheduled snapshots of the volume that no rule keeps, and the data that only they use. Other
     /// hosts' snapshots stay, so that a new, empty volume never pushes out the backups of a lost one.
-    public func keep(_ rules: [BackupPolicy.KeepRule], of volume: String, host: String) async throws {
+    ///
+    /// - Parameter created: the volume's creation time. Earlier snapshots are another volume's of that name, and stay too.
+    public func keep(
+        _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp? = nil
+    ) async throws {
         if rules.isEmpty { return }
-        let options = rules.map { "--keep-\(String(describing: $0.period))=\($0.count)" }
-        let tags = "--tag=\(SnapshotTags.scheduled),\(SnapshotTags.volumePrefix)\(volume)"
-        try await run(["forget", "--prune", "--cleanup-cache", "--group-by=host", "--host=" + host, tags] + options)
+        let listing = try await listing()
+        let retention = Retention(rules: rules, volume: volume, host: host, created: created)
+        let ids = retention.expired(in: listing, now: Clock.wallTime).prefix(ResticLimits.forgottenSnapshots)
+        if !ids.isEmpty { try await run(["forget", "--prune", "--cleanup-cache", "--"] + ids) }
     }
 
     // MARK: Running

@@ -70,7 +70,9 @@ enum ResticFault {
         let lines = errors.split(whereSeparator: \.isNewline).filter {
             !$0.contains("context canceled") && !$0.contains("signal interrupt")
         }
-        let marks = ["subprocess ssh", "already locked", "Fatal", "retrying", "rror", "env:", "setpriv:"]
+        let marks = [
+            "subprocess ssh", "already locked", "Fatal", "retrying", "rror", "could not load", "env:", "setpriv:",
+        ]
         let marked = marks.lazy.compactMap { mark in lines.last { $0.contains(mark) } }.first
         var line = String(marked ?? "").replacing("Fatal: ", with: "")
         line = line.replacing(repository.location, with: repository.name)

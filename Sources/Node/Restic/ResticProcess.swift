@@ -26,7 +26,8 @@ struct ResticProcess: Sendable {
     /// The program and its arguments.
     var command: [String]
     var environment: [String]
-    var folder = "/"
+    /// The working directory, below which restic follows no symbolic links.
+    var folder: String?
     var input: SharedDescriptor?
     var isBackground = true
     var stall: Duration
@@ -57,12 +58,35 @@ struct ResticProcess: Sendable {
         let nothing = try File.open("/dev/null", O_RDONLY)
         let source = input?.descriptor.number ?? nothing.number
         if input != nil { lseek(source, 0, SEEK_SET) }
+        let mount = try folder.flatMap { path throws(Errno) in try ResticProcess.mountWithoutLinks(of: path) }
+        let descriptors = [source, output, errors] + (mount.map { [$0.descriptor.number] } ?? [])
+        let directory = mount == nil ? folder ?? "/" : "/proc/self/fd/\(descriptors.count - 1)"
+        // A detached mount has no path, so restic takes the snapshot's from PWD.
         let pid = try ChildProcess.spawn(
             try File.open("/usr/bin/env", O_RDONLY),
-            arguments: ["env", "-C", folder, "setpriv", "--pdeathsig", "KILL"] + priority + command,
-            environment: environment, descriptors: [source, output, errors], isSessionLeader: true)
+            arguments: ["env", "-C", directory, "setpriv", "--pdeathsig", "KILL"] + priority + command,
+            environment: environment + ["PWD=" + (folder ?? "/")], descriptors: descriptors, isSessionLeader: true)
         _ = consume nothing
+        withExtendedLifetime(mount) {}
         return pid
+    }
+
+    /// MOUNT_ATTR_NOSYMFOLLOW
+    private static let noSymbolicLinks = DetachedMount.Attributes(rawValue: 0x20_0000)
+
+    /// restic opens files by path. A container that replaces a directory with a link during its backup would otherwise get
+    /// the node's files into the snapshot.
+    ///
+    /// - Returns: nil before Linux 5.14, and for a process that may not mount, and therefore runs no containers.
+    static func mountWithoutLinks(of folder: String) throws(Errno) -> SharedDescriptor? {
+        do throws(Errno) {
+            let mount = try DetachedMount(copyOf: try File.open(folder, File.pathOnly), isRecursive: true)
+            try mount.set([noSymbolicLinks, .noDevices], isRecursive: true)
+            return SharedDescriptor(try mount.descriptor.duplicate())
+        } catch {
+            if error == Errno(EINVAL) || error == Errno(EPERM) { return nil }
+            throw error
+        }
     }
 
     private func start() throws -> (pid: Int32, pipes: [SharedDescriptor]) {

@@ -53,6 +53,18 @@ public struct ResticSnapshot: Hashable, Sendable {
     public var time: Timestamp
     public var host: String
     public var tags: SnapshotTags
+}
+
+/// The output of `restic snapshots --json`.
+struct SnapshotListing {
+    /// Begins the tag of a marker: a snapshot that declares another one as discarded. The other's id follows.
+    static let markerPrefix = "discards="
+
+    /// The snapshots of volumes, oldest first, without the discarded ones.
+    var snapshots: [ResticSnapshot] = []
+    var discarded: [ResticSnapshot] = []
+    /// The ids of the markers whose snapshot is removed.
+    var spentMarkers: [String] = []
 
     private struct Entry: Decodable {
         var id, time: String
@@ -60,16 +72,21 @@ public struct ResticSnapshot: Hashable, Sendable {
         var tags: [String]?
     }
 
-    /// Reads the output of `restic snapshots --json`.
-    ///
-    /// - Returns: the snapshots of volumes, oldest first.
-    static func list(in lines: [[UInt8]]) throws(Failure) -> [ResticSnapshot] {
-        guard let line = lines.last(where: { $0.first == UInt8(ascii: "[") }) else { return [] }
-        return try DockerJSON.decode([Entry].self, answer: line).compactMap { entry in
-            guard let tags = SnapshotTags(entry.tags ?? []), let time = Timestamp(rfc3339: entry.time) else {
-                return nil
+    init(_ lines: [[UInt8]]) throws(Failure) {
+        guard let line = lines.last(where: { $0.first == UInt8(ascii: "[") }) else { return }
+        var markers: [(id: String, target: Substring)] = []
+        for entry in try DockerJSON.decode([Entry].self, answer: line) {
+            if let tags = SnapshotTags(entry.tags ?? []), let time = Timestamp(rfc3339: entry.time) {
+                snapshots.append(ResticSnapshot(id: entry.id, time: time, host: entry.hostname ?? "", tags: tags))
+            } else if let tag = entry.tags?.first(where: { $0.hasPrefix(Self.markerPrefix) }) {
+                let target = tag.dropFirst(Self.markerPrefix.count)
+                if target.count >= ResticLimits.shortIDCharacters { markers.append((entry.id, target)) }
             }
-            return ResticSnapshot(id: entry.id, time: time, host: entry.hostname ?? "", tags: tags)
-        }.sorted { ($0.time, $0.id) < ($1.time, $1.id) }
+        }
+        snapshots.sort { ($0.time, $0.id) < ($1.time, $1.id) }
+        spentMarkers = markers.filter { marker in !snapshots.contains { $0.id.hasPrefix(marker.target) } }.map(\.id)
+        func isDiscarded(_ snapshot: ResticSnapshot) -> Bool { markers.contains { snapshot.id.hasPrefix($0.target) } }
+        discarded = snapshots.filter(isDiscarded)
+        snapshots.removeAll(where: isDiscarded)
     }
 }

@@ -1,0 +1,43 @@
+import ClusterModel
+import Primitives
+
+/// Decides which snapshots a volume's keep rules remove. restic's own rules cannot be limited to a span of time: they
+/// count snapshots from the future as the newest, and those of a former volume as this one's.
+struct Retention {
+    var rules: [BackupPolicy.KeepRule]
+    var volume: String
+    var host: String
+    var created: Timestamp?
+
+    /// - Returns: the ids to remove, with those of discarded snapshots and spent markers.
+    func expired(in listing: SnapshotListing, now: Timestamp) -> [String] {
+        func isOwn(_ snapshot: ResticSnapshot) -> Bool { snapshot.host == host && snapshot.tags.volume == volume }
+        let counted = listing.snapshots.filter {
+            isOwn($0) && $0.tags.isScheduled && $0.time <= now && $0.time >= created ?? $0.time
+        }
+        var kept: Set<String> = []
+        for rule in rules {
+            var periods: Set<String> = []
+            for snapshot in counted.reversed() where periods.count < rule.count {
+                if periods.insert(Self.period(rule.period, of: snapshot)).inserted { kept.insert(snapshot.id) }
+            }
+        }
+        return (counted.filter { !kept.contains($0.id) } + listing.discarded.filter(isOwn)).map(\.id)
+            + listing.spentMarkers
+    }
+
+    /// A key that the snapshots of one period share, in UTC. Weeks begin on Monday.
+    private static func period(_ period: BackupPolicy.KeepRule.Period, of snapshot: ResticSnapshot) -> String {
+        let hours = snapshot.time.nanoseconds.flooredQuotient(3_600_000_000_000)
+        let days = hours.flooredQuotient(24)
+        return switch period {
+        case .last: snapshot.id
+        case .hourly: "\(hours)"
+        case .daily: "\(days)"
+        // 1970 began on a Thursday.
+        case .weekly: "\((days + 3).flooredQuotient(7))"
+        case .monthly: String(snapshot.time.rfc3339.prefix("2026-01".count))
+        case .yearly: String(snapshot.time.rfc3339.prefix("2026".count))
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import ClusterModel
+import Primitives
+import Testing
+
+@testable import Restic
+
+@Suite struct RetentionTests {
+    /// A scheduled snapshot whose id is its time.
+    private func entry(_ time: String, tags: String = #""volume=data","scheduled""#) -> String {
+        #"{"id":"\#(time)","time":"\#(time):00:00Z","hostname":"n1","tags":[\#(tags)]}"#
+    }
+
+    private func expired(_ keep: String, _ entries: [String], created: String? = nil) throws -> [String] {
+        let policy = try #require(try BackupPolicy(labels: ["swarm.backup": "/x", "swarm.backup.keep": keep]))
+        let retention = Retention(
+            rules: policy.keep, volume: "data", host: "n1", created: created.flatMap { Timestamp(rfc3339: $0) })
+        let listing = try SnapshotListing([Array("[\(entries.joined(separator: ","))]".utf8)])
+        return retention.expired(in: listing, now: try #require(Timestamp(rfc3339: "2026-06-01T00:00:00Z")))
+    }
+
+    /// 2026-03-02 is a Monday.
+    private static let times = [
+        "2025-12-30T03", "2025-12-31T03", "2026-02-28T03", "2026-03-01T03", "2026-03-01T23", "2026-03-02T00",
+        "2026-03-02T03",
+    ]
+
+    @Test(arguments: [
+        ("2", [5, 6]), ("3h", [4, 5, 6]), ("3d", [2, 4, 6]), ("3w", [1, 4, 6]), ("2m", [2, 6]), ("9y", [1, 6]),
+        ("2d 2y", [1, 4, 6]),
+    ])
+    func rulesKeepTheLastBackupOfEachPeriod(keep: String, kept: [Int]) throws {
+        let removed = try expired(keep, Self.times.map { entry($0) })
+        #expect(Self.times.indices.filter { !removed.contains(Self.times[$0]) } == kept)
+    }
+
+    @Test func aBackupFromTheFutureDoesNotPushOutTheNewest() throws {
+        let entries = ["2026-03-01T03", "2026-03-02T03", "2036-01-01T03"].map { entry($0) }
+        #expect(try expired("1", entries) == ["2026-03-01T03"])
+    }
+
+    @Test func aNewVolumeDoesNotPushOutTheBackupsOfAFormerOne() throws {
+        let entries = ["2026-03-02T03", "2026-03-02T10", "2026-03-02T11"].map { entry($0) }
+        #expect(try expired("7d", entries, created: "2026-03-02T09:00:00Z") == ["2026-03-02T10"])
+    }
+
+    @Test func aDiscardedBackupIsNotCountedAndItsMarkerOutlivesIt() throws {
+        let (good, marker) = (entry("2026-03-01T03"), entry("2026-03-02T04", tags: #""discards=2026-03-02""#))
+        #expect(try expired("1", [good, entry("2026-03-02T03"), marker]) == ["2026-03-02T03"])
+        #expect(try expired("1", [good, marker]) == ["2026-03-02T04"])
+        #expect(try expired("1", [good, entry("2026-03-02T04", tags: #""discards=""#)]).isEmpty)
+    }
+}
