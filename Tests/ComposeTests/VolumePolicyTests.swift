@@ -45,6 +45,14 @@ import Testing
         ("{x-standby: soon}", "compose.yml:5:21: volumes.data.x-standby: \"soon\" is not a duration"),
         ("{x-backup: {to: /b, keep: 7x}}", "compose.yml:5:35: volumes.data.x-backup.keep: \"7x\" is not a rule"),
         ("{x-backup: {to: /b, kep: 7d}}", "; did you mean keep?"),
+        (
+            "{x-stanby: 30s}",
+            "compose.yml:5:10: volumes.data.x-stanby would leave the volume unprotected: write x-standby"
+        ),
+        ("{x-bakup: /b}", "unprotected: write x-backup"),
+        ("{x-backups: {to: /b}}", "unprotected: write x-backup"),
+        ("{x-backup: {to: ./b}}", "volumes.data.x-backup.to must be an absolute path"),
+        ("{x-backup: backups}", "volumes.data.x-backup must be an absolute path"),
         ("{x-backup: {keep: 7d}}", "compose.yml:5:10: volumes.data.x-backup.to is missing"),
         ("{x-backup: {to: /b, service: db}}", "has no effect without before"),
         ("{x-backup: {to: /b, before: dump}}", "needs service, since several services mount the volume: db, web"),
@@ -58,8 +66,8 @@ import Testing
 
     @Test func keysWithoutEffectAreReported() throws {
         #expect(
-            try warnings(file("{x-bakup: /b, x-notes: mine}"))
-                == ["compose.yml:5: volumes.data.x-bakup is ignored; did you mean x-backup?"])
+            try warnings(file("{x-backups: daily, x-notes: /mine}"))
+                == ["compose.yml:5: volumes.data.x-backups is ignored; did you mean x-backup?"])
         #expect(
             try warnings(file("{}") + "\n  spare: {x-backup: /b}")
                 == ["compose.yml:6: volumes.spare.x-backup has no effect, because no service mounts the volume"])

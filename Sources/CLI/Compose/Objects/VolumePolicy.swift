@@ -1,4 +1,5 @@
 public import ClusterModel
+import DockerSchema
 import Primitives
 
 /// The keys `x-backup` and `x-standby` of a volume. Docker's client drops extension keys, so they are translated into
@@ -59,6 +60,16 @@ struct VolumePolicy {
         do throws(Failure) {
             _ = try BackupPolicy(labels: labels)
         } catch { throw Self.fault(error, of: label.rawValue, at: field) }
+        if label == .repository, StorageBackend(location: text) == nil {
+            let prefixes = StorageBackend.allCases.dropFirst().map { "\($0.rawValue):" }.joined(separator: " ")
+            throw field.error("must be an absolute path, or begin with one of \(prefixes)")
+        }
+    }
+
+    /// Whether the field has a value that would make sense for one of ``keys``.
+    fileprivate static func fits(_ field: Field, _ key: String) -> Bool {
+        guard let text = (key == "x-backup" ? field.written("to") ?? field : field).element.text else { return false }
+        return key == "x-backup" ? StorageBackend(location: text) != nil : Duration(goNotation: text) != nil
     }
 
     /// Names the file's key instead of the label.
@@ -98,10 +109,16 @@ extension BackupPolicy.Label {
 }
 
 extension Diagnostics {
-    /// Warns about misspelt keys of a volume, which would pass as extensions and leave it without backups.
+    /// Finds misspelt keys of a volume, which would pass as extensions and leave it unprotected. A similar key with
+    /// another kind of value may be the user's own, and is only a warning.
     mutating func misspeltPolicies(of volume: Field) throws(ComposeError) {
         for field in try volume.members() where field.key.hasPrefix("x-") && !VolumePolicy.keys.contains(field.key) {
             guard let near = Misspelling.near(field.key, among: VolumePolicy.keys).first else { continue }
+            if volume.written(near) == nil, VolumePolicy.fits(field, near) {
+                throw ComposeError(
+                    "\(field.path) would leave the volume unprotected: write \(near), or rename the key if it is your own",
+                    at: field.keyPlace)
+            }
             warn("\(field.path) is ignored; did you mean \(near)?", at: field.keyPlace)
         }
     }

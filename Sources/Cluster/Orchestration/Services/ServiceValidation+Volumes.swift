@@ -28,12 +28,13 @@ extension ServiceValidation {
         guard case .replicated = spec.mode, spec.localVolumeTie == .firm else {
             throw refuse(
                 "service \(spec.name): a standby copy needs tasks that stay with their volumes: one replica, or several "
-                    + "with the label \(SlotHomes.label)=true")
+                    + "with `x-sticky: true` (the label \(SlotHomes.label)=true)")
         }
         if let stop = spec.disconnect(.stopAfter), let replace = spec.disconnect(.replaceAfter), stop >= replace {
             throw refuse(
                 "service \(spec.name): with a standby copy, \(Disconnect.stopAfter.label) (\(stop.inWords)) must be shorter "
-                    + "than \(Disconnect.replaceAfter.label) (\(replace.inWords)), or two tasks could write at once")
+                    + "than \(Disconnect.replaceAfter.label) (\(replace.inWords)), or two tasks could write at once; "
+                    + "stacks set both in x-disconnect")
         }
     }
 
