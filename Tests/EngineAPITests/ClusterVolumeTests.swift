@@ -39,12 +39,16 @@ import Testing
     }
 
     private func mounting(_ labels: [String: String]) -> Docker.ServiceSpec {
+        Docker.ServiceSpec(spec(mounting: labels))
+    }
+
+    private func spec(mounting labels: [String: String]) -> ServiceSpec {
         let mount = ClusterModel.Mount(
             source: .volume(name: "data", copiesImageContent: true, definition: VolumeDefinition(labels: labels)),
             target: "/data")
         var spec = ServiceSpec(name: "db", task: TaskSpec(container: ContainerSpec(image: "web:1")))
         spec.task.container.mounts = [mount]
-        return Docker.ServiceSpec(spec)
+        return spec
     }
 
     @Test func theListHasSizesAndUsersButNoCopies() async throws {
@@ -109,6 +113,54 @@ import Testing
             let found = try await list(engine, #"{"transfer":["\#(move.ID)"]}"#)
             #expect(found.Transfers.map(\.Phase) == [.cancelled] && found.Volumes.map(\.Node) == ["n2"])
         }
+    }
+
+    @Test(arguments: [true, false]) func aMoveIsRefusedWhileAPlainContainerHasTheVolume(isPlain: Bool) async throws {
+        let users = ["db.1.\(TaskID(value: 5))"] + (isPlain ? ["my.shell"] : [])
+        let nodes = FakeClusterVolumes(readings: ["n2": [VolumeReading(name: "data", users: users)]])
+        try await FakeEngine.serve(clusterVolumes: nodes) { engine in
+            try await engine.cluster.addWorker(2, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            let answer = try await TestClient(engine: engine).send("POST", "/swarm/volumes/move?volume=data&to=n1")
+            #expect(answer.status == (isPlain ? 409 : 200) && answer.text.contains("remove my.shell with") == isPlain)
+            #expect(try await engine.cluster.tables().cluster?.transfers.count == (isPlain ? 0 : 1))
+        }
+    }
+
+    /// `n2` runs a task whose volume asks for a standby copy, and has none that is complete.
+    @Test(arguments: [
+        (VolumeTransfer.Phase.switched, 5, ""), (.switched, 90, "it has no standby copy"),
+        (.takenOver, 5, "it has no standby copy"), (.standby, 5, ""), (.standby, 90, "nothing can take over"),
+    ])
+    func aMissingCopyIsAProblemUnlessItIsAboutToCome(phase: VolumeTransfer.Phase, age: Int, expected: String)
+        async throws
+    {
+        try await FakeEngine.serve { engine in
+            try await engine.cluster.addWorker(2, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            try await engine.cluster.addWorker(3)
+            let (here, other) = (NodeID(value: 2), NodeID(value: 3))
+            let service = Service(id: ServiceID(value: 4), spec: spec(mounting: ["swarm.standby": "30s"]))
+            var task = ClusterTask(
+                id: TaskID(value: 5), serviceID: service.id, slot: 1, name: "db.1.x", serviceName: "db",
+                serviceVersion: 0, spec: service.spec.task, status: TaskStatus(state: .running))
+            (task.nodeID, task.desiredState) = (here, .running)
+            try await engine.cluster.apply([.create(.service(service)), .create(.task(task))])
+            let transfer = VolumeTransfer(
+                id: Self.transfer, volumes: ["data"], source: phase == .standby ? here : other,
+                target: phase == .standby ? other : here, phase: phase, since: engine.cluster.now() + .seconds(-age))
+            try await engine.cluster.changeCluster { $0.transfers = [transfer] }
+            let problems = try #require(try await list(engine).Volumes.first).Problems
+            #expect(expected.isEmpty ? problems.isEmpty : problems.first?.contains(expected) == true, "\(problems)")
+        }
+    }
+
+    @Test func aCopyIsMarkedForDockersClients() {
+        var record = VolumeRecord(name: "data", definition: VolumeDefinition(labels: ["a": "b"]), mountpoint: "/d")
+        record.mark(as: VolumeCopy(transfer: Self.transfer))
+        #expect(record.definition.labels == ["a": "b", "swarm.volume.copy": "incomplete"])
+        #expect(record.status?.keys.sorted() == ["Copy"])
+        record.mark(as: VolumeCopy(transfer: Self.transfer, stage: .consistent, dataTime: .zero))
+        #expect(record.definition.labels["swarm.volume.copy"] == "complete")
+        #expect(record.status?["DataTime"] == .string(Timestamp.zero.rfc3339))
     }
 
     @Test(arguments: [NamedVolumes.named(["data"]), .unknown(reason: "no manager has answered")])

@@ -18,7 +18,7 @@ public struct FakeEngine: Sendable {
         files: any ContainerFilePort = FakeFiles(), builds: any BuildPort = FakeBuilds(),
         metrics: (any MetricsPort)? = nil,
         scope: EngineServer.Scope = .all, node: FakeNode = FakeNode(),
-        clusterVolumes: (any ClusterVolumePort)? = nil,
+        clusterVolumes: (any ClusterVolumePort)? = nil, backups: FakeBackups = FakeBackups(),
         endContainers: @escaping MachineEnd = {}, check: @escaping ServiceCheck = { _, _ in [] },
         _ body: @Sendable (FakeEngine) async throws -> Result
     ) async throws -> Result {
@@ -35,7 +35,7 @@ public struct FakeEngine: Sendable {
             containers: engine.containers, files: files, networks: FakeNetworks(), builds: builds, metrics: metrics,
             registry: engine.registry, endContainers: endContainers, check: check)
         api.clusterVolumes = clusterVolumes
-        api.backups = UnreachableBackups()
+        api.backups = backups
         var logger = Logger(label: "engine")
         logger.logLevel = .error
         let (listening, continuation) = AsyncStream.makeStream(of: Void.self)

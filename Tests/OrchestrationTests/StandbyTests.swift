@@ -199,6 +199,36 @@ import Testing
         #expect(test.places(db) == [1] && test.phases.first == .takenOver && test.created == ["n1/data"])
     }
 
+    @Test(arguments: [true, false]) mutating func aCancelledMoveToTheCopyLeavesItReadyToTakeOver(isDrain: Bool) throws {
+        let db = try deploy()
+        let first = try test.transfer()
+        // The fault keeps the move from switching.
+        try test.report(0) { $0["data"]?.transferFault = "no route" }
+        if isDrain { try test.set(0, .drain) } else { try test.move(from: 0, to: 1) }
+        try test.play()
+        try #require(test.phases == [.copying])
+        test.copyLimit = .partial
+        if isDrain { try test.set(0, .active) } else { try test.cancel(on: 0) }
+        try test.play()
+        let again = try test.transfer()
+        #expect(test.phases == [.standby] && again.id == first.id && again.interval == first.interval)
+        #expect(!again.isOfDrain)
+        try test.set(0, isDown: true)
+        try test.play(for: 60, step: 20)
+        #expect(test.places(db) == [1] && test.created == ["n1/data"])
+    }
+
+    @Test mutating func aMoveToTheCopyThatIsCancelledWhileSwitchingGetsANewCopy() throws {
+        let db = try deploy()
+        let first = try test.transfer()
+        test.copyLimit = .consistent
+        try test.move(from: 0, to: 1)
+        try test.play { $0.phases == [.switching] }
+        try test.cancel(on: 0)
+        try test.play(for: 1)
+        #expect(try test.phases == [.cancelled, .standby] && test.transfer().id != first.id && test.places(db) == [0])
+    }
+
     @Test mutating func aMoveElsewhereGetsANewCopy() throws {
         let db = try deploy()
         try test.move(from: 0, to: 2)

@@ -53,7 +53,8 @@ import Testing
         let tasks = [try task(of: "files")]
         #expect(
             DrainNotice.text(tasks, services)
-                == "stopped until the node takes tasks again, since they stay with their volumes: files")
+                == "stopped until the node takes tasks again, since they stay with their volumes: files "
+                + "(`swarmctl volume move VOLUME NODE` moves a volume with its tasks)")
     }
 
     @Test func `Services that lose their volumes with a node are named`() throws {

@@ -62,6 +62,29 @@ import Testing
         }
     }
 
+    @Test func aMoveBackSaysThatTheFormerDataIsKeptAside() async throws {
+        try await FakeEngine.serve { engine in
+            for number: UInt128 in [2, 3] {
+                try await engine.cluster.addWorker(number, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            }
+            // The standby copy replaces the move as the volume's transfer in the list.
+            try await engine.cluster.addWorker(4)
+            try await engine.cluster.changeCluster { [now] cluster in
+                let steps: [(UInt128, UInt128, VolumeTransfer.Phase)] = [(2, 3, .switched), (3, 4, .standby)]
+                cluster.transfers = steps.map { source, target, phase in
+                    VolumeTransfer(
+                        id: TransferID(value: source), volumes: ["data"], source: NodeID(value: source),
+                        target: NodeID(value: target), phase: phase, since: now)
+                }
+            }
+            let back = try await CommandLineTool.swarmctl.run(["volume", "move", "-d", "data", "n2"], on: engine)
+            #expect(back.stdout.contains("n2 still has a volume data, and keeps it as data-aside-"), "\(back)")
+        }
+        let watch = MoveWatch(move(.copying))
+        #expect(watch.asideNotices(.init(Volumes: [.init(Name: "data", NodeID: "id3", Node: "n3")])).count == 1)
+        #expect(watch.asideNotices(.init(Volumes: [.init(Name: "data", NodeID: "id2", Node: "n2")])).isEmpty)
+    }
+
     @Test func aStandbyCopyIsListedAndTakesOverFromARemovedNode() {
         var copy = move(.standby)
         copy.DataTime = (now + .seconds(-12)).rfc3339
@@ -70,7 +93,7 @@ import Testing
         let list = Docker.ClusterVolumeList(Volumes: [volume], Transfers: [copy])
         let row = ClusterVolumeListing.rows(of: list, now: now)[0]
         #expect(row["Copy"] == "standby on n3, as of 12 seconds ago")
-        #expect(row["UsedBy"] == "db.1" && row["LastBackup"] == "never")
+        #expect(row["UsedBy"] == "db.1" && row["LastBackup"] == "none from this node")
         let notice = RemovalNotice.text("n2", [], [], list, now: now)
         #expect(notice?.hasPrefix("the standby copy on n3 takes over, with the data of ") == true)
     }

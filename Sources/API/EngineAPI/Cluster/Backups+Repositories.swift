@@ -88,10 +88,7 @@ extension BackupRequests {
     }
 
     func removeRepository() async throws -> Response {
-        guard let location = query["repository"] else {
-            throw Failure(.invalidArgument, "the parameter repository is missing")
-        }
-        let name = BackupRepository.name(of: location)
+        let name = BackupRepository.name(of: try query.required("repository"))
         try await api.write { tables in
             guard var stored = tables.cluster, stored.repository(at: name) != nil else {
                 throw Failure(.notFound, "the cluster has no repository \(name)")

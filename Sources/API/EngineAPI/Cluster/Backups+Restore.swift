@@ -8,21 +8,24 @@ import Primitives
 extension BackupRequests {
     /// Restores a volume. With `dry-run`, only describes the restore.
     func restore() async throws -> Response {
-        let volume = try VolumeReference(query, in: tables)
+        let volume = try VolumeReference(query.required("volume"), in: tables)
         let name = query["as"] ?? volume.name
-        let (backup, notes) = try await chooseBackup(of: volume)
+        try checkName(name)
+        let (backup, earlier) = try await chooseBackup(of: volume)
+        let repository = try repository(at: backup.repository)
+        let bytes = try await port.bytes(of: backup.id, in: repository)
+        let doubts = try await compare(backup, bytes: bytes, with: earlier)
         let lost = name == volume.name ? try lostHolder(of: volume) : nil
         let node = try chooseNode(for: volume, named: name, backupHost: backup.host)
         try checkUnused(name, on: node)
-        let repository = try repository(at: backup.repository)
         let restore = VolumeRestore(
-            backup: backup, repository: repository, bytes: try await port.bytes(of: backup.id, in: repository),
+            backup: backup, repository: repository, bytes: bytes,
             node: node, name: name, labels: name == volume.name ? labels(of: backup) : [:])
         if query.flag("dry-run") {
             return try Reply.json(
                 Docker.RestorePlan(
                     Backup: Docker.VolumeBackup(backup), Size: restore.bytes, Volume: name, Node: node.hostname,
-                    Warnings: notes + consequences(of: restore, lost: lost)))
+                    Warnings: doubts + liveNotes(backup, earlier) + consequences(of: restore, lost: lost)))
         }
         return stream(of: repository) { progress in
             let result = try await port.restore(restore, progress: progress)
@@ -31,8 +34,21 @@ extension BackupRequests {
         }
     }
 
+    /// The node checks the name too, but only after the user has seen the plan.
+    private func checkName(_ name: String) throws(Failure) {
+        guard name.utf8.first?.isLetterOrDigit == true, name.utf8.count <= BackupRequestLimits.volumeNameBytes,
+            name.utf8.allSatisfy({ $0.isLetterOrDigit || "_.-".utf8.contains($0) })
+        else {
+            throw Failure(
+                .invalidArgument,
+                "\"\(name)\" is not a volume name: letters, digits, _, . and -, beginning with a letter or digit")
+        }
+    }
+
     /// The newest backup that the request allows, even if it is live: an older one would lack data.
-    private func chooseBackup(of volume: VolumeReference) async throws -> (backup: StoredBackup, notes: [String]) {
+    ///
+    /// - Returns: also the older ones that it allows, oldest first.
+    private func chooseBackup(of volume: VolumeReference) async throws -> (StoredBackup, earlier: [StoredBackup]) {
         let policy = volume.holder.flatMap { tables.backupPolicy(of: volume.name, on: $0) }
         let repositories = try query["repository"].map { [try repository(at: $0)] } ?? allRepositories()
         let (all, faults) = await backups(in: repositories)
@@ -57,17 +73,49 @@ extension BackupRequests {
         }
         if let until = try query.time("until") {
             found = found.filter { $0.time <= until }
-            wanted += " from before \(until.rfc3339.prefix(19))Z"
+            wanted += " from before \(until.rfc3339)"
         }
-        guard let backup = found.last else {
+        guard let backup = found.popLast() else {
             throw Failure(
                 .notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
         }
-        guard backup.isLive else { return (backup, []) }
-        let other = found.last { !$0.isLive }.map {
-            "; the last one that shows a single moment is \($0.id.prefix(BackupRequestLimits.shortIDCharacters))"
+        return (backup, found)
+    }
+
+    /// Looks for signs that the backup shows a new, empty volume, such as a task gets after its node was removed.
+    ///
+    /// - Returns: warnings.
+    /// - Throws: if the backup is far smaller than an earlier one, and the user has not chosen it.
+    private func compare(_ backup: StoredBackup, bytes: UInt64, with earlier: [StoredBackup]) async throws -> [String] {
+        // A node that has joined since a backup shares only the host name with the node that made it.
+        func maker(of backup: StoredBackup) -> NodeID? {
+            tables.nodes.sorted.first { $0.hostname == backup.host && $0.meta.createdAt <= backup.time }?.id
         }
-        return (backup, ["this backup is live: its files may have changed while they were read\(other ?? "")"])
+        let node = maker(of: backup)
+        let foreign = earlier.last { $0.host != backup.host || maker(of: $0) != node }
+        // restic reads a backup's whole tree for its size, so only these two are measured.
+        for other in [earlier.last, foreign == earlier.last ? nil : foreign].compactMap({ $0 }) {
+            let otherBytes: UInt64
+            do { otherBytes = try await port.bytes(of: other.id, in: repository(at: other.repository)) } catch {
+                return ["this backup cannot be compared with \(other.summary): \(error)"]
+            }
+            guard bytes < otherBytes / BackupRequestLimits.suspiciousShrinkFactor else { continue }
+            let text =
+                "the backup \(backup.summary) has \(UInt128(bytes) * 100 / UInt128(otherBytes))% of the size of "
+                + "\(other.summary), so it may show a new, empty volume"
+            guard query["until"] == nil else { return [text] }
+            throw Failure(
+                .failedPrecondition,
+                "\(text): choose the earlier one with --at \(other.shortID), or the newest with --at \(backup.shortID)")
+        }
+        guard let foreign, maker(of: foreign) == nil else { return [] }
+        return ["\(foreign.summary) is the last backup of a former node: --at \(foreign.shortID) restores that one"]
+    }
+
+    private func liveNotes(_ backup: StoredBackup, _ earlier: [StoredBackup]) -> [String] {
+        guard backup.isLive else { return [] }
+        let other = earlier.last { !$0.isLive }.map { "; the last one that shows a single moment is \($0.shortID)" }
+        return ["this backup is live: its files may have changed while they were read\(other ?? "")"]
     }
 
     /// The node that is down and whose volume the restored one replaces.
@@ -97,8 +145,16 @@ extension BackupRequests {
         let free = tables.nodes.sorted.filter {
             $0.status.state == .ready && $0.spec.availability == .active && !taken.contains($0.id)
         }
-        guard let node = free.first(where: { $0.hostname == backupHost }) ?? free.first else {
+        guard let first = free.first else {
             throw Failure(.unavailable, "no ready, active node is without a volume \(name): write NODE/\(volume.name)")
+        }
+        let fit = free.filter { tables.services(naming: name, barredFrom: $0).isEmpty }
+        guard let node = fit.first(where: { $0.hostname == backupHost }) ?? fit.first else {
+            let services = tables.services(naming: name, barredFrom: first).joined(separator: ", ")
+            throw Failure(
+                .failedPrecondition,
+                "no ready, active node without a volume \(name) satisfies the placement of \(services): change the "
+                    + "constraints, or write NODE/\(volume.name)")
         }
         return node
     }
@@ -144,6 +200,14 @@ extension BackupRequests {
         if tables.ownVolumes(of: restore.node).named(restore.name) != nil {
             notes.append("the present volume \(restore.name) is kept under another name")
         }
+        let others = tables.holders(ofVolume: restore.name).filter { $0.id != restore.node.id && $0.id != lost?.id }
+        if !others.isEmpty {
+            let names = others.map(\.hostname).sorted().joined(separator: ", ")
+            notes.append("another volume \(restore.name) stays on \(names), and tasks that run there use that one")
+        }
+        for service in tables.services(naming: restore.name, barredFrom: restore.node) {
+            notes.append("the placement of \(service) does not allow its tasks on \(restore.node.hostname)")
+        }
         if let lost {
             notes.append(
                 "\(lost.hostname) is down: its tasks continue on \(restore.node.hostname) with this backup, and its own "
@@ -168,4 +232,9 @@ extension BackupRequests {
                 cause: failure)
         }
     }
+}
+
+extension StoredBackup {
+    fileprivate var shortID: Substring { id.prefix(BackupRequestLimits.shortIDCharacters) }
+    fileprivate var summary: String { "\(shortID) (\(host), \(time.rfc3339))" }
 }

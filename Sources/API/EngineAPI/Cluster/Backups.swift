@@ -46,6 +46,10 @@ enum BackupRequestLimits {
     static let progressLines = 16
     /// The length of a snapshot's id as restic abbreviates it.
     static let shortIDCharacters = 8
+    /// A backup that is this many times smaller than an earlier one is restored only if the user chooses it.
+    static let suspiciousShrinkFactor: UInt64 = 2
+    /// A volume's name is that of a directory.
+    static let volumeNameBytes = 255
 }
 
 /// The handlers of ``BackupRoute``, for one request.
@@ -76,11 +80,8 @@ struct BackupRequests: Sendable {
     }
 
     func backUp() throws -> Response {
-        let volume = try VolumeReference(query, in: tables)
-        guard let node = volume.holder else {
-            throw Failure(
-                .notFound, "there is no volume \(volume.text) in a node's folder: see `swarmctl volume ls --cluster`")
-        }
+        let volume = try VolumeReference(query.required("volume"), in: tables)
+        guard let node = volume.holder else { throw volume.absence }
         guard node.status.state == .ready else {
             throw Failure(
                 .unavailable, "the volume \(volume.name) is on \(node.hostname), which is \(node.status.state)")
@@ -123,31 +124,6 @@ struct BackupRequests: Sendable {
             try await writer.finish(nil)
         }
         return Response(status: .ok, headers: [.contentType: "application/json"], body: body)
-    }
-}
-
-/// The parameter `volume`: `NAME` or `NODE/NAME`.
-struct VolumeReference {
-    let text: String
-    let name: String
-    /// The node that the text names.
-    let node: Node?
-    let holders: [Node]
-
-    /// The node whose volume is meant; nil if it has none.
-    var holder: Node? { holders.first { node == nil || $0.id == node?.id } }
-
-    init(_ query: Query, in tables: ClusterTables) throws {
-        guard let text = query["volume"] else { throw Failure(.invalidArgument, "the parameter volume is missing") }
-        let slash = text.firstIndex(of: "/")
-        let name = slash.map { String(text[$0...].dropFirst()) } ?? text
-        (self.text, self.name) = (text, name)
-        node = try slash.map { try Lookup.node(String(text[..<$0]), in: tables) }
-        holders = tables.holders(ofVolume: name)
-        if node == nil, holders.count > 1 {
-            let names = holders.map { "\($0.hostname)/\(name)" }.sorted().joined(separator: ", ")
-            throw Failure(.invalidArgument, "several nodes have a volume \(name): write one of \(names)")
-        }
     }
 }
 

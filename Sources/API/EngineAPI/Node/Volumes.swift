@@ -1,4 +1,4 @@
-import ClusterModel
+public import ClusterModel
 import DockerSchema
 import HTTPTypes
 import Hummingbird
@@ -27,6 +27,19 @@ extension VolumeRecord: ObjectKind {
         try await api.volumes.remove(name, force: exchange.query.flag("force"))
         return Reply.empty(.noContent)
     }
+}
+
+extension VolumeRecord {
+    /// Shows clients that this is the copy of another node's volume. The label is not stored.
+    public mutating func mark(as copy: VolumeCopy) {
+        definition.labels[VolumeRecord.copyLabel] = copy.dataTime == nil ? "incomplete" : "complete"
+        status = [
+            "Copy": .string("a copy of another node's volume, for a move or as a standby; containers cannot use it")
+        ]
+        status?["DataTime"] = copy.dataTime.map { .string($0.rfc3339) }
+    }
+
+    private static let copyLabel = "swarm.volume.copy"
 }
 
 /// Volume routes besides those of ``ObjectKind``.

@@ -65,7 +65,8 @@ enum DrainNotice {
         }
         if !staying.isEmpty {
             lines.append(
-                "stopped until the node takes tasks again, since they stay with their volumes: \(names(staying))")
+                "stopped until the node takes tasks again, since they stay with their volumes: \(names(staying)) "
+                    + "(`swarmctl volume move VOLUME NODE` moves a volume with its tasks)")
         }
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
     }

@@ -60,13 +60,19 @@ struct VolumeRestoreCommand: EngineCommand {
         let moment = try at.map { try BackupMoment($0, now: Clock.wallTime, offset: BackupAnswer.offset(at:)) }
         let renamed = newName.map { [("as", $0)] } ?? []
         let wanted = [("volume", volume), ("dry-run", "1")] + renamed + BackupAnswer.query(repository: from)
-        let plan = try await engine.post(path, wanted + (moment.map { [$0.query] } ?? []), as: Docker.RestorePlan.self)
+        let plan: Docker.RestorePlan
+        do {
+            plan = try await engine.post(path, wanted + (moment.map { [$0.query] } ?? []))
+        } catch var failure as CommandFailure {
+            failure.message = BackupAnswer.withLocalTimes(failure.message)
+            throw failure
+        }
         let backup = plan.Backup
         Console.line(
             "\(dryRun ? "Would restore" : "Restoring") \(plan.Volume) on \(plan.Node) from the backup "
                 + "\(BackupAnswer.short(backup.ID)) of \(BackupAnswer.localTime(backup.Time)), made on "
                 + "\(BackupAnswer.printable(backup.Node)): \(Humanize.size(Int64(clamping: plan.Size)))")
-        for warning in plan.Warnings { Console.error("WARNING: \(warning)") }
+        for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
         if dryRun { return }
         let chosen = [("volume", volume), ("snapshot", backup.ID), ("repository", backup.Repository)] + renamed
         let result = try await BackupAnswer.follow(try await engine.stream("POST", path, chosen), of: plan.Volume)
@@ -121,6 +127,13 @@ enum BackupAnswer {
     static func localTime(_ text: String) -> String {
         guard let time = Timestamp(rfc3339: text) else { return text }
         return String((time + .seconds(offset(at: time))).rfc3339.prefix(19)).replacing("T", with: " ")
+    }
+
+    /// A message of the daemon, which does not know the user's time zone. It may quote a repository's host names.
+    static func withLocalTimes(_ message: String) -> String {
+        message.split(separator: "\n").map { line in
+            printable(String(line)).replacing(/\d{4}-\d\d-\d\dT[\d:.]+Z/) { localTime(String($0.output)) }
+        }.joined(separator: "\n")
     }
 
     /// Shows the progress on a terminal.

@@ -21,10 +21,9 @@ enum ClusterVolumeListing {
             [
                 "Node": volume.Node, "Name": volume.Name, "Reference": "\(volume.Node)/\(volume.Name)",
                 "Size": volume.Size.map(Humanize.size) ?? "", "UsedBy": users(of: volume),
-                "LastBackup": volume.Backup.map { $0.SavedAt == nil ? "never" : Humanize.ago($0.SavedAt, now: now) }
-                    ?? "",
+                "LastBackup": volume.Backup.map { text(of: $0, now: now) } ?? "",
                 "Copy": volume.TransferID.flatMap { transfers[$0] }.map { text(of: $0, now: now) } ?? "",
-                "Problems": volume.Problems.joined(separator: "; "),
+                "Problems": BackupAnswer.withLocalTimes(volume.Problems.joined(separator: "; ")),
             ]
         }
     }
@@ -42,11 +41,16 @@ enum ClusterVolumeListing {
         return Set(names).sorted().joined(separator: ", ")
     }
 
+    /// A node knows only its own backups, not those of the volume's former nodes.
+    private static func text(of backup: Docker.VolumeBackupState, now: Timestamp) -> String {
+        backup.SavedAt == nil ? "none from this node" : Humanize.ago(backup.SavedAt, now: now)
+    }
+
     private static func text(of transfer: Docker.VolumeTransfer, now: Timestamp) -> String {
         switch transfer.Phase {
         case .standby:
             let age = transfer.DataTime.map { "as of " + Humanize.ago($0, now: now).lowercasedFirst }
-            return "standby on \(transfer.Target), \(age ?? "incomplete")"
+            return "standby on \(transfer.Target), \(age ?? "incomplete: cannot take over yet")"
         case .copying, .switching:
             return "moving to \(transfer.Target)" + (transfer.bytesLeft.map { ", \(Humanize.size($0)) left" } ?? "")
         case .switched, .finished: return "moved from \(transfer.Source)"

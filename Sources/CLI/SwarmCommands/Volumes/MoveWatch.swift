@@ -32,6 +32,17 @@ struct MoveWatch {
         return lines + [tasks.isEmpty ? "No task restarts" : "These tasks restart on \(move.Target): \(tasks)"]
     }
 
+    /// Says which data the target keeps under another name, to make room for the copy.
+    ///
+    /// - Parameter list: the cluster's volumes of the move's names.
+    func asideNotices(_ list: Docker.ClusterVolumeList) -> [String] {
+        let own = list.Volumes.filter { $0.NodeID == move.TargetID }.map(\.Name)
+        let former = list.Transfers.filter { $0.Phase == .switched && $0.SourceID == move.TargetID }.flatMap(\.Volumes)
+        return move.Volumes.filter((own + former).contains).map { name in
+            "\(move.Target) still has a volume \(name), and keeps it as \(name)-aside-TIME until you remove it there"
+        }
+    }
+
     /// Says how to follow and cancel a move that the command no longer waits for.
     var advice: String {
         let follow = "`swarmctl volume ls --cluster` shows how far it is"

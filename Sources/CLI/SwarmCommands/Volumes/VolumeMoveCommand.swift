@@ -43,7 +43,9 @@ struct VolumeMoveCommand: EngineCommand {
         func post(_ query: [(String, String)]) async throws -> MoveWatch {
             MoveWatch(try await engine.newer { try await engine.post(["swarm", "volumes", "move"], query) })
         }
-        for line in try await post(query + [("dry-run", "true")]).announcement { Console.line(line) }
+        let trial = try await post(query + [("dry-run", "true")])
+        let namesakes = try await engine.clusterVolumes(named: trial.move.Volumes)
+        for line in trial.announcement + trial.asideNotices(namesakes) { Console.line(line) }
         let watch = try await post(query)
         if detach { return Console.line("The move has begun: \(watch.advice)") }
         try await follow(watch, engine)
@@ -92,11 +94,17 @@ struct VolumeMoveCommand: EngineCommand {
             {
                 return (watch.note(record, at: time), record.Fault)
             }
-            let named = try EngineClient.filters(watch.move.Volumes.map { ("name", $0) })
-            return (watch.verdict(among: try await engine.clusterVolumes(.stored, named).Volumes), nil)
+            return (watch.verdict(among: try await engine.clusterVolumes(named: watch.move.Volumes).Volumes), nil)
         } catch let failure as CommandFailure {
             // A move outlasts elections and restarts of this daemon.
             return (watch.note(fault: failure.message, at: time), failure.message)
         }
+    }
+}
+
+extension EngineClient {
+    /// The names are patterns, so the list may have other volumes too.
+    fileprivate func clusterVolumes(named names: [String]) async throws -> Docker.ClusterVolumeList {
+        try await clusterVolumes(.stored, try EngineClient.filters(names.map { ("name", $0) }))
     }
 }

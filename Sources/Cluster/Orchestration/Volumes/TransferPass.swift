@@ -64,7 +64,7 @@ struct TransferPass {
         // A move that began as a standby copy is one still: cancelling it would delete the only data within reach.
         if transfer.phase.isMoving, let source, source.status.state == .down, let group,
             let copy = target.copy(for: transfer), copy.dataTime != nil,
-            copy.stage != .final || !target.isAvailable, !services(of: transfer, on: source).isEmpty
+            copy.stage != .final || !target.isAvailable, !tables.standbyServices(of: transfer, on: source).isEmpty
         {
             return failover(transfer, from: source, to: target, group, copy.dataTime)
         }
@@ -234,8 +234,22 @@ struct TransferPass {
 }
 
 extension ClusterTables {
-    func tasks(in slot: VolumeTransfer.Slot) -> [ClusterTask] {
-        tasks(in: TaskSlot(service: slot.service, number: slot.number)).sorted { $0.id < $1.id }
+    /// The services that ask for a standby copy of the transfer's volumes.
+    func standbyServices(of transfer: VolumeTransfer, on source: Node) -> [Service] {
+        transfer.volumes.compactMap(source.volumes.named).flatMap { services(naming: $0, on: source) }
+            .filter { $0.spec.standbyInterval != nil }
+    }
+
+    /// A move that is no longer wanted. If it began as a standby copy, it becomes one again, so that the volumes stay
+    /// protected. That is impossible once it is switching: its copy may be final, and its successors must be stopped.
+    func withdrawn(_ move: VolumeTransfer, _ fault: String, at now: Timestamp) -> VolumeTransfer {
+        guard move.phase == .copying, nodes[move.target]?.copy(for: move)?.dataTime != nil,
+            let source = nodes[move.source],
+            let interval = standbyServices(of: move, on: source).compactMap(\.spec.standbyInterval).min()
+        else { return move.cancelled(fault, at: now) }
+        var standby = move.entering(.standby, at: now)
+        (standby.interval, standby.bytesPerSecond, standby.isOfDrain) = (interval, 0, false)
+        return standby
     }
 
     /// The shortest interval that the group's services ask for.

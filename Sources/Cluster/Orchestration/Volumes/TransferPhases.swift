@@ -22,20 +22,14 @@ extension TransferPass {
             return next
         }
         // A service that is scaled to 0 keeps its copy.
-        return services(of: transfer, on: source).isEmpty ? transfer.cancelled("", at: now) : next
-    }
-
-    /// The services that ask for the standby copy.
-    func services(of transfer: VolumeTransfer, on source: Node) -> [Service] {
-        transfer.volumes.compactMap(source.volumes.named).flatMap { tables.services(naming: $0, on: source) }
-            .filter { $0.spec.standbyInterval != nil }
+        return tables.standbyServices(of: transfer, on: source).isEmpty ? transfer.cancelled("", at: now) : next
     }
 
     /// Hands the volumes of a down node over to their copy, once its tasks must have stopped.
     mutating func failover(
         _ transfer: VolumeTransfer, from source: Node, to target: Node, _ group: VolumeGroup, _ dataTime: Timestamp?
     ) -> VolumeTransfer {
-        let waiting = services(of: transfer, on: source).filter { !tables.activeTasks(of: $0.id).isEmpty }
+        let waiting = tables.standbyServices(of: transfer, on: source).filter { !tables.activeTasks(of: $0.id).isEmpty }
         guard let patience = waiting.compactMap({ $0.spec.disconnect(.replaceAfter) }).max() else { return transfer }
         #if !MUTANT_STANDBY_UNFENCED
             guard hasPassed(patience, since: source.status.since) else { return transfer }
@@ -64,7 +58,7 @@ extension TransferPass {
         _ random: inout SeededRandom
     ) -> VolumeTransfer {
         guard let source else { return lost(transfer, on: target) }
-        if transfer.isOfDrain, source.spec.availability != .drain { return transfer.cancelled("", at: now) }
+        if transfer.isOfDrain, source.spec.availability != .drain { return tables.withdrawn(transfer, "", at: now) }
         guard let group, transfer.volumes.allSatisfy(group.volumes.contains) else {
             return transfer.cancelled("node \(source.hostname) no longer has the volume", at: now)
         }

@@ -47,7 +47,7 @@ public enum VolumeMoves {
                 let name = tables.nodes[other.target]?.hostname ?? "\(other.target)"
                 throw refuse("it is moving to node \(name); `swarmctl volume move --cancel \(volume)` ends that")
             }
-            cluster.transfers = cluster.transfers.map { $0.id == other.id ? $0.cancelled("", at: now) : $0 }
+            cluster.transfers = cluster.transfers.map { $0.id == other.id ? tables.withdrawn($0, "", at: now) : $0 }
         }
         if let obstacle = group.obstacle ?? choice.obstacle(to: group, from: source, on: target) {
             throw refuse(obstacle)
@@ -75,7 +75,7 @@ public enum VolumeMoves {
                     + "`swarmctl node update --availability active \(name)` ends that")
         }
         cluster.transfers = cluster.transfers.map {
-            $0.id == move.id ? $0.cancelled("it was cancelled on request", at: now) : $0
+            $0.id == move.id ? tables.withdrawn($0, "it was cancelled on request", at: now) : $0
         }
         return cluster
     }

@@ -34,6 +34,19 @@ extension ClusterTables {
         }
     }
 
+    /// The sorted names of the services that use a volume of this name, and whose placement excludes the node.
+    public func services(naming name: String, barredFrom node: Node) -> [String] {
+        // Only a node's report connects an anonymous volume, or a name with placeholders, to its service.
+        let reported = holders(ofVolume: name).compactMap { $0.volumes.named(name) }
+        let users = (reported + [NodeVolume(name: name, usedAt: .zero)]).flatMap { services(naming: $0, on: node) }
+        return Set(users.filter { !node.satisfies($0.spec.task.placement) }.map(\.spec.name)).sorted()
+    }
+
+    /// The tasks of a slot, sorted by id.
+    public func tasks(in slot: VolumeTransfer.Slot) -> [ClusterTask] {
+        tasks(in: TaskSlot(service: slot.service, number: slot.number)).sorted { $0.id < $1.id }
+    }
+
     /// The names of the directory volumes that the task uses or would use on the node, sorted. Anonymous ones count
     /// once the node has reported them.
     public func volumeNames(of task: ClusterTask, on node: Node) -> [String] {

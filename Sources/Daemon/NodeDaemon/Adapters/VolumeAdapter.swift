@@ -11,16 +11,13 @@ struct VolumeAdapter: VolumePort {
 
     func list() async throws -> (volumes: [VolumeRecord], warnings: [String]) {
         let found = try await volumes.list()
-        let ofTasks = Set(volumes.reported.filter { !$0.usedBy.isEmpty }.map(\.name))
-        let records = found.volumes.map { volume in
-            var record = record(volume)
-            record.wasUsedByTask = ofTasks.contains(volume.name)
-            return record
-        }
-        return (records, found.warnings)
+        let reported = volumes.reported
+        return (found.volumes.map { record($0, reported.named($0.name)) }, found.warnings)
     }
 
-    func inspect(_ name: String) async throws -> VolumeRecord { record(try await volumes.find(name)) }
+    func inspect(_ name: String) async throws -> VolumeRecord {
+        record(try await volumes.find(name), volumes.reported.named(name))
+    }
 
     func create(_ name: String, _ definition: VolumeDefinition) async throws -> VolumeRecord {
         record(try await volumes.create(name, definition))
@@ -35,10 +32,12 @@ struct VolumeAdapter: VolumePort {
 
     func drivers() async -> [String] { volumes.drivers }
 
-    private func record(_ volume: Volume) -> VolumeRecord {
-        VolumeRecord(
+    private func record(_ volume: Volume, _ reported: NodeVolume? = nil) -> VolumeRecord {
+        var record = VolumeRecord(
             name: volume.name, definition: volume.definition, mountpoint: volume.mountpoint, created: volume.created,
             scope: volume.scope.rawValue, status: volume.status, users: volumes.holders(of: volume.name),
-            isAwaited: volumes.isAwaited(volume))
+            isAwaited: volumes.isAwaited(volume), wasUsedByTask: reported?.usedBy.isEmpty == false)
+        if let copy = reported?.copy { record.mark(as: copy) }
+        return record
     }
 }

@@ -50,7 +50,13 @@ extension EngineAPI {
         let asked = Set(entries.map(\.node.id)).sorted().compactMap { tables.nodes[$0] }
         let survey = detail == "stored" ? VolumeSurvey() : await survey(asked, measures: detail == "size")
         // A transfer that is asked for by its id is listed even if a newer one has its volumes.
-        let ids = Set(entries.compactMap(\.transfer?.id) + wanted.map(\.id))
+        var ids = Set(entries.compactMap(\.transfer?.id) + wanted.map(\.id))
+        // So is a move whose source still keeps the former data.
+        for move in tables.transfers where move.phase == .switched && filters["transfer"].isEmpty {
+            if entries.contains(where: { $0.node.id == move.target && move.volumes.contains($0.volume.name) }) {
+                ids.insert(move.id)
+            }
+        }
         return try Reply.json(
             Docker.ClusterVolumeList(
                 Volumes: entries.map { Docker.ClusterVolume($0, survey, tables) },
@@ -76,19 +82,26 @@ extension EngineAPI {
             throw Failure(.invalidArgument, "bwlimit: not a number of bytes per second")
         }
         let (id, isTrial) = (TransferID(value: cluster.freshID()), query.flag("dry-run"))
-        var started: (transfer: VolumeTransfer, tables: ClusterTables)?
-        try await write { tables in
-            if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
-            let (name, source) = try Lookup.volume(volume, in: tables)
-            let result = try VolumeMoves.start(
-                name, from: source.id, to: try Lookup.node(target, in: tables).id, bytesPerSecond: rate,
-                isForced: query.flag("force"), id: id, in: tables, now: cluster.now())
-            started = (result.transfer, tables)
-            return isTrial ? [] : [.update(.cluster(result.cluster), bySpec: false)]
+        func start(in tables: ClusterTables) throws -> (cluster: Cluster, transfer: VolumeTransfer) {
+            let volume = try VolumeReference(volume, in: tables)
+            return try VolumeMoves.start(
+                volume.name, from: try volume.source().id, to: try Lookup.node(target, in: tables).id,
+                bytesPerSecond: rate, isForced: query.flag("force"), id: id, in: tables, now: cluster.now())
         }
-        guard let (transfer, tables) = started else { throw Failure(.internal, "the move of \(volume) has no record") }
-        let asked = isTrial ? [tables.nodes[transfer.source]].compactMap { $0 } : []
-        return try Reply.json(Docker.VolumeTransfer(transfer, await survey(asked, measures: true), tables))
+        var tables = try await managerTables()
+        if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
+        var move = try start(in: tables).transfer
+        let survey = await survey([tables.nodes[move.source]].compactMap { $0 }, measures: isTrial)
+        // A repeated request only follows the move.
+        if !tables.transfers.contains(move) { try survey.checkContainers(using: move, tables) }
+        if !isTrial {
+            try await write { present in
+                let result = try start(in: present)
+                (move, tables) = (result.transfer, present)
+                return [.update(.cluster(result.cluster), bySpec: false)]
+            }
+        }
+        return try Reply.json(Docker.VolumeTransfer(move, survey, tables))
     }
 
     fileprivate func cancelMove(_ query: Query) async throws -> Response {
@@ -97,41 +110,27 @@ extension EngineAPI {
             // A name that several nodes have needs no node if only one of them is moving it.
             let moving = tables.transfers.filter { $0.phase.isMoving && $0.volumes.contains(volume) }
             let text = moving.count == 1 ? "\(moving[0].source)/\(volume)" : volume
-            let (name, source) = try Lookup.volume(text, in: tables)
-            let changed = try VolumeMoves.cancel(name, on: source.id, in: tables, now: cluster.now())
+            let found = try VolumeReference(text, in: tables)
+            let changed = try VolumeMoves.cancel(found.name, on: try found.source().id, in: tables, now: cluster.now())
             return [.update(.cluster(changed), bySpec: false)]
         }
         return Reply.empty(.noContent)
     }
 }
 
-extension Query {
-    fileprivate func required(_ name: String) throws(Failure) -> String {
-        guard let value = self[name], !value.isEmpty else {
-            throw Failure(.invalidArgument, "the parameter \(name) is missing")
-        }
-        return value
-    }
-}
-
-extension Lookup {
-    /// Finds a volume by `NAME`, or by `NODE/NAME` if several nodes have that name.
-    fileprivate static func volume(
-        _ text: String, in tables: ClusterTables
-    ) throws(Failure) -> (name: String, node: Node) {
-        if let slash = text.firstIndex(of: "/") {
-            return (String(text[slash...].dropFirst()), try node(String(text[..<slash]), in: tables))
-        }
-        let holders = tables.holders(ofVolume: text)
-        guard let holder = holders.first else {
+extension VolumeSurvey {
+    /// Refuses a move that would wait for plain containers. If the source has not answered, the move reports them.
+    fileprivate func checkContainers(using move: VolumeTransfer, _ tables: ClusterTables) throws(Failure) {
+        // A task's name ends in its id. The managers may have forgotten a task that is still stopping.
+        func isTask(_ user: String) -> Bool { user.split(separator: ".").last.flatMap { TaskID(String($0)) } != nil }
+        for name in move.volumes {
+            let containers = readings[move.source]?[name]?.users.filter { !isTask($0) } ?? []
+            if containers.isEmpty { continue }
             throw Failure(
-                .notFound,
-                "no node has a volume \(text) in a folder of its own: see `swarmctl volume ls --cluster`")
+                .conflict,
+                "the volume \(name) cannot move, because containers stay on their node: first remove "
+                    + "\(containers.joined(separator: ", ")) with `swarmctl rm` on \(tables.shownName(of: move.source))"
+            )
         }
-        guard holders.count == 1 else {
-            let names = holders.map { "\(tables.shownName(of: $0.id))/\(text)" }.sorted().joined(separator: ", ")
-            throw Failure(.invalidArgument, "several nodes have a volume \(text): write one of \(names)")
-        }
-        return (text, holder)
     }
 }

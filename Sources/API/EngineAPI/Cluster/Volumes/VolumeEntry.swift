@@ -74,7 +74,7 @@ struct VolumeEntry {
         wantsStandby = isProtected || transfer?.phase == .standby
         isBackupOverdue = volume.backup?.isOverdue(at: now) ?? false
         if let backup = volume.backup {
-            let last = backup.savedAt.map { "the last one is from \($0.rfc3339)" } ?? "there is none yet"
+            let last = backup.savedAt.map { "the last one is from \($0.rfc3339)" } ?? "this node has made none yet"
             if isBackupOverdue { problems.append("its backup is overdue: \(last)") }
             if !backup.fault.isEmpty { problems.append("its backup fails: \(backup.fault)") }
         }
@@ -84,7 +84,7 @@ struct VolumeEntry {
             if let fault = tables.fault(of: transfer) {
                 problems.append("its move to \(tables.shownName(of: transfer.target)) waits: \(fault)")
             }
-        } else if isProtected {
+        } else if isProtected, transfer?.hasJustMoved(at: now) != true {
             standbyProblem = "it has no standby copy: that needs another active node on which its task may run"
         }
         if let standbyProblem { problems.append(standbyProblem) }
@@ -98,6 +98,9 @@ struct VolumeEntry {
             standbyProblem = "\(copy) is not refreshed: \(fault)"
         } else if let standbyAge, standbyAge > transfer.interval * 2 + EngineLimits.standbyGrace {
             standbyProblem = "\(copy) is stale: it is \(standbyAge.inWords.lowercased()) old"
+        } else if standbyAge == nil, now - transfer.since > EngineLimits.standbyGrace {
+            // Not a `standbyProblem`, which raises alerts: the first copy of a large volume takes hours.
+            problems.append("\(copy) is not complete yet, so nothing can take over")
         }
     }
 
@@ -147,9 +150,12 @@ extension ClusterTables {
             "task \($0.name) does not run: \($0.status.error)"
         }
     }
+}
 
-    fileprivate func tasks(in slot: VolumeTransfer.Slot) -> [ClusterTask] {
-        tasks(of: slot.service).filter { $0.slot == slot.number }
+extension VolumeTransfer {
+    /// The former node cannot take the next standby copy before it has deleted its volume, which takes some seconds.
+    fileprivate func hasJustMoved(at now: Timestamp) -> Bool {
+        (phase == .switched || phase == .finished) && now - since <= EngineLimits.standbyGrace
     }
 }
 

@@ -1,0 +1,35 @@
+public import ClusterModel
+public import DockerSchema
+public import EngineAPI
+import Primitives
+
+/// Repositories with fixed backups. Nothing can be written or restored.
+public struct FakeBackups: BackupPort {
+    private let stored: [(backup: StoredBackup, bytes: UInt64)]?
+    private let failure = Failure(.unavailable, "the fake reaches no repository")
+
+    /// - Parameter stored: nil if the repositories cannot be read either.
+    public init(_ stored: [(backup: StoredBackup, bytes: UInt64)]? = nil) { self.stored = stored }
+
+    public func backups(in repository: BackupRepository) throws -> [StoredBackup] {
+        guard let stored else { throw failure }
+        return stored.map(\.backup).filter { $0.repository == repository.name }
+    }
+
+    public func bytes(of snapshot: String, in repository: BackupRepository) throws -> UInt64 {
+        guard let found = stored?.first(where: { $0.backup.id == snapshot }) else { throw failure }
+        return found.bytes
+    }
+
+    public func open(_ repository: BackupRepository, usesMachineRole: Bool) throws { throw failure }
+    public func create(_ repository: BackupRepository) throws { throw failure }
+    public func store(clusterBackup: UploadBody, in repository: BackupRepository) throws -> String { throw failure }
+
+    public func backUp(
+        _ order: BackupOrder, on node: Node, progress: @escaping @Sendable (Docker.BackupLine) -> Void
+    ) throws -> Docker.BackupLine { throw failure }
+
+    public func restore(
+        _ restore: VolumeRestore, progress: @escaping @Sendable (Docker.BackupLine) -> Void
+    ) throws -> Docker.BackupLine { throw failure }
+}
