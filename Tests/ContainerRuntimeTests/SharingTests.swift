@@ -187,6 +187,38 @@ extension ContainerLaneTests {
             try await container.remove()
         }
 
+        @Test func aWatchdogThawsUnlessItIsDismissed() async throws {
+            let fixture = try Fixture("watchdog")
+            let container = try await fixture.runtime.create(try fixture.configuration("watched", ["sleep", "1000"]))
+            try await container.start()
+            func watchdogs() throws -> [String] {
+                try File.names(in: "/proc").filter { (try? File.readText("/proc/\($0)/comm")) == "swarm-watchdog\n" }
+            }
+            /// Releases the watchdog after `body`, which closes its socket as the daemon's exit does.
+            func watching(for limit: Duration, _ body: (FreezeWatchdog) async throws -> Void) async throws {
+                do {
+                    let watchdog = try await fixture.runtime.startWatchdog(of: [container], limit: limit)
+                    defer { withExtendedLifetime(watchdog) {} }
+                    try await body(watchdog)
+                }
+                try await eventually("the watchdog has exited") { try watchdogs().isEmpty }
+            }
+            try await watching(for: .seconds(600)) { watchdog in
+                let pid = try #require(try watchdogs().first)
+                #expect(try File.readText("/proc/\(pid)/cgroup").contains("/supervisors\n"))
+                try await container.pause()
+                watchdog.dismiss()
+            }
+            #expect(try await container.isPaused())
+            try await watching(for: .milliseconds(50)) { watchdog in
+                try await eventually("it thaws at the limit") { try await !container.isPaused() }
+                watchdog.dismiss()
+            }
+            try await watching(for: .seconds(600)) { _ in try await container.pause() }
+            #expect(try await !container.isPaused())
+            try await container.remove()
+        }
+
         @Test func limitsChangeWhileItRuns() async throws {
             let fixture = try Fixture("update")
             var configuration = try fixture.configuration("update", ["sleep", "1000"])

@@ -15,6 +15,8 @@ public enum ContainerInitProgram {
         switch arguments.dropFirst().first {
         case "monitor":
             return monitor()
+        case "watchdog":
+            return ThawWatchdog.run(Array(arguments.dropFirst(2)))
         case "--version":
             print("container-init, launch protocol \(LaunchLimits.protocolVersions.upperBound)")
             return 0
@@ -59,23 +61,22 @@ public enum ContainerInitProgram {
     /// This process was started as a session leader. Its child is not one, so it can never acquire a controlling
     /// terminal. The daemon waits only for the leader, and is not the supervisor's parent.
     private static func detach(_ groups: [String]) throws(LaunchFailure) {
-        let group = try GroupEntry.open(groups.first { !GroupEntry.isLegacy($0) })
-        try during("detach") { () throws(Errno) in
-            try ChildProcess.becomeChild(cgroup: group?.descriptor.number ?? -1) { _ in _exit(0) }
-        }
-        withExtendedLifetime(group) {}
+        try GroupEntry.continueAsChild(in: groups) { _ in _exit(0) }
         CurrentProcess.setName("swarm-monitor")
-        for folder in groups where GroupEntry.isLegacy(folder) { try GroupEntry.enter(legacy: folder) }
     }
 
     /// Resets the umask, working directory and OOM score inherited from the daemon, and makes the process non-dumpable.
     private static func settle() throws(LaunchFailure) {
         umask(0o022)
         chdir("/")
-        // Fails without CAP_SYS_RESOURCE; the supervisor then has no protection from the OOM killer.
-        try? File.writeValue("/proc/self/oom_score_adj", "\(SupervisorLimits.outOfMemoryScore)")
+        avoidOutOfMemoryKiller()
         // Keeps /proc/PID/exe and this process's memory inaccessible from the container.
         try during("prctl") { () throws(Errno) in try CurrentProcess.setDumpable(false) }
+    }
+
+    /// Has no effect without CAP_SYS_RESOURCE.
+    static func avoidOutOfMemoryKiller() {
+        try? File.writeValue("/proc/self/oom_score_adj", "\(SupervisorLimits.outOfMemoryScore)")
     }
 
     private static func report(_ failure: LaunchFailure, to control: consuming MessageSocket) {

@@ -16,6 +16,16 @@ enum GroupEntry {
         try during("enter cgroup", folder) { () throws(Errno) in try File.writeValue(folder + threads, "0") }
     }
 
+    /// Forks and returns in the child, which is in the cgroups `folders`, while the parent runs `parent`.
+    static func continueAsChild(in folders: [String], parent: (_ child: Int32) -> Never) throws(LaunchFailure) {
+        let group = try open(folders.first { !isLegacy($0) })
+        try during("detach") { () throws(Errno) in
+            try ChildProcess.becomeChild(cgroup: group?.descriptor.number ?? -1, parent)
+        }
+        withExtendedLifetime(group) {}
+        for folder in folders where isLegacy(folder) { try enter(legacy: folder) }
+    }
+
     /// Opens a cgroup v2 directory, so that a child can be created directly in it.
     static func open(_ folder: String?) throws(LaunchFailure) -> SharedDescriptor? {
         guard let folder else { return nil }

@@ -16,15 +16,18 @@ struct ContainerPaths: Sendable {
         self.id = id
         stateFolder = settings.stateFolder + "/" + id
         runFolder = settings.runFolder + "/" + id
-        let parent = Cgroup(layout: layout, path: settings.cgroupParent)
-        let own = parent.child("containers")
+        let own = Cgroup(layout: layout, path: settings.cgroupParent).child("containers")
         let above =
             cgroupParent.hasPrefix("/")
             ? String(cgroupParent.drop { $0 == "/" }) : own.path + (cgroupParent.isEmpty ? "" : "/" + cgroupParent)
         let placed = Cgroup(layout: layout, path: above + "/" + id)
         let former = Cgroup(layout: layout, path: ContainerPaths.usualParent).child("containers").child(id)
         cgroup = former != placed && former.exists && !placed.exists ? former : placed
-        supervisors = parent.child("supervisors")
+        supervisors = ContainerPaths.supervisors(settings: settings, layout: layout)
+    }
+
+    static func supervisors(settings: RuntimeSettings, layout: CgroupLayout) -> Cgroup {
+        Cgroup(layout: layout, path: settings.cgroupParent).child("supervisors")
     }
 
     /// A file in the container's directory that records a non-default cgroup parent.

@@ -36,7 +36,7 @@ public final class ContainerRuntime: Sendable {
     private let removed: ContainerTrash
     /// `container-init` on its own read-only mount: a process in a container may reach the file through /proc/PID/exe,
     /// but cannot write to it (CVE-2019-5736).
-    private let program: SharedDescriptor
+    let program: SharedDescriptor
 
     /// Throws if the node has no cgroups or `container-init` is missing.
     public init(_ settings: RuntimeSettings) throws {

@@ -171,8 +171,9 @@ struct BackupRun: Sendable {
         var limit: Duration
 
         var warning: String {
-            "the backup is live, as the changed files could not be read within a freeze of \(limit.inWords): set `before` "
-                + "to a command that writes a dump, a longer `freeze`, or `freeze: false`"
+            "the backup is live, as the changed files could not be read within a freeze of "
+                + "\(VolumeFreezer.text(of: limit)): set `before` to a command that writes a dump, a longer `freeze`, "
+                + "or `freeze: false`"
         }
     }
 

@@ -82,7 +82,7 @@ public final class ContainerTasks: Sendable {
     public var volumes: NodeVolumes { host.volumes }
     var runtime: ContainerRuntime { host.runtime }
     var freezer: VolumeFreezer {
-        VolumeFreezer(volumes: volumes) { [self] id in
+        VolumeFreezer(volumes: volumes, runtime: runtime) { [self] id in
             if let task = containers.withLock({ $0.values.first { $0.id == id } }) { return task }
             return await plainContainer(id)
         }

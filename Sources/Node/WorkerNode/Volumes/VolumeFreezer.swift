@@ -6,11 +6,18 @@ import Primitives
 /// Freezes the containers of volumes, so that their files can be read as they are at one moment.
 struct VolumeFreezer: Sendable {
     let volumes: NodeVolumes
+    let runtime: ContainerRuntime
     /// Finds a task's or a plain container by its id.
     let container: @Sendable (String) async -> Container?
 
-    /// Lists the frozen containers, so that the next daemon thaws them if this one exits first.
+    /// Lists the frozen containers, so that the next daemon thaws them if this one and its watchdog are killed.
     private var marker: String { "\(volumes.folders.path)/.frozen" }
+
+    /// A limit for messages, without the rounding of ages.
+    static func text(of limit: Duration) -> String {
+        let milliseconds = limit.wholeMilliseconds
+        return milliseconds % 1000 == 0 ? "\(milliseconds / 1000) s" : "\(milliseconds) ms"
+    }
 
     func runningContainers(of names: [String]) async -> [(user: VolumeUser, container: Container)] {
         var found: [(user: VolumeUser, container: Container)] = []
@@ -37,6 +44,8 @@ struct VolumeFreezer: Sendable {
             // A container that a user has paused stays paused.
             for (_, container) in running where try await !container.isPaused() { containers.append(container) }
             let frozen = containers
+            let watchdog = try await runtime.startWatchdog(of: frozen, limit: limit + VolumeLimits.watchdogMargin)
+            defer { watchdog.dismiss() }
             try File.replace(marker, with: Array(frozen.map(\.id).joined(separator: "\n").utf8), isDurable: false)
             return try await withThrowingTaskGroup(of: Result.self) { group in
                 let outcome: Swift.Result<Result?, any Error>
@@ -48,7 +57,7 @@ struct VolumeFreezer: Sendable {
                         throw Failure(
                             .deadlineExceeded,
                             "reading the changed files of \(names.joined(separator: ", ")) takes longer than the "
-                                + "\(limit.inWords) for which containers may be frozen")
+                                + "\(VolumeFreezer.text(of: limit)) for which containers may be frozen")
                     }
                     outcome = .success(try await group.next())
                 } catch { outcome = .failure(error) }

@@ -45,6 +45,9 @@ enum VolumeLimits {
     static let measuringTimeout = Duration.seconds(2)
     static let measuringInterval = Duration.milliseconds(10)
 
+    /// Added to a freeze's limit for the watchdog, whose time also includes the wait for the containers to stop.
+    static let watchdogMargin = Duration.seconds(5)
+
     // Plugins are external programs, so every call has a timeout.
 
     /// The connect timeout.
