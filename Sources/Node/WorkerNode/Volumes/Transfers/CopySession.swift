@@ -12,7 +12,8 @@ struct CopySession {
     private let sending: Sending
     private let sender: TreeSender
     private let writer: RPCWriter<CopyMessage>
-    private var answers: RPCAsyncSequence<CopyAnswer, any Error>.AsyncIterator
+    /// The target's answers to commits. Ends with the call's error.
+    private let states: AsyncThrowingStream<VolumeCopy, any Error>
     private var state: VolumeCopy
     /// When the last round of this session began that left the copy consistent.
     private var lastRound: Instant?
@@ -39,7 +40,7 @@ struct CopySession {
         try await client.exchange(NodeCalls.copyVolumes, options: options) { writer in
             defer { writers.continuation.finish() }
             try await writer.write(.begin(start))
-            // The session reads and writes in turn, so the reading side does both. The call's end cancels this wait.
+            // The reading side runs the session, and so needs the writer. The call's end cancels this wait.
             writers.continuation.yield(writer)
             while true { try await Task.sleep(for: VolumeLimits.sendCeiling) }
         } reading: { answers in
@@ -49,15 +50,44 @@ struct CopySession {
             let state = try await readState(from: &answers, for: sender)
             var found = writers.stream.makeAsyncIterator()
             guard let writer = await found.next() else { throw Failure(.unavailable, "the connection was lost") }
-            var session = CopySession(sending: sending, sender: sender, writer: writer, answers: answers, state: state)
-            do {
-                while true { try await session.step() }
-            } catch let error as WriteError {
-                // The target's reason for ending the call is in its answer.
-                _ = try await session.answers.next(isolation: #isolation)
-                throw error.cause
+            let (states, source) = AsyncThrowingStream.makeStream(
+                of: VolumeCopy.self, bufferingPolicy: .bufferingNewest(1))
+            // Only the first of these tasks reads the answers from here on.
+            nonisolated(unsafe) let rest = answers
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                // Writes still succeed after the target has ended the call, so only reading stops a pass at its error.
+                group.addTask { @Sendable in
+                    var answers = rest
+                    do {
+                        while true { source.yield(try await readState(from: &answers, for: nil)) }
+                    } catch {
+                        source.finish(throwing: error)
+                        throw error
+                    }
+                }
+                group.addTask {
+                    var session = CopySession(
+                        sending: sending, sender: sender, writer: writer, states: states, state: state)
+                    try await session.runSteps()
+                }
+                try await group.next()
             }
         }
+    }
+
+    private mutating func runSteps() async throws {
+        do {
+            while true { try await step() }
+        } catch let error as WriteError {
+            // The target's reason for ending the call is in its answer.
+            _ = try await nextState()
+            throw error.cause
+        }
+    }
+
+    private func nextState() async throws -> VolumeCopy {
+        for try await state in states { return state }
+        throw CancellationError()
     }
 
     private struct WriteError: Error {
@@ -68,12 +98,14 @@ struct CopySession {
         do { try await writer.write(message) } catch { throw WriteError(cause: error) }
     }
 
+    /// - Parameter sender: takes the inventory, which only the first state may have.
     private static func readState(
-        from answers: inout RPCAsyncSequence<CopyAnswer, any Error>.AsyncIterator, for sender: TreeSender
+        from answers: inout RPCAsyncSequence<CopyAnswer, any Error>.AsyncIterator, for sender: TreeSender?
     ) async throws -> VolumeCopy {
         while let answer = try await answers.next(isolation: #isolation) {
             switch answer {
             case .inventory(let batch):
+                guard let sender else { throw Failure(.invalidArgument, "it sends an inventory during the session") }
                 try await OwnThread.run("volume-copy") { try sender.take(inventory: batch) }
             case .state(let copy): return copy
             }
@@ -207,7 +239,7 @@ struct CopySession {
         // A volume that was replaced or removed meanwhile must not pass for the one that was copied.
         try sending.checkOriginals()
         try await write(.commit(VolumeCopy(transfer: transfer.id, stage: stage, dataTime: time)))
-        state = try await CopySession.readState(from: &answers, for: sender)
+        state = try await nextState()
         sending.report("")
         sending.change { $0.hasCommitted = true }
     }
