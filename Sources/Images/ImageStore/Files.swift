@@ -111,11 +111,11 @@ final class OpenFile: Sendable {
     /// Returns how much may be written in addition to `bytes`. Throws if the write would use the disk's reserve, which
     /// protects the Raft log of a manager on the same disk.
     fileprivate func space(for bytes: Int, path: () -> String) throws(FileError) -> Int {
-        var status = statvfs()
-        guard fstatvfs(descriptor, &status) == 0 else { throw FileError("statvfs", path()) }
-        let unit = UInt64(status.f_frsize)
-        let reserve = DiskRoom.reservedBytes(ofDisk: UInt64(status.f_blocks) * unit)
-        let free = UInt64(status.f_bavail) * unit
+        let room: DiskRoom
+        do throws(Errno) {
+            room = try DiskRoom(ofDescriptor: descriptor)
+        } catch { throw FileError("statvfs", path(), error.rawValue) }
+        let (free, reserve) = (room.freeBytes, room.reservedBytes)
         guard free >= reserve + UInt64(bytes) else {
             throw FileError(
                 "this node's disk has \(size(free)) left, and images leave \(size(reserve)) free for the cluster's state (`swarmctl system df` "

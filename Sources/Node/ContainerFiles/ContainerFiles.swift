@@ -184,9 +184,7 @@ public final class ContainerFiles: Sendable {
             guard try folder.status().st_mode & S_IFMT == S_IFDIR else {
                 throw .notDirectory
             }
-            var system = statvfs()
-            try checked(fstatvfs(folder.number, &system))
-            guard system.f_flag & UInt(ST_RDONLY) == 0 else { throw .readOnlyFileSystem }
+            if try DiskRoom(ofDescriptor: folder.number).isReadOnly { throw .readOnlyFileSystem }
             return try view.resolve(path)
         } catch .notDirectory {
             throw Failure(.invalidArgument, "extraction point is not a directory: \(path.text)")

@@ -1,5 +1,4 @@
 import ContainerRuntime
-import Glibc
 import ImageStore
 import LinuxSystem
 import Logging
@@ -99,9 +98,8 @@ actor BuildCache {
 
     /// Enforces the size limit after a build, evicting the least recently used records first.
     func trim() async {
-        var status = statvfs()
-        guard statvfs(path, &status) == 0 else { return saveSoon() }
-        let limit = ImageBuildLimits.cacheBytes(ofDisk: UInt64(status.f_blocks) * UInt64(status.f_frsize))
+        guard let room = try? DiskRoom(at: path) else { return saveSoon() }
+        let limit = ImageBuildLimits.cacheBytes(ofDisk: room.totalBytes)
         let surplus = index.surplus(above: limit, shared: await images.layersOfImages)
         if !surplus.isEmpty { await remove(surplus) }
         // Persist the last-used times.

@@ -112,19 +112,16 @@ struct HostReader {
     private func disk() -> HostReadings.Disk? {
         var folder = stateFolder
         while !File.isDirectory(folder), folder.count > 1 { folder = (folder as NSString).deletingLastPathComponent }
-        var room = statvfs()
-        guard folder.hasPrefix("/"), statvfs(folder, &room) == 0 else { return nil }
+        guard folder.hasPrefix("/"), let room = try? DiskRoom(at: folder) else { return nil }
         let mounts = ((try? MountInfo.ofProcess("self")) ?? []).filter { mount in
             folder == mount.mountPoint || folder.hasPrefix(mount.mountPoint == "/" ? "/" : mount.mountPoint + "/")
         }
         // If several mounts share a mount point, the last one is visible.
         let mount = mounts.enumerated().max { ($0.1.mountPoint.count, $0.0) < ($1.1.mountPoint.count, $1.0) }?.element
-        let block = UInt64(room.f_frsize)
         return HostReadings.Disk(
-            path: stateFolder, kind: mount?.fileSystem ?? "", freeBytes: UInt64(room.f_bavail) * block,
-            totalBytes: UInt64(room.f_blocks) * block, freeFiles: UInt64(room.f_favail),
-            totalFiles: UInt64(room.f_files), namesFileTypes: HostReader.namesFileTypes(folder),
-            isReadOnly: room.f_flag & UInt(ST_RDONLY) != 0)
+            path: stateFolder, kind: mount?.fileSystem ?? "", freeBytes: room.freeBytes, totalBytes: room.totalBytes,
+            freeFiles: room.freeInodes, totalFiles: room.totalInodes, namesFileTypes: HostReader.namesFileTypes(folder),
+            isReadOnly: room.isReadOnly)
     }
 
     private static func namesFileTypes(_ folder: String) -> Bool {

@@ -3,7 +3,6 @@ import ContainerRuntime
 import DockerSchema
 import Dockerfile
 import EngineAPI
-import Glibc
 import ImageBuild
 import ImageStore
 import LinuxSystem
@@ -120,12 +119,10 @@ final class BuildAdapter: BuildPort {
 
     /// The cache's layers and the containers share one directory.
     func diskFreeBytes() throws -> Int64 {
-        var disk = statvfs()
         let folder = maker.runtime.folder
-        guard statvfs(folder, &disk) == 0 else {
-            throw Failure(.internal, "cannot read the free space of \(folder): \(Errno.current)")
-        }
-        return Int64(clamping: UInt64(disk.f_bavail) * UInt64(disk.f_frsize))
+        do throws(Errno) {
+            return Int64(clamping: try DiskRoom(at: folder).freeBytes)
+        } catch { throw Failure(.internal, "cannot read the free space of \(folder): \(error)") }
     }
 }
 

@@ -98,17 +98,15 @@ enum MachineFigures {
     private static let sectorBytes: UInt64 = 512
 
     private static func disk(of folder: String, _ devices: [String: String]) -> MachineReading.Disk? {
-        var (file, system) = (stat(), statvfs())
-        guard stat(folder, &file) == 0, statvfs(folder, &system) == 0 else { return nil }
+        var file = stat()
+        guard stat(folder, &file) == 0, let room = try? DiskRoom(at: folder) else { return nil }
         // Same decoding as glibc's major(3) and minor(3).
         let device = UInt64(file.st_dev)
         let major = device >> 8 & 0xfff | device >> 32 & 0xffff_f000
         let minor = device & 0xff | device >> 12 & 0xffff_ff00
         let number = "\(major):\(minor)"
-        let block = UInt64(system.f_frsize)
         return MachineReading.Disk(
-            device: devices[number] ?? number, usedBytes: UInt64(system.f_blocks - system.f_bfree) * block,
-            bytes: UInt64(system.f_blocks) * block, inodes: UInt64(system.f_files),
-            freeInodes: UInt64(system.f_ffree))
+            device: devices[number] ?? number, usedBytes: room.usedBytes, bytes: room.totalBytes,
+            inodes: room.totalInodes, freeInodes: room.freeInodes)
     }
 }

@@ -12,7 +12,10 @@ func attempt<Result>(
         throw failure
     } catch {
         switch (error as? Errno)?.rawValue {
-        case ENOSPC, EDQUOT: throw Failure(.resourceExhausted, "cannot \(action()) \(path)", cause: error)
+        case ENOSPC, EDQUOT:
+            throw Failure(
+                .resourceExhausted,
+                "cannot \(action()) \(path): \(error) (`swarmctl system df` tells what takes the room)")
         case ENOENT: throw Failure(.notFound, "cannot \(action()) \(path)", cause: error)
         default: throw Failure(.failedPrecondition, "cannot \(action()) \(path)", cause: error)
         }
@@ -54,8 +57,8 @@ struct DiskAllowance {
     {
         let bytes = UInt64(count)
         if bytes > bytesLeft {
-            let place = disk.path
-            let room = try attempt(to: "read the free space for", path) { try DiskRoom(at: place) }
+            let number = disk.number
+            let room = try attempt(to: "read the free space for", path) { try DiskRoom(ofDescriptor: number) }
             guard room.usableBytes >= bytes else {
                 throw Failure(
                     .resourceExhausted,
