@@ -9,9 +9,18 @@ enum RemovalNotice {
         let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
         let name = try await engine.nodeName(node)
-        // An older daemon has no such list, and no standby copies.
-        let volumes = try? await engine.clusterVolumes(.stored, try EngineClient.filters([("node", name)]))
-        return text(name, tasks, try await engine.get(["services"], as: [Docker.Service].self), volumes ?? .init())
+        var volumes = Docker.ClusterVolumeList()
+        var doubt: String?
+        do {
+            volumes = try await engine.clusterVolumes(.stored, try EngineClient.filters([("node", name)]))
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            // An older daemon has no such list, and no standby copies.
+        } catch {
+            doubt = "cannot tell whether standby copies take over from \(name): \(error)"
+        }
+        let services = try await engine.get(["services"], as: [Docker.Service].self)
+        let lines = [doubt, text(name, tasks, services, volumes)].compactMap { $0 }
+        return lines.isEmpty ? nil : lines.joined(separator: "\n")
     }
 
     /// - Parameter volumes: the node's own.
