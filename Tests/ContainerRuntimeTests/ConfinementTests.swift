@@ -168,11 +168,16 @@ extension ContainerLaneTests {
             #expect(output == "ran\nsh: /b/busybox: Permission denied\n5:6\n")
         }
 
+        private static var hybridTree: String? {
+            if case .legacy(_, let unified)? = try? CgroupLayout.ofThisNode() { unified } else { nil }
+        }
+
         /// BPF device programs attach to the cgroup v2 tree. Hybrid systems have one too, and the kernel verifies and
         /// runs them there.
-        @Test func aDeviceProgramRefusesWhatNoRuleAllows() async throws {
+        @Test(.enabled(if: hybridTree != nil, "needs cgroup v1 with a v2 tree besides"))
+        func aDeviceProgramRefusesWhatNoRuleAllows() async throws {
             let fixture = try Fixture("device-program")
-            guard case .legacy(_, let unified?) = try CgroupLayout.ofThisNode() else { return }
+            let unified = try #require(Self.hybridTree)
             var configuration = try fixture.configuration("program", ["sleep", "1000"])
             configuration.deviceRules = [DeviceRule(.character, nil, nil, .all)]
             let container = try await fixture.runtime.create(configuration)

@@ -117,7 +117,10 @@ extension ContainerLaneTests {
             for isPrivileged in [true, false] {
                 request.isPrivileged = isPrivileged
                 let program = try await container.run(request)
-                guard case .pipes(_, let output, _) = program.streams else { continue }
+                guard case .pipes(_, let output, _) = program.streams else {
+                    Issue.record("the program has no pipes")
+                    continue
+                }
                 #expect(try await ByteStream(output).text() == (isPrivileged && !hasFilter ? "mounted\n" : ""))
             }
             try await container.remove()

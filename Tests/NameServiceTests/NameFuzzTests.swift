@@ -62,7 +62,10 @@ import Testing
         try Fuzzing.play(rounds: 600) { random, seed in
             var resolver = unasked
             let asked = resolver.onQuery(question, from: client, now: now, using: &random)
-            guard case .ask(var answer, _, let exchange, _) = try #require(asked.first) else { return }
+            guard case .ask(var answer, _, let exchange, _) = try #require(asked.first) else {
+                Issue.record("no upstream is asked")
+                return
+            }
             answer[2] |= 0x80
             answer[7] = 1
             answer += [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 9, 9, 9, 9]

@@ -302,7 +302,10 @@ import Testing
         #expect(resolver.onUpstreamAnswer(forged, exchange: exchange, now: now, using: &random).isEmpty)
         let answers = resolver.onUpstreamAnswer(reply, exchange: exchange, now: now, using: &random)
         #expect(answers.first == .close(exchange: exchange))
-        guard case .answer(let bytes, client) = try #require(answers.last) else { return }
+        guard case .answer(let bytes, client) = try #require(answers.last) else {
+            Issue.record("the client gets no answer")
+            return
+        }
         #expect(bytes[0] == 0 && bytes[1] == 99)
         #expect(resolver.nextDeadline == nil)
     }
@@ -321,7 +324,10 @@ import Testing
         #expect(directives.isEmpty && resolver.nextDeadline == now + .seconds(9), "any of them may still answer")
         directives = resolver.onTick(now: now + .seconds(9), using: &random)
         #expect(directives.count == 4 && resolver.nextDeadline == nil, "their sockets are closed")
-        guard case .answer(let bytes, client) = try #require(directives.last) else { return }
+        guard case .answer(let bytes, client) = try #require(directives.last) else {
+            Issue.record("the client gets no answer")
+            return
+        }
         #expect(bytes[3] & 15 == 2)
         #expect(Array(bytes[12...]) == Array(Self.query("example.com")[12...]), "glibc takes no answer without")
     }
@@ -333,9 +339,15 @@ import Testing
                 Self.query("example.com", id: id), from: client, now: now + .seconds(seconds), using: &random)
         }
         var directives = ask(1, at: 0)
-        guard case .ask(var reply, _, let exchange, _) = try #require(directives.first) else { return }
+        guard case .ask(var reply, _, let exchange, _) = try #require(directives.first) else {
+            Issue.record("no upstream is asked")
+            return
+        }
         for second in 1...4 { _ = resolver.onTick(now: now + .seconds(Int64(second)), using: &random) }
-        guard case .ask = try #require(ask(2, at: 5).first) else { return }
+        guard case .ask = try #require(ask(2, at: 5).first) else {
+            Issue.record("no upstream is asked")
+            return
+        }
         _ = resolver.onTick(now: now + .seconds(6), using: &random)
         reply[2] |= 0x80
         directives = resolver.onUpstreamAnswer(reply, exchange: exchange, now: now + .seconds(7), using: &random)
@@ -396,7 +408,10 @@ import Testing
             let refusal = Array(sent[..<2]) + [0x81, 0x81, 0, 0, 0, 0, 0, 0, 0, 0]
             directives = resolver.onUpstreamAnswer(refusal, exchange: exchange, now: now, using: &random)
         }
-        guard case .answer(let bytes, client) = try #require(directives.last) else { return }
+        guard case .answer(let bytes, client) = try #require(directives.last) else {
+            Issue.record("the client gets no answer")
+            return
+        }
         #expect(bytes[3] & 15 == 1 && bytes[5] == 1)
     }
 

@@ -130,11 +130,14 @@ private func sealed(_ payload: [UInt8], _ key: SecretBytes, counter: UInt64) thr
 }
 
 @Suite struct CipherKeyTests {
-    @Test(arguments: CipherSuite.allCases)
-    func inPlaceSealingOpensAtEveryLengthAndCounter(suite: CipherSuite) throws {
+    @Test func chaChaOpensWhatItSealsInPlaceAtEveryLengthAndCounter() throws { try sealAndOpen(.chaCha20Poly1305) }
+
+    @Test(.enabled(if: Sodium.hasHardwareAES, "this CPU has no AES instructions"))
+    func aesOpensWhatItSealsInPlaceAtEveryLengthAndCounter() throws { try sealAndOpen(.aes256GCM) }
+
+    private func sealAndOpen(_ suite: CipherSuite) throws {
         var random = SeededRandom(seed: 3)
         let secret = SecretBytes(using: &random)
-        guard suite == .chaCha20Poly1305 || Sodium.hasHardwareAES else { return }
         let key = try #require(CipherKey(suite, key: secret, aes: .sodium))
         let header: [UInt8] = [1, 2, 3]
         for length in Array(0...300) + [1_400, 1_458, 8_900, 65_000] {
@@ -158,8 +161,8 @@ private func sealed(_ payload: [UInt8], _ key: SecretBytes, counter: UInt64) thr
     }
 
     /// AES-256-GCM test case 14 of the GCM specification (McGrew and Viega): zero key, zero nonce, one zero block.
-    @Test func publishedAESVectorIsReproduced() throws {
-        guard Sodium.hasHardwareAES else { return }
+    @Test(.enabled(if: Sodium.hasHardwareAES, "this CPU has no AES instructions"))
+    func publishedAESVectorIsReproduced() throws {
         let secret = SecretBytes(copying: [UInt8](repeating: 0, count: 32))
         let key = try #require(CipherKey(.aes256GCM, key: secret, aes: .sodium))
         var buffer = [UInt8](repeating: 0, count: 32)

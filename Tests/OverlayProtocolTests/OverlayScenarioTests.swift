@@ -96,8 +96,9 @@ import Testing
     }
 
     /// If the cipher fails, at setup or later, waiting frames are never sent unencrypted.
-    @Test func r19NothingLeavesWithoutAWorkingCipher() throws {
-        guard let sodium = AESEngine.sodium else { return }
+    @Test(.enabled(if: AESEngine.sodium != nil, "libsodium has no AES for this CPU"))
+    func r19NothingLeavesWithoutAWorkingCipher() throws {
+        let sodium = try #require(AESEngine.sodium)
         let engines = [
             AESEngine(
                 name: "makes no key", prepare: { _ in nil }, erase: sodium.erase, seal: sodium.seal, open: sodium.open),

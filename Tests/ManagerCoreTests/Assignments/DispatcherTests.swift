@@ -217,8 +217,10 @@ import Testing
     /// Kafka, Spark and RabbitMQ advertise their hostname to peers, so it must resolve on every node.
     @Test mutating func aRunningTasksEndpointCarriesItsShortIDAndHostname() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
-        _ = register(node, session: 1, at: start)
-        guard case .write(let changes) = register(node, session: 1, at: start).first else { return }
+        guard case .write(let changes) = register(node, session: 1, at: start).first else {
+            Issue.record("the registration writes nothing")
+            return
+        }
         try apply(changes)
         let task = try task(on: node) { task in
             task.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]

@@ -48,7 +48,8 @@ extension AESEngine {
     }
 }
 
-@Suite struct AESEngineTests {
+@Suite(.enabled(if: !engines.isEmpty, "this CPU has no AES instructions"))
+struct AESEngineTests {
     /// From NIST's gcmEncryptExtIV256.rsp (CAVS 14.0): the first vector of several sections with 96-bit nonces and
     /// 128-bit tags. Fields: key, nonce, plaintext, additional data, ciphertext, tag.
     private static let vectors: [[String]] = [
@@ -126,8 +127,9 @@ extension AESEngine {
         }
     }
 
-    @Test func theBenchmarkPicksTheFastestEngineAndExcludesAFaultyOne() throws {
-        guard let sodium = AESEngine.sodium else { return }
+    @Test(.enabled(if: AESEngine.sodium != nil, "libsodium has no AES for this CPU"))
+    func theBenchmarkPicksTheFastestEngineAndExcludesAFaultyOne() throws {
+        let sodium = try #require(AESEngine.sodium)
         func figure(_ name: StaticString, _ time: Duration) -> AESEngineBenchmark.Figure {
             let engine = AESEngine(
                 name: name, prepare: sodium.prepare, erase: sodium.erase, seal: sodium.seal, open: sodium.open)
