@@ -3,7 +3,8 @@
 # process, then the runtime tests on cgroup v2 in a virtual machine. The tests are built without optimization, but start
 # the release programs of `make build`, which users get. `all` simulates more clusters, and adds the lab suites that
 # `lab-budgets` reserves for it.
-# Prints each step's duration and its budget, which assumes two cores. The last line is "N passed, N failed".
+# Prints each step's duration and its budget, which assumes two cores. The last line is "N passed, N failed";
+# skipped tests are in neither number.
 set -u
 cd "$(dirname "$0")/../.."
 here=Tests/scripts
@@ -27,23 +28,26 @@ took() { # took NAME SECONDS BUDGET_SECONDS
 }
 
 count() { # count FILE NAME: adds up an xunit file
-    local file=$1 name=$2 tests failures
+    local file=$1 name=$2 good bad skipped
     if [ ! -s "$file" ]; then
         echo "$name: the tests did not run to their end"
         failed=$((failed + 1))
         return
     fi
-    tests=$(grep -o '<testcase ' "$file" | wc -l)
-    failures=$(grep -o '<failure ' "$file" | wc -l)
-    [ "$failures" -le "$tests" ] || failures=$tests
-    passed=$((passed + tests - failures))
-    failed=$((failed + failures))
-    echo "$name: $((tests - failures)) passed, $failures failed"
+    # A test has one <failure> for each failed check.
+    read -r good bad skipped < <(grep -oE '<(testcase|failure|skipped)\b' "$file" | awk '
+        $0 == "<testcase" { state[++tests] = $0; next } { state[tests] = $0 }
+        END { for (test in state) sum[state[test]]++; print sum["<testcase"] + 0, sum["<failure"] + 0, sum["<skipped"] + 0 }')
+    passed=$((passed + good))
+    failed=$((failed + bad))
+    echo "$name: $good passed, $bad failed$([ "$skipped" = 0 ] || echo ", $skipped skipped")"
 }
 
 # Prints a log's lines about failed or skipped tests, with the details of failed checks.
 problems() {
-    awk '/recorded an issue/ { rest = 5 } rest-- > 0 || /✘|Fatal error|skipped/' "$1" | cut -c 1-1000 | head -60
+    awk '/recorded an issue/ { rest = 5 } rest-- > 0 || /✘|Fatal error/' "$1" | cut -c 1-1000 | head -60
+    # Tests that run in a second process are skipped here without a reason.
+    grep 'skipped: ' "$1" | cut -c 1-1000 | head -60
 }
 
 # The tests in a log that began and did not end.
@@ -101,8 +105,10 @@ report "simulation" 100
 
 # "SUITE BUDGET LAB", those with the largest budget first; one that is not in the list has 100 s.
 suites() {
-    sed -nE 's/^@Suite.*\.lab\("([a-z]+)".*struct ([^ ]+) .*/\2 \1/p; t; s/^@Suite.*struct ([^ ]+) .*/\1 -/p' \
-        Tests/LabTests/*.swift | while read -r name lab; do
+    # The formatter may spread a suite's declaration over several lines.
+    awk '/^@Suite/ { text = "" } text != "-" { text = text " " $0 } text ~ /^ @Suite.*[ )]struct / { print text; text = "-" }' \
+        Tests/LabTests/*.swift |
+        sed -nE 's/.*\.lab\("([a-z-]+)".*struct ([^ :]+).*/\2 \1/p; t; s/.*struct ([^ :]+).*/\1 -/p' | while read -r name lab; do
         read -r budget when < <(awk -v name="$name" '$1 == name { print $2, $3 }' $here/lab-budgets)
         [ "${when:-$runs}" != "$runs" ] || echo "$name ${budget:-100} $lab"
     done | sort -k 2,2nr -k 1,1
