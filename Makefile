@@ -27,6 +27,8 @@ TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-
 # version, from PyPI.
 CLIENT_DEPS := docker-compose prometheus ansible chromium python3-pip openssh-server
 DOCKER_PY := docker==7.1.0
+# An S3 server for the tests of backups, from PyPI.
+MOTO := 'moto[s3]==5.2.1' flask==3.1.3 flask-cors==6.0.2
 # QEMU for the cgroup v2 tests, and tools to extract the kernel from Debian's package.
 CGROUP2_DEPS := qemu-system-x86 cpio kmod xz-utils binutils
 # Tools to build the Debian VM that tests the package, and the shells for which the package has completions.
@@ -55,6 +57,9 @@ client-deps: test-deps ## Install the third-party programs that `make test-all` 
 	@[ -d .build/docker-py ] || { \
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/docker-py.new $(DOCKER_PY) && \
 	    mv .build/docker-py.new .build/docker-py; }
+	@[ -d .build/moto ] || { \
+	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/moto.new $(MOTO) && \
+	    mv .build/moto.new .build/moto; }
 
 .PHONY: build
 build: ## Build release binaries: swarmd, swarmctl, container-init.

@@ -1,30 +1,9 @@
 import Foundation
 import Testing
 
-extension Lab {
-    /// Runs a shell script on a host, and returns its output. A nonzero exit fails the test.
-    @discardableResult
-    fileprivate func script(_ host: String, _ text: String) throws -> String {
-        let result = try exec(host, ["sh", "-ec", text])
-        guard result.status == 0 else { throw LabError("\(host): \(text): \(result.errors)\(result.output)") }
-        return result.output.trimmingCharacters(in: .whitespacesAndNewlines)
-    }
-
-    /// The error output of a script that must fail.
-    fileprivate func refusal(_ host: String, _ text: String) throws -> String {
-        let result = try exec(host, ["sh", "-ec", text])
-        #expect(result.status != 0, "\(text)")
-        return result.errors
-    }
-
-    fileprivate static func data(_ volume: String) -> String { "/var/lib/swarm/volumes/\(volume)/_data" }
-}
-
-private func has(_ program: String) -> Bool { (try? Command.run(["sh", "-c", "command -v \(program)"]))?.status == 0 }
-
 /// Backups to a folder. Each test continues with the state of the one before.
 @Suite(
-    .serialized, .enabled(if: has("restic"), "needs restic: apt install restic"),
+    .serialized, .enabled(if: ClientTests.isHere("restic"), "needs restic: apt install restic"),
     .lab("volume-backup", number: 61, managers: 1, workers: 1))
 struct VolumeBackupTests {
     private let lab: Lab
@@ -101,18 +80,22 @@ struct VolumeBackupTests {
 
 /// Backups to servers that the tests start on a host of the lab.
 @Suite(
-    .serialized, .enabled(if: has("restic"), "needs restic: apt install restic"),
+    .serialized, .enabled(if: ClientTests.isHere("restic"), "needs restic: apt install restic"),
     .lab("remote-backup", number: 62, managers: 1))
 struct RemoteBackupTests {
     private let lab: Lab
 
     init() throws { lab = try #require(Lab.current) }
 
-    private func serving(_ command: String, port: Int, _ body: () throws -> Void) throws {
+    private static let moto = FileManager.default.currentDirectoryPath + "/.build/moto"
+
+    private func serving(_ command: String, port: Int, _ body: (_ pid: String) throws -> Void) throws {
+        func listens() throws -> Bool { try lab.script("registry", "ss -Hltn").contains(":\(port) ") }
+        try lab.waitUntil("the port is free") { try !listens() }
         let pid = try lab.script("registry", "\(command) >\(lab.folder)/server-\(port).log 2>&1 & echo $!")
         defer { _ = try? lab.exec("registry", ["sh", "-c", "kill \(pid)"]) }
-        try lab.waitUntil("the server listens") { try lab.script("registry", "ss -Hltn").contains(":\(port) ") }
-        try body()
+        try lab.waitUntil("the server listens") { try listens() }
+        try body(pid)
     }
 
     private func backUpAndRestore(_ volume: String, in location: String) throws {
@@ -125,20 +108,37 @@ struct RemoteBackupTests {
         #expect(try lab.script("n1", "cat \(Lab.data("\(volume)-again"))/file") == "rows")
     }
 
-    @Test(.enabled(if: has("moto_server"), "needs an S3 server: pip install 'moto[server]'"))
-    func aVolumeIsBackedUpToS3() throws {
-        let location = "s3:http://\(lab.registryAddress):9000/bucket/cluster"
+    @Test(.enabled(if: FileManager.default.fileExists(atPath: moto), "no S3 server in .build/moto: make client-deps"))
+    func aVolumeIsBackedUpToS3AndTheServersFailuresAreReported() throws {
+        let address = lab.registryAddress
+        let location = "s3:http://\(address):9000/bucket/cluster"
         let variables = "AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test-secret RESTIC_PASSWORD=password"
-        // The lab's hosts have their own PATH, and no DNS server for the server's lookup of its own name.
-        let server = try Command.run(["sh", "-c", "command -v moto_server"]).output.trimmingCharacters(in: .newlines)
-        try serving("RES_OPTIONS='timeout:1 attempts:1' \(server) -H \(lab.registryAddress) -p 9000", port: 9000) {
+        let backUp = "swarmctl volume backup in-s3 --to \(location)"
+        // The lab has no DNS server for a server's lookup of its own name.
+        let python = "RES_OPTIONS='timeout:1 attempts:1' /usr/bin/python3"
+        try serving("PYTHONPATH='\(Self.moto)' \(python) -m moto.server -H \(address) -p 9000", port: 9000) { pid in
             try lab.script("n1", "\(variables) swarmctl volume repository add \(location)")
             try backUpAndRestore("in-s3", in: location)
-            try lab.script("n1", "\(variables) restic --no-cache -r \(location) check --read-data")
+            try lab.stop(pid, on: "registry", signal: "STOP")
+            let refusal = Result { try lab.refusal("n1", backUp) }
+            try lab.stop(pid, on: "registry", signal: "CONT")
+            #expect(try refusal.get().contains("the repository \(location) made no progress for 30 seconds"))
+            try lab.script("n1", "\(backUp); \(variables) restic --no-cache -r \(location) check --read-data")
+        }
+        let busy = """
+            import http.server
+            class Busy(http.server.BaseHTTPRequestHandler):
+                def do_GET(self): self.send_error(503)
+                do_HEAD = do_PUT = do_GET
+            http.server.ThreadingHTTPServer(("\(address)", 9000), Busy).serve_forever()
+            """
+        try serving("\(python) -c '\(busy)'", port: 9000) { _ in
+            let refusal = try lab.refusal("n1", backUp)
+            #expect(refusal.contains(location) && refusal.contains("check its server"), "\(refusal)")
         }
     }
 
-    @Test(.enabled(if: has("/usr/sbin/sshd"), "needs sshd: apt install openssh-server"))
+    @Test(.enabled(if: ClientTests.isHere("/usr/sbin/sshd"), "needs sshd: apt install openssh-server"))
     func aVolumeIsBackedUpBySFTPOnlyToAKnownHost() throws {
         let (folder, address) = (lab.folder, lab.registryAddress)
         try lab.script(
@@ -153,7 +153,7 @@ struct RemoteBackupTests {
             + "-o AuthorizedKeysFile=\(folder)/user.key.pub -o 'Subsystem=sftp internal-sftp'"
         let location = "sftp://root@\(address):2222/\(folder)/by-sftp"
         let add = "RESTIC_PASSWORD=password swarmctl volume repository add \(location) --identity \(folder)/user.key"
-        try serving(server, port: 2222) {
+        try serving(server, port: 2222) { _ in
             #expect(try lab.refusal("n1", "\(add) --known-hosts \(folder)/other").contains("host key"))
             try lab.script("n1", "\(add) --known-hosts \(folder)/known")
             try backUpAndRestore("by-sftp", in: location)
