@@ -44,9 +44,12 @@ public struct AgentHeartbeat: StructMessage {
     public var usage: [TaskUsage]
     /// The node's volumes that future tasks may use; nil if unchanged since the last report of this session.
     public var volumes: [NodeVolume]?
+    /// Nil if unchanged, too.
+    public var frontDoor: DoorStatus?
 
-    public init(usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil) {
+    public init(usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, frontDoor: DoorStatus? = nil) {
         self.usage = usage
+        self.frontDoor = frontDoor
         self.volumes = volumes
     }
 
@@ -57,6 +60,7 @@ public struct AgentHeartbeat: StructMessage {
         var list = volumes.map { ListMessage($0) }
         try coder.field(2, "volumes", &list)
         volumes = list?.elements
+        try coder.field(3, "front_door", &frontDoor)
     }
 }
 

@@ -1,7 +1,7 @@
 public import Primitives
 
 /// One item that a manager sends to a node: a task to run, a dependency of a task, the location of an endpoint or
-/// peer, or work on a volume. Boxed, like ``ClusterObject``.
+/// peer, work on a volume, or a part of the front door. Boxed, like ``ClusterObject``.
 public indirect enum AssignmentItem: Hashable, Sendable {
     case task(ClusterTask)
     case secret(Secret)
@@ -11,6 +11,7 @@ public indirect enum AssignmentItem: Hashable, Sendable {
     case service(ServiceEndpoint)
     case peer(OverlayPeer)
     case volume(VolumeOrder)
+    case http(HTTPOrder)
 
     public var key: AssignmentKey {
         switch self {
@@ -22,6 +23,7 @@ public indirect enum AssignmentItem: Hashable, Sendable {
         case .service(let service): .service(service.network, service.service)
         case .peer(let peer): .peer(peer.node)
         case .volume(let order): .volume(order.key)
+        case .http(let order): .http(order.key)
         }
     }
 }
@@ -37,6 +39,7 @@ extension AssignmentItem: ChoiceMessage {
         case .peer(let peer): coder.write(6, peer)
         case .service(let service): coder.write(7, service)
         case .volume(let order): coder.write(8, order)
+        case .http(let order): coder.write(9, order)
         }
     }
 
@@ -50,6 +53,7 @@ extension AssignmentItem: ChoiceMessage {
         case 6: .peer(try coder.next("peer"))
         case 7: .service(try coder.next("service"))
         case 8: .volume(try coder.next("volume"))
+        case 9: .http(try coder.next("http"))
         default: nil
         }
     }
@@ -64,6 +68,7 @@ public enum AssignmentKey: Hashable, Comparable, Sendable {
     case service(NetworkID, ServiceID)
     case peer(NodeID)
     case volume(String)
+    case http(String)
     case task(TaskID)
 }
 
@@ -78,6 +83,7 @@ extension AssignmentKey: ChoiceMessage {
         case .peer(let id): coder.write(6, id)
         case .service(let network, let service): coder.write(7, network, service)
         case .volume(let key): coder.write(8, key)
+        case .http(let key): coder.write(9, key)
         }
     }
 
@@ -95,6 +101,7 @@ extension AssignmentKey: ChoiceMessage {
             let (network, service): (NetworkID, ServiceID) = try coder.next("service", "network", "service")
             return .service(network, service)
         case 8: return .volume(try coder.next("volume"))
+        case 9: return .http(try coder.next("http"))
         default: return nil
         }
     }
@@ -219,11 +226,14 @@ public struct NetworkEndpoint: Hashable, Sendable {
     public var keepsClientAddress: Bool
     /// Whether the managers consider its node down. The node may only have lost contact with them.
     public var isLost: Bool
+    /// ``ClusterTask/httpPorts(in:)``.
+    public var httpPorts: [UInt16: UInt16]
 
     public init(
         network: NetworkID, task: TaskID, node: NodeID, address: IPv4Address, serviceName: String, taskName: String,
         aliases: [String], isServing: Bool, ports: [PortConfig], virtualIPs: [IPv4Address] = [],
-        ownNames: [String] = [], stack: String = "", keepsClientAddress: Bool = false, isLost: Bool = false
+        ownNames: [String] = [], stack: String = "", keepsClientAddress: Bool = false, isLost: Bool = false,
+        httpPorts: [UInt16: UInt16] = [:]
     ) {
         self.network = network
         self.task = task
@@ -239,6 +249,7 @@ public struct NetworkEndpoint: Hashable, Sendable {
         self.stack = stack
         self.keepsClientAddress = keepsClientAddress
         self.isLost = isLost
+        self.httpPorts = httpPorts
     }
 }
 
@@ -262,6 +273,7 @@ extension NetworkEndpoint: StructMessage {
         try coder.field(12, "stack", &stack)
         try coder.field(13, "keeps_client_address", &keepsClientAddress)
         try coder.field(14, "is_lost", &isLost)
+        try coder.map(15, "http_ports", &httpPorts)
     }
 }
 

@@ -27,6 +27,7 @@ public struct Cluster: Hashable, Sendable {
     public var transfers: [VolumeTransfer]
     /// Repositories for backups, sorted by name.
     public var repositories: [BackupRepository]
+    public var frontDoor = FrontDoor()
 
     public init(
         id: ClusterID, meta: Meta = Meta(), spec: ClusterSpec = ClusterSpec(), authority: Authority = Authority(),
@@ -79,6 +80,10 @@ extension Cluster: StructMessage {
         try coder.list(111, "images", &images)
         try coder.list(112, "transfers", &transfers)
         try coder.list(113, "repositories", &repositories)
+        var door = frontDoor == .blank ? nil : frontDoor
+        try coder.field(114, "front_door", &door)
+        frontDoor = door ?? .blank
+        coder.uses(.frontDoor, if: door != nil)
         coder.uses(.registryLogin, if: !logins.isEmpty)
         coder.uses(.clusterImage, if: !images.isEmpty)
         coder.uses(.volumeTransfer, if: !transfers.isEmpty)

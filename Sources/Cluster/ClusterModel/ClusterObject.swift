@@ -10,6 +10,7 @@ public indirect enum ClusterObject: Hashable, Sendable {
     case secret(Secret)
     case config(Config)
     case revision(Revision)
+    case certificate(HostCertificate)
 
     public var key: ObjectKey {
         switch self {
@@ -21,6 +22,7 @@ public indirect enum ClusterObject: Hashable, Sendable {
         case .secret(let object): .secret(object.id)
         case .config(let object): .config(object.id)
         case .revision(let object): .revision(object.id)
+        case .certificate(let object): .certificate(object.id)
         }
     }
 
@@ -35,6 +37,7 @@ public indirect enum ClusterObject: Hashable, Sendable {
             case .secret(let object): object.meta
             case .config(let object): object.meta
             case .revision(let object): object.meta
+            case .certificate(let object): object.meta
             }
         }
         set {
@@ -63,6 +66,9 @@ public indirect enum ClusterObject: Hashable, Sendable {
             case .revision(var object):
                 object.meta = newValue
                 self = .revision(object)
+            case .certificate(var object):
+                object.meta = newValue
+                self = .certificate(object)
             }
         }
     }
@@ -79,6 +85,7 @@ extension ClusterObject: ChoiceMessage {
         case .secret(let object): coder.write(6, object)
         case .config(let object): coder.write(7, object)
         case .revision(let object): coder.write(80, object)
+        case .certificate(let object): coder.write(81, object)
         }
     }
 
@@ -92,6 +99,7 @@ extension ClusterObject: ChoiceMessage {
         case 6: .secret(try coder.next("secret"))
         case 7: .config(try coder.next("config"))
         case 80: .revision(try coder.next("revision"))
+        case 81: .certificate(try coder.next("certificate"))
         default: nil
         }
     }
@@ -107,6 +115,7 @@ public enum ObjectKey: Hashable, Sendable {
     case secret(SecretID)
     case config(ConfigID)
     case revision(RevisionID)
+    case certificate(CertificateID)
 }
 
 extension ObjectKey: ChoiceMessage {
@@ -120,6 +129,7 @@ extension ObjectKey: ChoiceMessage {
         case .secret(let id): coder.write(6, id)
         case .config(let id): coder.write(7, id)
         case .revision(let id): coder.write(80, id)
+        case .certificate(let id): coder.write(81, id)
         }
     }
 
@@ -133,6 +143,7 @@ extension ObjectKey: ChoiceMessage {
         case 6: .secret(try coder.next("secret"))
         case 7: .config(try coder.next("config"))
         case 80: .revision(try coder.next("revision"))
+        case 81: .certificate(try coder.next("certificate"))
         default: nil
         }
     }

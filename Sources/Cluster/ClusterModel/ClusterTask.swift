@@ -358,6 +358,8 @@ public struct ContainerStatus: Hashable, Sendable {
     public var isReady: Bool?
     /// The start time, set if the status timestamp is that of a later readiness change. Written by managers.
     public var runningSince: Timestamp?
+    /// The port that ``HTTPRoute/exposedPort`` stands for; 0 if the task has no such route.
+    public var exposedPort: UInt16 = 0
 
     public init(
         containerID: String, pid: Int32 = 0, exitCode: Int32? = nil, health: HealthState = .none, isReady: Bool? = nil
@@ -380,6 +382,7 @@ extension ContainerStatus: StructMessage {
         try coder.field(4, "health", &health)
         try coder.field(5, "is_ready", &isReady)
         try coder.field(6, "running_since", &runningSince)
+        try coder.field(7, "exposed_port", &exposedPort)
     }
 }
 
@@ -506,4 +509,16 @@ public struct NodeNames: Hashable, Sendable {
 extension TaskSpec {
     /// The stack of the service; empty if none.
     public var stack: String { container.labels[ClusterTask.stackLabel] ?? "" }
+}
+
+extension ClusterTask {
+    /// Its ``TaskSpec/httpPorts``, each with the port that it stands for, as far as that is known yet.
+    public func httpPorts(in container: ContainerStatus?) -> [UInt16: UInt16] {
+        var found: [UInt16: UInt16] = [:]
+        for port in spec.httpPorts {
+            let real = port == HTTPRoute.exposedPort ? container?.exposedPort ?? 0 : port
+            if real != 0 { found[port] = real }
+        }
+        return found
+    }
 }

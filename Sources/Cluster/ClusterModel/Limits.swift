@@ -39,4 +39,16 @@ public enum ModelLimits {
     public static let objectNameCharacters = 64
     /// Maximum length of service names (RFC 1123 section 2.1).
     public static let serviceNameCharacters = 63
+    /// Maximum routes of a service, hosts of a route, and length of its path.
+    public static let routesPerService = 16
+    static let hostsPerRoute = 32
+    static let routePathCharacters = 200
+    /// Maximum size of the headers that a route sets in a request or a response; the proxy reserves room for them.
+    static let routeHeaderBytes = 2048
+    /// Maximum size of a secret that a route names, and of an error page, which must fit into the proxy's buffer.
+    public static let routeSecretBytes = 32 << 10
+    public static let pageBytes = 16 << 10
+    static let usersPerLogin = 100
+    /// Takes about 60 ms for each request.
+    static let bcryptCost = 10
 }

@@ -119,6 +119,7 @@ public struct NodeDescription: Hashable, Sendable {
     public var agentPort: UInt16?
     /// Sorted by name; nil if the node has not reported them.
     public var volumes: [NodeVolume]?
+    public var frontDoor = DoorStatus.off
 
     public init(
         hostname: String, os: String = "linux", architecture: String = "x86_64", resources: Resources,
@@ -159,6 +160,10 @@ extension NodeDescription: StructMessage {
         var list = volumes.map { ListMessage($0) }
         try coder.field(22, "volumes", &list)
         volumes = list?.elements
+        var door = frontDoor == .off ? nil : frontDoor
+        try coder.field(23, "front_door", &door)
+        frontDoor = door ?? .off
+        coder.uses(.frontDoor, if: door != nil)
         coder.uses(.agentPort, if: agentPort != nil)
         coder.uses(.nodeVolume, if: volumes != nil)
     }

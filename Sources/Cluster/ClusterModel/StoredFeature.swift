@@ -47,6 +47,8 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     /// `Cluster.transfers` and `ClusterTask.dataTime`.
     case volumeTransfer
     case backupRepository
+    /// Routes of services, certificates, and the settings and status of the front door.
+    case frontDoor
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -56,7 +58,8 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
             .slotHome, .revision, .hostSettings, .partialMount, .containerHook, .job, .macvlan,
             .readiness, .autoscaling, .registryLogin, .payloadTemplate, .nodeKey, .clusterImage, .agentPort:
             EngineVersion(0, 2, 0)
-        case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository:
+        case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository,
+            .frontDoor:
             EngineVersion(0, 3, 0)
         }
     }
@@ -103,6 +106,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .stableName: "a service with two virtual IPs in a network"
         case .volumeTransfer: "a move or standby copy of a volume"
         case .backupRepository: "a repository for backups"
+        case .frontDoor: "the front door for HTTP"
         }
     }
 }

@@ -15,6 +15,9 @@ public struct TaskSpec: Hashable, Sendable {
     /// For a global service: `{{.Task.Slot}}` expands to the node id, as in Docker. Services created before 0.3.0
     /// expand it to 0, so that they keep the volumes named that way.
     public var namesSlotsAfterNodes = false
+    /// The ports of the service's routes, sorted; may contain ``HTTPRoute/exposedPort``. Tasks that have any are in the
+    /// ingress network.
+    public var httpPorts: [UInt16] = []
 
     public init(
         container: ContainerSpec, limits: ResourceLimits = ResourceLimits(), reservations: Resources = Resources(),
@@ -66,6 +69,8 @@ extension TaskSpec: StructMessage {
         try coder.field(7, "log_driver", &logDriver)
         try coder.field(8, "force_update", &forceUpdate)
         try coder.field(9, "names_slots_after_nodes", &namesSlotsAfterNodes)
+        try coder.list(10, "http_ports", &httpPorts)
+        coder.uses(.frontDoor, if: !httpPorts.isEmpty)
         coder.uses(.nodeSlot, if: namesSlotsAfterNodes)
         coder.uses(.predefinedNetwork, if: predefinedNetwork != nil)
     }

@@ -26,7 +26,8 @@ public struct Transaction: Hashable, Sendable {
             switch change {
             case .create(.network), .update(.network, _): true
             case .create(.service(let service)), .update(.service(let service), _):
-                !service.spec.ports.isEmpty || service.spec.task.networks.contains { $0.address != nil }
+                !service.spec.ports.isEmpty || !service.spec.task.httpPorts.isEmpty
+                    || service.spec.task.networks.contains { $0.address != nil }
             default: false
             }
         }
@@ -99,6 +100,7 @@ extension Change: ChoiceMessage {
             try coder.field(1, "key", &key)
             try coder.field(2, "version", &version)
             if case .revision = key { coder.uses(.revision, if: true) }
+            if case .certificate = key { coder.uses(.frontDoor, if: true) }
         }
     }
 

@@ -11,6 +11,7 @@ public struct ClusterTables: Sendable {
     public private(set) var secrets = Table<SecretTag, Secret>()
     public private(set) var configs = Table<ConfigTag, Config>()
     public private(set) var revisions = Table<RevisionTag, Revision>()
+    public private(set) var certificates = Table<CertificateTag, HostCertificate>()
     /// The raft index of the last applied transaction, refused ones included.
     public private(set) var index: UInt64 = 0
     /// The raft index at which an object other than a task was last removed.
@@ -25,6 +26,8 @@ public struct ClusterTables: Sendable {
     private var secretNames: TreeDictionary<String, SecretID> = [:]
     private var configNames: TreeDictionary<String, ConfigID> = [:]
     private var revisionIDs: TreeDictionary<Revision.Subject, [RevisionID]> = [:]
+    private var certificateHosts: TreeDictionary<String, CertificateID> = [:]
+    private var routedServiceIDs: TreeSet<ServiceID> = []
     /// The spec of each service's newest task. The next task usually has an equal spec and shares its memory.
     private var taskSpecs: TreeDictionary<ServiceID, Shared<TaskSpec>> = [:]
 
@@ -43,6 +46,7 @@ public struct ClusterTables: Sendable {
         case .secret(let id): secrets[id].map(ClusterObject.secret)
         case .config(let id): configs[id].map(ClusterObject.config)
         case .revision(let id): revisions[id].map(ClusterObject.revision)
+        case .certificate(let id): certificates[id].map(ClusterObject.certificate)
         }
     }
 
@@ -87,6 +91,13 @@ public struct ClusterTables: Sendable {
     public func network(named name: String) -> Network? { networkNames[name].flatMap { networks[$0] } }
     public func secret(named name: String) -> Secret? { secretNames[name].flatMap { secrets[$0] } }
     public func config(named name: String) -> Config? { configNames[name].flatMap { configs[$0] } }
+
+    public func certificate(of host: HostName) -> HostCertificate? {
+        certificateHosts[host.description].flatMap { certificates[$0] }
+    }
+
+    /// The services that have an ``HTTPRoute``, ordered by id. The front door runs while there is any.
+    public var routedServices: [Service] { routedServiceIDs.sorted().compactMap { services[$0] } }
 
     /// The stored revisions of a service or stack, oldest first.
     public func revisions(of subject: Revision.Subject) -> [Revision] {
@@ -138,7 +149,7 @@ public struct StateChange: Hashable, Sendable {
     public var concernsRoster: Bool {
         switch after ?? before {
         case .cluster, .node, nil: true
-        case .service, .task, .network, .secret, .config, .revision: false
+        case .service, .task, .network, .secret, .config, .revision, .certificate: false
         }
     }
 }
@@ -293,6 +304,7 @@ extension ClusterTables {
         case .network: networkNames[name].map(ObjectKey.network)
         case .secret: secretNames[name].map(ObjectKey.secret)
         case .config: configNames[name].map(ObjectKey.config)
+        case .certificate: certificateHosts[name].map(ObjectKey.certificate)
         case .cluster, .node, .task, .revision: nil
         }
     }
@@ -328,6 +340,7 @@ extension ClusterTables {
         case .service(let value):
             services.set(value, for: value.id)
             serviceNames[value.spec.name] = value.id
+            if !value.spec.task.httpPorts.isEmpty { routedServiceIDs.insert(value.id) }
         case .task(var value):
             if taskSpecs[value.serviceID].map({ value.share($0) }) != true, services[value.serviceID] != nil {
                 taskSpecs[value.serviceID] = value.sharedSpec
@@ -346,6 +359,9 @@ extension ClusterTables {
         case .revision(let value):
             revisions.set(value, for: value.id)
             revisionIDs[value.subject, default: []].append(value.id)
+        case .certificate(let value):
+            certificates.set(value, for: value.id)
+            certificateHosts[value.host] = value.id
         }
     }
 
@@ -356,6 +372,7 @@ extension ClusterTables {
         case .service(let value):
             services.set(nil, for: value.id)
             serviceNames[value.spec.name] = nil
+            routedServiceIDs.remove(value.id)
             taskSpecs[value.id] = nil
         case .task(let value):
             tasks.set(nil, for: value.id)
@@ -373,6 +390,9 @@ extension ClusterTables {
             revisions.set(nil, for: value.id)
             revisionIDs[value.subject, default: []].removeAll { $0 == value.id }
             if revisionIDs[value.subject]?.isEmpty == true { revisionIDs[value.subject] = nil }
+        case .certificate(let value):
+            certificates.set(nil, for: value.id)
+            certificateHosts[value.host] = nil
         }
     }
 }
@@ -416,6 +436,7 @@ extension ClusterObject {
         case .network(let object): object.isRemoved ? nil : ("network", object.spec.name)
         case .secret(let object): ("secret", object.name)
         case .config(let object): ("config", object.name)
+        case .certificate(let object): ("certificate", object.host)
         case .cluster, .node, .task, .revision: nil
         }
     }
@@ -429,7 +450,7 @@ extension ClusterTables {
     }
 }
 
-/// Enforces that published ports, subnets and addresses have only one owner. The API checks this too, but cannot see
+/// Enforces that published ports, host names, subnets and addresses have only one owner. The API checks this too, but cannot see
 /// concurrent requests.
 extension ClusterTables {
     /// Checks new claims against the state after all changes, so that services can swap ports in one transaction.
@@ -442,6 +463,7 @@ extension ClusterTables {
                 if case .service(let service)? = before { former = service }
                 try refusePortConflicts(of: service, former)
                 try refuseAddressConflicts(of: service, former)
+                if let conflict = httpConflict(of: service.spec, id: service.id) { throw .conflict(conflict) }
             case (let before, .network(let network)?):
                 var former: Network?
                 if case .network(let network)? = before { former = network }
@@ -449,6 +471,14 @@ extension ClusterTables {
             default: break
             }
         }
+    }
+
+    /// Why the service's routes or its ports 80 and 443 conflict with another service; nil if they do not.
+    ///
+    /// - Parameter id: nil for a new service.
+    public func httpConflict(of spec: ServiceSpec, id: ServiceID?) -> String? {
+        let others = spec.task.httpPorts.isEmpty ? (spec.portOfFrontDoor == nil ? [] : routedServices) : services.sorted
+        return others.lazy.filter { $0.id != id }.compactMap { spec.httpConflict(with: $0.spec) }.first
     }
 
     private func refusePortConflicts(of service: Service, _ former: Service?) throws(TransactionRefusal) {

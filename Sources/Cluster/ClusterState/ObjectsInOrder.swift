@@ -36,6 +36,7 @@ public struct ObjectsInOrder: Sequence, Sendable {
                 case 5: current = Iterator.over(tables.services, ClusterObject.service)
                 case 6: current = Iterator.over(tables.tasks, ClusterObject.task)
                 case 7: current = Iterator.over(tables.revisions, ClusterObject.revision)
+                case 8: current = Iterator.over(tables.certificates, ClusterObject.certificate)
                 default: return nil
                 }
             }

@@ -51,6 +51,8 @@ public struct Agent: Sendable {
     public private(set) var peers: [NodeID: OverlayPeer] = [:]
     /// By key; nil until the first complete assignments have arrived.
     public private(set) var volumeOrders: [String: VolumeOrder]?
+    /// Likewise.
+    public private(set) var httpOrders: [String: HTTPOrder]?
 
     public init() {}
 
@@ -149,7 +151,7 @@ public struct Agent: Sendable {
             incoming = (incoming ?? []) + message.updates
             guard message.isLast, let items = incoming else { return [] }
             incoming = nil
-            volumeOrders = [:]
+            (volumeOrders, httpOrders) = ([:], [:])
             let keys = Set(items.map(\.key))
             let gone = heldKeys.filter { !keys.contains($0) }
             return take(items, removals: gone, now: now, wallClock: wallClock)
@@ -181,6 +183,7 @@ public struct Agent: Sendable {
             case .service(let service): services[item.key] = service
             case .peer(let peer): peers[peer.node] = peer
             case .volume(let order): volumeOrders?[order.key] = order
+            case .http(let order): httpOrders?[order.key] = order
             case .task: break
             }
         }
@@ -197,6 +200,7 @@ public struct Agent: Sendable {
             case .service: services[key] = nil
             case .peer(let id): peers[id] = nil
             case .volume(let key): volumeOrders?[key] = nil
+            case .http(let key): httpOrders?[key] = nil
             case .task(let id):
                 records[id]?.isForgotten = true
                 touched.append(id)
@@ -266,7 +270,7 @@ public struct Agent: Sendable {
         switch result {
         case .success(let container):
             monitorHealth(of: record, now: now)
-            let ports = awaitedPorts(of: record.task)
+            let ports = awaitedPorts(of: record)
             return move(id, to: .running, startedStatus(id, container, awaiting: ports, wallClock))
                 + (ports.isEmpty ? [] : [.awaitListener(id, ports)])
                 + reconcile(id, now: now, wallClock: wallClock)
@@ -490,6 +494,8 @@ extension Agent {
             readiness[id] = nil
             status.container?.isReady = nil
         }
+        // Only the preparation sees the image.
+        if phase != .prepared { status.container?.exposedPort = record.status.container?.exposedPort ?? 0 }
         let isNews = record.status != status
         record.phase = phase
         record.status = status
@@ -517,12 +523,14 @@ extension Agent {
         return move(id, to: .running, status)
     }
 
-    /// The ingress TCP ports on which the task must listen before it gets traffic. Empty if it has a probe, or no other
-    /// task is serving.
-    private func awaitedPorts(of task: ClusterTask) -> [UInt16] {
+    /// The TCP ports on which the task must listen before it gets traffic; empty if it has a probe. Published ports count
+    /// only while another task is serving. Those of routes always do, because the front door holds requests meanwhile.
+    private func awaitedPorts(of record: TaskRecord) -> [UInt16] {
+        let task = record.task
         guard health[task.id] == nil, readiness[task.id] == nil else { return [] }
         let ports = task.ports.filter { $0.mode == .ingress && $0.protocol == .tcp }.map(\.targetPort)
-        return ports.isEmpty || !hasOtherServing(than: task) ? [] : ports
+        let published = ports.isEmpty || !hasOtherServing(than: task) ? [] : ports
+        return published + Set(task.httpPorts(in: record.status.container).values).subtracting(published).sorted()
     }
 
     private func hasOtherServing(than task: ClusterTask) -> Bool {

@@ -130,7 +130,7 @@ extension EngineAPI {
             for attachment in service.spec.task.networks {
                 users[attachment.network] = "service \(service.spec.name)"
             }
-            if let ingress, service.spec.ports.contains(where: { $0.mode == .ingress }) {
+            if let ingress, service.spec.needsIngress {
                 users[ingress.id] = "service \(service.spec.name)"
             }
         }

@@ -4,7 +4,7 @@ import Orchestration
 import Primitives
 
 /// Assignments specific to one node: its tasks with their secrets, configs and networks, the networks of its plain
-/// containers, and the orders for its volumes.
+/// containers, the orders for its volumes, and its part of the front door.
 struct OwnAssignments: Hashable, Sendable {
     var items: [AssignmentKey: AssignmentItem] = [:]
     /// Networks whose endpoints the node needs. If there is any, it also needs the overlay peers.
@@ -12,7 +12,7 @@ struct OwnAssignments: Hashable, Sendable {
 
     /// - Returns: the item if it is new or changed, otherwise nothing.
     @discardableResult
-    private mutating func add(_ item: AssignmentItem) -> [AssignmentItem] {
+    fileprivate mutating func add(_ item: AssignmentItem) -> [AssignmentItem] {
         items.updateValue(item, forKey: item.key) == item ? [] : [item]
     }
 
@@ -80,8 +80,11 @@ extension ClusterTables {
     /// - Parameters:
     ///   - ingress: ``ingressNetworks``, which are the same for every node.
     ///   - held: tasks whose stop ``Withdrawals`` delays.
-    func ownAssignments(of node: NodeID, ingress: [Network], held: Set<TaskID> = []) -> OwnAssignments {
+    func ownAssignments(
+        of node: NodeID, ingress: [Network], door: DoorOrders = DoorOrders(), held: Set<TaskID> = []
+    ) -> OwnAssignments {
         var own = OwnAssignments()
+        for order in door.orders(of: node) { own.add(.http(order)) }
         for task in tasks(on: node) where task.isForAgent { own.add(task, isHeld: held.contains(task.id), self) }
         for attachment in nodes[node]?.attachments ?? [] where attachment.address != nil {
             own.enter(attachment.network, self)
@@ -173,6 +176,8 @@ extension ClusterTables {
         case (.service(let removed), nil) where !removed.spec.backupLabels.isEmpty:
             return .some(Set(tasks(of: removed.id).compactMap(\.nodeID)))
         case (.service, _), (_, .service): return .nobody
+        // ``DoorOrders`` follows certificates.
+        case (.certificate, _), (_, .certificate): return .nobody
         case _ where change.isUnused: return .nobody
         default: return .everybody
         }
@@ -242,7 +247,8 @@ extension ClusterTask {
                 serviceName: serviceName, taskName: name, aliases: attachment.aliases, isServing: isServing,
                 ports: ports.filter { $0.mode == .ingress },
                 virtualIPs: virtualIPs.filter { $0.network == attachment.network }.map(\.address), ownNames: ownNames,
-                stack: stack, keepsClientAddress: keepsClientAddress, isLost: isLost)
+                stack: stack, keepsClientAddress: keepsClientAddress, isLost: isLost,
+                httpPorts: httpPorts(in: status.container))
         }
     }
 }

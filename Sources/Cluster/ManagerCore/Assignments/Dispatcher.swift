@@ -63,6 +63,9 @@ public struct Dispatcher: Sendable {
     private var shared: SharedView?
     private var lastTick: Instant?
     private var withdrawals = Withdrawals()
+    /// The front door's orders as last sent; nil until the first session.
+    private var door: DoorOrders?
+    private var isDoorStale = false
 
     public init() {}
 
@@ -185,10 +188,22 @@ public struct Dispatcher: Sendable {
 
     /// Records the volumes that a node reports.
     public mutating func onVolumes(_ volumes: [NodeVolume], of node: NodeID, tables: ClusterTables) -> [Directive] {
+        describe(node, tables) { $0.volumes = volumes }
+    }
+
+    /// Records the state of a node's front door.
+    public mutating func onDoorStatus(_ status: DoorStatus, of node: NodeID, tables: ClusterTables) -> [Directive] {
+        describe(node, tables) { $0.frontDoor = status }
+    }
+
+    private mutating func describe(
+        _ node: NodeID, _ tables: ClusterTables, _ change: (inout NodeDescription) -> Void
+    ) -> [Directive] {
         guard let id = sessionOfNode[node], var (status, description) = sessions[id]?.registration,
-            let stored = tables.nodes[node], description.volumes != volumes
+            let stored = tables.nodes[node]
         else { return [] }
-        description.volumes = volumes
+        change(&description)
+        if description == sessions[id]?.registration?.description { return [] }
         sessions[id]?.registration?.description = description
         // The stored status may have gained a message since the registration.
         if stored.status.state == .ready { status = stored.status }
@@ -277,6 +292,7 @@ public struct Dispatcher: Sendable {
         for change in changes {
             shared?.note(change, tables)
             withdrawals.note(change, tables)
+            if door?.isAffected(by: change) == true { isDoorStale = true }
             switch (change.before, change.after) {
             case (.node(let removed), nil): directives += forget(removed.id)
             case (nil, nil):
@@ -371,6 +387,7 @@ extension Dispatcher {
         let ingress = tables.ingressNetworks
         let managers = tables.managerList
         let delta = shared?.advance(to: tables) ?? SharedView.Delta()
+        if isDoorStale { renewDoor(tables) }
         withdrawals.beginRound()
         var directives: [Directive] = []
         for (node, id) in sessionOfNode.sorted(by: { $0.key < $1.key }) {
@@ -397,6 +414,13 @@ extension Dispatcher {
         return directives
     }
 
+    private mutating func renewDoor(_ tables: ClusterTables) {
+        let (old, new) = (door ?? DoorOrders(), DoorOrders(tables))
+        (door, isDoorStale) = (new, false)
+        if old.relay != new.relay { allDirty = true }
+        if old != new { dirty.formUnion(old.entries.union(new.entries)) }
+    }
+
     /// Changes to a node's ``OwnAssignments``, and the networks it was in before them.
     private struct OwnStep {
         var updates: [AssignmentItem] = []
@@ -410,7 +434,7 @@ extension Dispatcher {
         of id: SessionID, _ node: NodeID, _ tables: ClusterTables, _ ingress: [Network]
     ) -> OwnStep {
         let before = sessions[id]?.own ?? OwnAssignments()
-        let after = tables.ownAssignments(of: node, ingress: ingress, held: withdrawals.held(on: node))
+        let after = tables.ownAssignments(of: node, ingress: ingress, door: door ?? DoorOrders(), held: withdrawals.held(on: node))
         var step = OwnStep(from: before.networks)
         step.updates = after.items.values.filter { before.items[$0.key] != $0 }
         step.removals = before.items.keys.filter { after.items[$0] == nil }
@@ -434,6 +458,7 @@ extension Dispatcher {
 
     public var hasUnsentChanges: Bool {
         allDirty || !dirty.isEmpty || !changedTasks.isEmpty || shared?.hasChanges == true || withdrawals.isDue
+            || isDoorStale
     }
 
     private mutating func sendComplete(_ id: SessionID, tables: ClusterTables) -> [Directive] {
@@ -441,8 +466,10 @@ extension Dispatcher {
         // Use the view that the other sessions last received; later changes follow in the next flush.
         let shared = shared ?? SharedView(tables)
         self.shared = shared
+        let door = door ?? DoorOrders(tables)
+        self.door = door
         session.own = tables.ownAssignments(
-            of: session.node, ingress: tables.ingressNetworks, held: withdrawals.held(on: session.node))
+            of: session.node, ingress: tables.ingressNetworks, door: door, held: withdrawals.held(on: session.node))
         session.managers = tables.managerList
         session.role = tables.nodes[session.node]?.wantedRole
         session.trustDigest = tables.trustDigest

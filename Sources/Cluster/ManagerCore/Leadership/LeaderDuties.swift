@@ -158,6 +158,12 @@ public struct LeaderDuties: Sendable {
         return follow(dispatcher.onVolumes(volumes, of: node, tables: tables))
     }
 
+    /// Records the state of a node's front door.
+    public mutating func onDoorStatus(_ id: SessionID, _ status: DoorStatus, _ tables: ClusterTables) -> [Directive] {
+        guard let node = dispatcher.node(of: id) else { return [] }
+        return follow(dispatcher.onDoorStatus(withheld.readable(status, tables), of: node, tables: tables))
+    }
+
     /// Records that the node now routes clients according to all messages up to `sequence`.
     public mutating func onAnswer(_ id: SessionID, sequence: UInt64) -> [Directive] {
         dispatcher.onAnswer(id, sequence: sequence)

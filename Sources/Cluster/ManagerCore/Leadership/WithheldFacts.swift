@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Orchestration
+import Primitives
 
 /// Keeps fields of node descriptions out of the state until every node's version can read them, and stores them then.
 struct WithheldFacts {
@@ -19,6 +20,7 @@ struct WithheldFacts {
         // The digest is stored with the first session after all nodes can read it.
         if StoredFeature.refusal(of: [.nodeKey], in: tables) != nil { description.certificate?.keyDigest = [] }
         description.volumes = description.volumes.flatMap { readable($0, of: node, tables) }
+        description.frontDoor = readable(description.frontDoor, tables)
         guard !description.resources.generic.isEmpty || description.agentPort != nil,
             StoredFeature.refusal(of: WithheldFacts.features, in: tables) != nil
         else { return description }
@@ -33,6 +35,12 @@ struct WithheldFacts {
         guard StoredFeature.refusal(of: [.nodeVolume], in: tables) != nil else { return volumes.bounded }
         self.volumes[node] = volumes.bounded
         return nil
+    }
+
+    /// No front door runs before every node can read its status, so nothing has to be kept for later.
+    func readable(_ status: DoorStatus, _ tables: ClusterTables) -> DoorStatus {
+        guard status != .off, StoredFeature.refusal(of: [.frontDoor], in: tables) == nil else { return .off }
+        return DoorStatus(isServing: status.isServing, fault: status.fault.cut(to: AssignmentLimits.statusTextBytes))
     }
 
     /// The sessions to restart now. Each is returned only once.

@@ -225,7 +225,7 @@ public struct AllocationLoop: ControlLoop {
         }
     }
 
-    /// The service's networks, plus the ingress network if the task has ports published in ingress mode.
+    /// The service's networks, plus the ingress network if the task has routes, or ports published in ingress mode.
     private static func networks(
         of task: ClusterTask, ingress: Network?
     ) throws(Failure) -> [NetworkAttachmentSpec] {
@@ -234,12 +234,13 @@ public struct AllocationLoop: ControlLoop {
         where PredefinedNetwork(spec.network) == nil && !wanted.contains(where: { $0.network == spec.network }) {
             wanted.append(spec)
         }
-        guard task.ports.contains(where: { $0.mode == .ingress }) else { return wanted }
+        let isPublished = task.ports.contains { $0.mode == .ingress }
+        guard isPublished || !task.spec.httpPorts.isEmpty else { return wanted }
         guard let ingress else {
             throw Failure(
                 .failedPrecondition,
-                "service \"\(task.serviceName)\" publishes ports, but there is no ingress network: create one or "
-                    + "publish in host mode")
+                "service \"\(task.serviceName)\" \(isPublished ? "publishes ports" : "has a host name"), but there is no "
+                    + "ingress network: create one or publish in host mode")
         }
         if !wanted.contains(where: { $0.network == ingress.id }) {
             wanted.append(NetworkAttachmentSpec(network: ingress.id))

@@ -119,7 +119,7 @@ extension Service {
 
     /// The networks of the service's tasks, without duplicates. As in Docker, the ingress network comes first.
     fileprivate func networksOfTasks(ingress: Network?) -> [NetworkID] {
-        let isPublished = spec.ports.contains { $0.mode == .ingress }
+        let isPublished = spec.needsIngress
         var found: [NetworkID] = isPublished ? [ingress?.id].compactMap { $0 } : []
         for attachment in spec.task.networks where !found.contains(attachment.network) {
             found.append(attachment.network)

@@ -28,6 +28,7 @@ public enum ServiceValidation {
         try checkAutoscaling(spec, existing?.spec, tables)
         try checkContainerLabels(spec, existing?.spec)
         try checkPorts(spec, existing, tables)
+        try checkRoutes(spec, existing, tables)
         try checkClientAddress(spec, existing?.spec)
         try checkReferences(spec, tables)
         try checkNetworks(spec, existing, tables)

@@ -149,6 +149,8 @@ actor Leader {
         perform(duties.onVolumes(id, volumes, replica.tables))
     }
 
+    func doorStatus(_ id: SessionID, _ status: DoorStatus) { perform(duties.onDoorStatus(id, status, replica.tables)) }
+
     /// Records that the node now routes clients according to all messages up to `sequence`.
     func answer(_ id: SessionID, sequence: UInt64) { perform(duties.onAnswer(id, sequence: sequence)) }
 

@@ -14,6 +14,7 @@ extension ClusterModel.ServiceSpec {
             task.networks = try TaskSpec.networks(docker.Networks, field: "Networks", resolving: references)
         }
         task.container.readiness = try Readiness(labels: docker.Labels ?? [:])
+        task.httpPorts = Set(try HTTPRoute.all(in: docker.Labels ?? [:]).map(\.port)).sorted()
         let endpoint = docker.EndpointSpec
         var ports: [PortConfig] = []
         for (index, port) in (endpoint?.Ports ?? []).enumerated() {

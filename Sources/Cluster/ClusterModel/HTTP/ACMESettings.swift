@@ -1,0 +1,45 @@
+public import Primitives
+
+/// Where and how the leader orders certificates (RFC 8555).
+public struct ACMESettings: Hashable, Sendable {
+    public static let defaultDirectory = "https://acme-v02.api.letsencrypt.org/directory"
+
+    /// The authority's directory URL; empty for ``defaultDirectory``.
+    public var directory = ""
+    /// The account's contact; may be empty.
+    public var email = ""
+    /// Root certificates for the directory's server, in PEM; empty for those of the system.
+    public var roots = ""
+    /// Orders without checking first that a name leads here, for clusters that cannot reach their own public address.
+    public var skipsCheck = false
+    /// `HOST:PORT` of the primary name server that takes updates for DNS-01 (RFC 2136); empty if there is none.
+    public var dnsServer = ""
+    /// Its TSIG key, as `nsupdate -y` takes it: `ALGORITHM:NAME:BASE64`. No API returns it.
+    public var dnsKey = ""
+    /// A program on the managers that sets the records for DNS-01 instead; empty if there is none.
+    public var dnsHook = ""
+    /// The account's P-256 key; empty until the leader has made it. No API returns it.
+    public var accountKey: [UInt8] = []
+    /// The key's thumbprint (RFC 7638), with which entry nodes answer every HTTP-01 challenge.
+    public var thumbprint = ""
+
+    public init() {}
+
+    public var directoryURL: String { directory.isEmpty ? ACMESettings.defaultDirectory : directory }
+}
+
+extension ACMESettings: StructMessage {
+    public static let blank = ACMESettings()
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "directory", &directory)
+        try coder.field(2, "email", &email)
+        try coder.field(3, "roots", &roots)
+        try coder.field(4, "skips_check", &skipsCheck)
+        try coder.field(5, "dns_server", &dnsServer)
+        try coder.field(6, "dns_key", &dnsKey)
+        try coder.field(7, "dns_hook", &dnsHook)
+        try coder.field(8, "account_key", &accountKey)
+        try coder.field(9, "thumbprint", &thumbprint)
+    }
+}

@@ -1,0 +1,263 @@
+public import Primitives
+
+/// Requests that the front door leads to a service, and what it does with them on the way.
+///
+/// Configured with service labels, which every client passes through unchanged: `swarm.http` and `swarm.http.KEY` for
+/// the first route, `swarm.http.2` and `swarm.http.2.KEY` for the second.
+public struct HTTPRoute: Hashable, Sendable {
+    /// The settings besides the hosts. Stacks use the same words, with `_` for `-`.
+    public enum Key: String, Hashable, Sendable, CaseIterable {
+        case path, port, `protocol`, certificate, auth, rate, headers
+        case stripPath = "strip-path"
+        case redirectFrom = "redirect-from"
+        case maxBody = "max-body"
+        case requestHeaders = "request-headers"
+    }
+
+    public enum Certificate: Hashable, Sendable {
+        /// From the cluster's ACME authority.
+        case automatic
+        /// Plain HTTP only.
+        case none
+        /// The name of a secret with the chain and the key, in PEM.
+        case secret(String)
+    }
+
+    public struct Header: Hashable, Sendable {
+        public var name: String
+        /// Empty removes the header.
+        public var value: String
+    }
+
+    /// The most requests of one client in a period.
+    public struct Rate: Hashable, Sendable {
+        public var requests: UInt32
+        public var seconds: UInt32
+    }
+
+    public static let label = "swarm.http"
+    /// Stands for the only TCP port that the image exposes.
+    public static let exposedPort: UInt16 = 0
+
+    /// Counts a service's routes from 1.
+    public var number: Int
+    /// Not empty.
+    public var hosts: [HostName]
+    /// A prefix of whole segments without the final slash, such as `/api`; empty for all paths.
+    public var path = ""
+    public var stripsPath = false
+    /// The container's port, or ``exposedPort``.
+    public var port = HTTPRoute.exposedPort
+    /// Whether tasks speak HTTP/2 without TLS, as gRPC servers do.
+    public var usesHTTP2 = false
+    public var certificate = Certificate.automatic
+    /// Hosts that redirect to the first of ``hosts``.
+    public var redirectedHosts: [HostName] = []
+    /// The name of a secret with a ``PasswordFile``.
+    public var auth: String?
+    public var maxBodyBytes: Int64?
+    public var rate: Rate?
+    public var responseHeaders: [Header] = []
+    public var requestHeaders: [Header] = []
+
+    /// Whether the name has the prefix of these labels. Unknown labels count too, so that they are rejected.
+    public static func isLabel(_ name: String) -> Bool { name == label || name.hasPrefix(label + ".") }
+
+    /// - Parameter key: nil for the hosts.
+    public static func label(_ key: Key?, ofRoute number: Int = 1) -> String {
+        label + (number == 1 ? "" : ".\(number)") + (key.map { "." + $0.rawValue } ?? "")
+    }
+
+    /// The routes in a service's labels, in the order of their numbers.
+    ///
+    /// - Throws: ``Failure`` `invalidArgument`, naming the label.
+    public static func all(in labels: [String: String]) throws(Failure) -> [HTTPRoute] {
+        var unread = Set(labels.keys.filter(isLabel))
+        var routes: [HTTPRoute] = []
+        for number in 1...ModelLimits.routesPerService where !unread.isEmpty {
+            let own = ([nil] + Key.allCases).map { label($0, ofRoute: number) }.filter { unread.remove($0) != nil }
+            if !own.isEmpty { routes.append(try HTTPRoute(number, labels)) }
+        }
+        guard let unknown = unread.min() else { return routes }
+        throw Failure(
+            .invalidArgument,
+            "the label \(unknown) is not known: there are \(label) and \(label).KEY, and \(label).N and \(label).N.KEY "
+                + "for the routes 2 to \(ModelLimits.routesPerService), with the keys "
+                + Key.allCases.map(\.rawValue).joined(separator: ", "))
+    }
+
+    /// The names of the secrets that it needs.
+    public var secrets: [String] {
+        if case .secret(let name) = certificate { [name] + [auth].compactMap { $0 } } else { [auth].compactMap { $0 } }
+    }
+}
+
+/// Reads the labels of one route.
+extension HTTPRoute {
+    private init(_ number: Int, _ labels: [String: String]) throws(Failure) {
+        (self.number, hosts) = (number, [])
+        var current: Key?
+        do throws(Failure) {
+            hosts = try HTTPRoute.hosts(labels[HTTPRoute.label(nil, ofRoute: number)] ?? "")
+            for key in Key.allCases {
+                current = key
+                if let text = labels[HTTPRoute.label(key, ofRoute: number)] { try set(key, to: text) }
+            }
+        } catch {
+            throw Failure(.invalidArgument, "the label \(HTTPRoute.label(current, ofRoute: number)): \(error.message)")
+        }
+    }
+
+    /// A key's check may depend on the keys before it in ``Key``.
+    private mutating func set(_ key: Key, to text: String) throws(Failure) {
+        func refusal(_ expected: String) -> Failure { HTTPRoute.refusal("\(text.debugDescription) is not \(expected)") }
+        switch key {
+        case .path: path = try HTTPRoute.path(text)
+        case .port:
+            guard let number = UInt16(text), number > 0 else { throw refusal("a port") }
+            port = number
+        case .protocol:
+            guard ["http", "h2c", "grpc"].contains(text) else { throw refusal("http, h2c or grpc") }
+            usesHTTP2 = text != "http"
+        case .certificate:
+            if text.isEmpty { throw refusal("auto, none or the name of a secret") }
+            certificate = text == "auto" ? .automatic : text == "none" ? .none : .secret(text)
+        case .auth:
+            if text.isEmpty { throw refusal("the name of a secret") }
+            auth = text
+        case .rate:
+            let parts = text.split(separator: "/", omittingEmptySubsequences: false)
+            guard parts.count == 2, let requests = Int32(parts[0]), requests > 0,
+                let seconds: UInt32 = ["s": 1, "m": 60, "h": 3600][parts[1]]
+            else { throw refusal("a rate, such as 100/s, 600/m or 1000/h") }
+            rate = Rate(requests: UInt32(requests), seconds: seconds)
+        case .headers: responseHeaders = try HTTPRoute.headers(text)
+        case .requestHeaders: requestHeaders = try HTTPRoute.headers(text)
+        case .stripPath:
+            guard let strips = Bool(text) else { throw refusal("true or false") }
+            if strips, path.isEmpty { throw HTTPRoute.refusal("it has no effect without a path") }
+            stripsPath = strips
+        case .redirectFrom:
+            if hosts[0].isWildcard { throw HTTPRoute.refusal("it cannot redirect to the wildcard \(hosts[0])") }
+            redirectedHosts = try HTTPRoute.hosts(text)
+        case .maxBody:
+            guard let bytes = Int64(dockerSize: text), bytes > 0 else { throw refusal("a size, such as 10M") }
+            if usesHTTP2 { throw HTTPRoute.refusal("it needs the protocol http: streams do not announce their size") }
+            maxBodyBytes = bytes
+        }
+    }
+
+    private static func refusal(_ text: String) -> Failure { Failure(.invalidArgument, text) }
+
+    private static func hosts(_ text: String) throws(Failure) -> [HostName] {
+        var hosts: [HostName] = []
+        for word in text.split(whereSeparator: { $0 == "," || $0 == " " }) { hosts.append(try HostName(word)) }
+        if hosts.isEmpty { throw refusal("a host name is needed, such as shop.example.com") }
+        guard hosts.count <= ModelLimits.hostsPerRoute else {
+            throw refusal("\(hosts.count) hosts are more than the limit of \(ModelLimits.hostsPerRoute)")
+        }
+        return hosts
+    }
+
+    private static func path(_ text: String) throws(Failure) -> String {
+        let segments = text.split(separator: "/")
+        let isPlain = segments.allSatisfy { segment in
+            segment != "." && segment != ".."
+                && segment.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._~".contains($0)) }
+        }
+        guard text.hasPrefix("/"), isPlain, text.count <= ModelLimits.routePathCharacters else {
+            throw refusal(
+                "\(text.debugDescription) is not a path prefix such as /api, of at most "
+                    + "\(ModelLimits.routePathCharacters) letters, digits and -._~/")
+        }
+        return segments.map { "/" + $0 }.joined()
+    }
+
+    /// - Parameter text: `Name: value`, or a ``TextList`` of those.
+    private static func headers(_ text: String) throws(Failure) -> [Header] {
+        guard text.utf8.count <= ModelLimits.routeHeaderBytes else {
+            throw refusal("\(text.utf8.count) bytes are more than the limit of \(ModelLimits.routeHeaderBytes)")
+        }
+        var headers: [Header] = []
+        for line in TextList.read(text) ?? [text] {
+            let name = line.prefix { $0 != ":" }
+            let value = line.dropFirst(name.count + 1).stripped
+            let isToken = !name.isEmpty && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
+            guard isToken, name.count < line.count, value.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f }) else {
+                throw refusal("\(line.debugDescription) is not a header, such as X-Frame-Options: DENY")
+            }
+            if ["connection", "content-length", "te", "transfer-encoding", "upgrade"].contains(name.lowercased()) {
+                throw refusal("\(name) frames the message, and cannot be changed")
+            }
+            headers.append(Header(name: String(name), value: String(value)))
+        }
+        return headers
+    }
+}
+
+/// The requests for a host and path, which only one route can have.
+public struct HTTPClaim: Hashable, Sendable, CustomStringConvertible {
+    public var host: HostName
+    public var path: String
+    public var certificate: HTTPRoute.Certificate
+
+    public var description: String { host.description + path }
+
+    /// Why the two cannot both hold; nil if they can.
+    ///
+    /// - Parameter owner: the words for the holder of `other`.
+    public func conflict(with other: HTTPClaim, of owner: String) -> String? {
+        if host != other.host { return nil }
+        if path == other.path { return "\(self) is already served by \(owner)" }
+        if certificate == other.certificate { return nil }
+        return "\(host) has another certificate setting in \(owner): all routes of a host need the same"
+    }
+}
+
+extension HTTPRoute {
+    public var claims: [HTTPClaim] {
+        hosts.map { HTTPClaim(host: $0, path: path, certificate: certificate) }
+            + redirectedHosts.map { HTTPClaim(host: $0, path: "", certificate: certificate) }
+    }
+
+    /// The port of a task to which the route leads. An outdated task with a single port gets the requests there, so
+    /// that an update can change the port; nil if the task has none for this route.
+    ///
+    /// - Parameter ports: the task's ``TaskSpec/httpPorts``, each with the port that it stands for.
+    public func port(among ports: [UInt16: UInt16]) -> UInt16? {
+        ports[port] ?? (ports.count == 1 ? ports.first?.value : nil)
+    }
+}
+
+extension ServiceSpec {
+    /// Ignores errors, because stored specs have been validated. Labels that an earlier version stored without knowing
+    /// them have no effect until the service is updated.
+    public var httpRoutes: [HTTPRoute] { task.httpPorts.isEmpty ? [] : (try? HTTPRoute.all(in: labels)) ?? [] }
+
+    public var httpClaims: [HTTPClaim] { httpRoutes.flatMap(\.claims) }
+
+    /// Whether its tasks are in the ingress network.
+    public var needsIngress: Bool { !task.httpPorts.isEmpty || ports.contains { $0.mode == .ingress } }
+
+    /// A published port that the front door needs too; nil if there is none.
+    public var portOfFrontDoor: UInt16? {
+        ports.first { $0.protocol == .tcp && FrontDoor.ports.contains($0.publishedPort) }?.publishedPort
+    }
+
+    /// Why the two services cannot both be in a cluster; nil if they can.
+    public func httpConflict(with other: ServiceSpec) -> String? {
+        if let port = portOfFrontDoor, !other.task.httpPorts.isEmpty {
+            return "port '\(port)' is already in use by the front door, which service '\(other.name)' needs: "
+                + "give this service a host name with x-http, or publish another port"
+        }
+        if task.httpPorts.isEmpty { return nil }
+        if let port = other.portOfFrontDoor {
+            return "the front door needs port '\(port)', which service '\(other.name)' publishes: remove that port first"
+        }
+        let taken = other.httpClaims
+        if taken.isEmpty { return nil }
+        return httpClaims.lazy.flatMap { claim in
+            taken.compactMap { claim.conflict(with: $0, of: "service '\(other.name)'") }
+        }.first
+    }
+}

@@ -1,0 +1,68 @@
+import ClusterModel
+import ClusterState
+import Orchestration
+
+/// The front door's assignments for all nodes. They are computed once for each change, and not for each node.
+struct DoorOrders: Hashable, Sendable {
+    /// The order for nodes other than ``entries``; nil while the front door is off.
+    private(set) var relay: DoorOrder?
+    private(set) var entries: Set<NodeID> = []
+    /// The sites and certificates, which only entry nodes get.
+    private var content: [HTTPOrder] = []
+
+    init() {}
+
+    init(_ tables: ClusterTables) {
+        let services = tables.routedServices
+        guard !services.isEmpty, var settings = tables.cluster?.frontDoor else { return }
+        for host in tables.certifiedHosts {
+            guard let pem = tables.certificate(of: host)?.pem, !pem.isEmpty else { continue }
+            content.append(.certificate(CertificateOrder(host: host.description, pem: pem)))
+        }
+        content += services.map { .site(SiteOrder($0.spec, tables)) }
+        var acme = ACMESettings()
+        (acme.directory, acme.thumbprint) = (settings.acme.directory, settings.acme.thumbprint)
+        settings.acme = acme
+        let nodes = tables.entryNodes
+        entries = Set(nodes.map(\.id))
+        // If none is known to work, relays try them all: the managers may only have lost contact with them.
+        let working = nodes.filter(\.servesHTTP)
+        relay = DoorOrder(settings: settings, isEntry: false, entries: (working.isEmpty ? nodes : working).map(\.id))
+    }
+
+    func orders(of node: NodeID) -> [HTTPOrder] {
+        guard let relay else { return [] }
+        guard entries.contains(node) else { return [.door(relay)] }
+        return [.door(DoorOrder(settings: relay.settings, isEntry: true, entries: []))] + content
+    }
+
+    func isAffected(by change: StateChange) -> Bool {
+        func isRouted(_ service: Service) -> Bool { !service.spec.task.httpPorts.isEmpty }
+        switch (change.before, change.after) {
+        case (nil, nil): return true
+        case (.service(let before), .service(let after)):
+            return (isRouted(before) || isRouted(after)) && before.spec != after.spec
+        case (.service(let service), _), (_, .service(let service)): return isRouted(service)
+        case _ where relay == nil: return false
+        case (.node(let before), .node(let after)):
+            return before.spec != after.spec || entries.contains(after.id) && before.servesHTTP != after.servesHTTP
+        case (.certificate(let before), .certificate(let after)): return before.pem != after.pem
+        case (.task, _), (_, .task), (.revision, _), (_, .revision), (.network, _), (_, .network): return false
+        default: return true
+        }
+    }
+}
+
+extension SiteOrder {
+    fileprivate init(_ spec: ServiceSpec, _ tables: ClusterTables) {
+        var secrets: [String: String] = [:]
+        for name in spec.httpRoutes.flatMap(\.secrets) {
+            // A secret that was removed and created again has not been validated.
+            guard let data = tables.secret(named: name)?.data, data.count <= ModelLimits.routeSecretBytes else { continue }
+            secrets[name] = String(decoding: data, as: UTF8.self)
+        }
+        self.init(
+            name: spec.name, labels: spec.labels.filter { HTTPRoute.isLabel($0.key) }, secrets: secrets,
+            isStopped: spec.mode == .replicated(0))
+    }
+}

@@ -1,0 +1,47 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+extension ServiceValidation {
+    /// Checks the service's routes against its other settings, its secrets and the other services.
+    static func checkRoutes(_ spec: ServiceSpec, _ existing: Service?, _ tables: ClusterTables) throws(Failure) {
+        if let conflict = tables.httpConflict(of: spec, id: existing?.id) { throw Failure(.alreadyExists, conflict) }
+        let routes = spec.httpRoutes
+        if routes.isEmpty { return }
+        if let refusal = StoredFeature.refusal(of: [.frontDoor], in: tables) { throw refusal }
+        if spec.mode.isJob { throw refuse("a job cannot have a host name: it takes no clients") }
+        guard spec.task.hasInterfaces else {
+            throw refuse("the front door cannot reach tasks in the network host or none: use an overlay network")
+        }
+        if let port = spec.portOfFrontDoor {
+            throw refuse("the front door takes port \(port) for this service's host name: do not publish it as well")
+        }
+        guard tables.ingressNetwork != nil else {
+            throw Failure(
+                .failedPrecondition,
+                "the front door reaches tasks through the ingress network, and there is none: "
+                    + "create it with `swarmctl network create --ingress ingress`")
+        }
+        let claims = spec.httpClaims
+        for (index, claim) in claims.enumerated() {
+            let conflicts = claims[..<index].lazy.compactMap { claim.conflict(with: $0, of: "this service") }
+            if let conflict = conflicts.first { throw refuse(conflict) }
+        }
+        for route in routes { try checkSecrets(of: route, tables) }
+    }
+
+    private static func checkSecrets(of route: HTTPRoute, _ tables: ClusterTables) throws(Failure) {
+        for name in route.secrets {
+            guard let secret = tables.secret(named: name) else {
+                throw refuse("the route for \(route.hosts[0]) needs the secret \(name), which does not exist")
+            }
+            guard secret.data.count <= ModelLimits.routeSecretBytes else {
+                throw refuse("the secret \(name) is larger than a route's limit of \(ModelLimits.routeSecretBytes) bytes")
+            }
+            guard name == route.auth else { continue }
+            do throws(Failure) { _ = try PasswordFile(secret.data) } catch {
+                throw refuse("the secret \(name) is no password file: \(error.message)")
+            }
+        }
+    }
+}
