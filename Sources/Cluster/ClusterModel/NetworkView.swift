@@ -4,13 +4,16 @@ public struct NetworkView: Hashable, Sendable {
     public var endpoints: [NetworkEndpoint]
     public var services: [ServiceEndpoint]
     public var peers: [OverlayPeer]
+    public var httpOrders: [HTTPOrder]
 
     public init(
-        networks: [Network], endpoints: [NetworkEndpoint], services: [ServiceEndpoint] = [], peers: [OverlayPeer]
+        networks: [Network], endpoints: [NetworkEndpoint], services: [ServiceEndpoint] = [], peers: [OverlayPeer],
+        httpOrders: [HTTPOrder] = []
     ) {
         self.networks = networks
         self.endpoints = endpoints
         self.services = services
         self.peers = peers
+        self.httpOrders = httpOrders
     }
 }

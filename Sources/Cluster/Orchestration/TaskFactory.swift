@@ -22,7 +22,8 @@ enum TaskFactory {
 
     /// A task that needs no addresses or ports starts as pending and skips `AllocationLoop`.
     private static func status(of spec: TaskSpec, ports: [PortConfig], now: Timestamp) -> TaskStatus {
-        let isAllocated = ports.isEmpty && spec.httpPorts.isEmpty && spec.networks.allSatisfy { PredefinedNetwork($0.network) != nil }
+        let isAllocated =
+            ports.isEmpty && spec.httpPorts.isEmpty && spec.networks.allSatisfy { PredefinedNetwork($0.network) != nil }
         return isAllocated
             ? TaskStatus(state: .pending, timestamp: now, message: "pending task scheduling")
             : TaskStatus(state: .new, timestamp: now, message: "created")

@@ -25,7 +25,7 @@ public struct ClusterNetwork: Sendable {
         }
     }
 
-    private let machine: NodeNetwork
+    let machine: NodeNetwork
     private let membership: Membership
 
     public init(_ machine: NodeNetwork, _ membership: Membership) {
@@ -49,7 +49,7 @@ public struct ClusterNetwork: Sendable {
     /// setup.
     public func removeAll() async throws { try await machine.leave() }
 
-    /// Applies the managers' view of this node's networks, and returns once the kernel matches it.
+    /// Applies the managers' view of this node's networks, and returns once the kernel and the front door match it.
     public func update(_ view: NetworkView) async throws { try await machine.update(view) }
 
     /// Sets up a container's interfaces, DNS names and published ports before its program starts.
@@ -142,6 +142,7 @@ extension NodeNetwork {
         former.removeAll()
         awaited.remove(.cluster)
         part = nil
+        await closeFrontDoor()
         virtualIPs = VirtualIPs(NetworkView(networks: [], endpoints: [], peers: []))
         let wasMember = threads.process.isMember
         for duty in [DutyName.membership, DutyName.view] { threads.process.drop(duty) }
@@ -153,18 +154,22 @@ extension NodeNetwork {
         try await removeUnneeded()
     }
 
-    func update(_ new: NetworkView) async throws {
+    func update(_ given: NetworkView) async throws {
         guard part?.isActive == true else {
             throw Failure(.failedPrecondition, "the node takes no part in the cluster's networks")
         }
         part?.isViewCurrent = true
+        var new = given
+        let orders = exchange(&new.httpOrders, with: [])
         if new != part?.view {
             part?.forgetHeardNodes(in: new)
             await translate(new)
             viewFile.keep(try publish(new))
             Task { await followLostNodes() }
         }
+        part?.httpOrders = orders
         try await reconcile()
+        await followFrontDoor()
     }
 
     /// - Returns: the encoded view.

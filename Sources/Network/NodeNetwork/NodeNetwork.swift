@@ -39,6 +39,8 @@ public actor NodeNetwork {
         /// Whether the view came from the managers instead of the file. Only then are unlisted links treated as
         /// leftovers.
         var isViewCurrent = false
+        /// Nil until the managers have sent them. They contain keys, so unlike the view they are not kept.
+        var httpOrders: [HTTPOrder]?
     }
 
     let runFolder: String
@@ -69,6 +71,7 @@ public actor NodeNetwork {
     /// The targets of each network's virtual IPs; nil until the managers have sent a view.
     var virtualIPs: VirtualIPs?
     let services = ServiceTranslator()
+    nonisolated let proxy: ProxyControl
     var isCallingNodes = false
     /// Resources that the next repair removes unless they are needed again. Deleting a link makes the kernel wait until
     /// no CPU can be using it, 20 ms or more, which would slow down containers that run one after another.
@@ -95,6 +98,7 @@ public actor NodeNetwork {
         self.report = report
         viewFile = ViewFile(path: runFolder + "/view")
         hostResolver = HostResolver(path: resolverFile)
+        proxy = ProxyControl(runFolder: runFolder, cgroup: cgroup, report: report)
     }
 
     var isRestored: Bool { awaited.isEmpty && former.isEmpty }
@@ -144,8 +148,9 @@ public actor NodeNetwork {
         try? await reconcile(includingForeignRules: true)
         await repairLANs()
         try? await removeUnneeded()
-        // In a separate task, because it takes several seconds.
+        // In separate tasks, because they may take several seconds.
         Task { await followLostNodes() }
+        Task { await followFrontDoor(isRepair: true) }
     }
 
     private func readUpstreams() {

@@ -11,6 +11,7 @@ extension NodeNetwork {
         }
         part?.unreachableNodes = nodes
         await reapplyView()
+        await followFrontDoor()
     }
 
     /// Reapplies the unchanged view after the set of reachable tasks has changed.

@@ -117,7 +117,7 @@ public struct ManagerSession: Sendable {
         let machine = try await describe()
         let underlay = Underlay.mtu(of: host(of: machine.overlayEndpoint), toward: [host(of: address)])
         let client = try connections.client(to: address)
-        let reports = await worker.beginSession(machine.volumes)
+        let reports = await worker.beginSession(machine.volumes, machine.frontDoor)
         let silence = SharedManagerTimeout()
         let write = { @Sendable [worker, marks, lineage] (writer: RPCWriter<AgentMessage>) async throws in
             try await writer.write(.registration(of: machine, marks.next(), lineage(), underlay: underlay))
@@ -209,6 +209,7 @@ extension AgentMessage {
     fileprivate init(_ report: Worker.AgentReport) {
         switch report {
         case .heartbeat(let usage, let volumes): self = .heartbeat(AgentHeartbeat(usage: usage, volumes: volumes))
+        case .door(let status): self = .heartbeat(AgentHeartbeat(frontDoor: status))
         case .answer(let sequence): self = .answer(sequence: sequence)
         case .farewell: self = .farewell
         case .statuses(let statuses): self = .statuses(statuses.map { TaskReport(task: $0.task, status: $0.status) })

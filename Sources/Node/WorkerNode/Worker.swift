@@ -28,6 +28,7 @@ public actor Worker {
     private var sessionCount = 0
     /// The volumes last reported in this session.
     private var toldVolumes: [NodeVolume]?
+    private var toldDoor = DoorStatus.off
     /// All orders for the node's volumes, at each change from the first complete assignments on.
     public nonisolated let volumeOrders: AsyncStream<[VolumeOrder]>
     private let orderFeed: AsyncStream<[VolumeOrder]>.Continuation
@@ -48,6 +49,7 @@ public actor Worker {
         case statuses([(task: TaskID, status: TaskStatus)])
         /// Carries the usage of autoscaled services' tasks, and the node's volumes if they have changed.
         case heartbeat([TaskUsage], [NodeVolume]?)
+        case door(DoorStatus)
         /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
         case answer(UInt64)
         /// The machine is shutting down.
@@ -111,13 +113,15 @@ public actor Worker {
 
     /// Starts a session and returns the stream of messages to send in it.
     ///
-    /// - Parameter volumes: the volumes reported in its registration.
-    func beginSession(_ volumes: [NodeVolume]?) -> AsyncStream<AgentReport> {
+    /// - Parameters:
+    ///   - volumes: the volumes reported in its registration.
+    ///   - door: likewise, the front door's status.
+    func beginSession(_ volumes: [NodeVolume]?, _ door: DoorStatus) -> AsyncStream<AgentReport> {
         let (stream, continuation) = AsyncStream.makeStream(
             of: AgentReport.self, bufferingPolicy: .bufferingOldest(WorkerLimits.outgoingMessages))
         session?.finish()
         session = continuation
-        (unanswered, sessionCount, toldVolumes) = (nil, sessionCount + 1, volumes)
+        (unanswered, sessionCount, toldVolumes, toldDoor) = (nil, sessionCount + 1, volumes, door)
         perform(agent.onSession())
         return stream
     }
@@ -131,6 +135,7 @@ public actor Worker {
 
     func heartbeat() {
         report(.heartbeat(usage.take(), changedVolumes { $0 != $1 }))
+        reportDoor()
         guard usage.begins(now: Clock.now) else { return }
         let tasks = agent.tasks.filter { $0.phase == .running && $0.task.reportsUsage }.map(\.task.id)
         // Sample in the background, so that no heartbeat waits for the kernel; a later one reports the result.
@@ -172,12 +177,14 @@ public actor Worker {
     // MARK: Networks
 
     private func updateNetworks() {
-        if networkUpdates.isUnderWay { return }
+        // Before the last part of the first assignments the view is empty, and would take the networks away.
+        guard !networkUpdates.isUnderWay, let httpOrders = agent.httpOrders else { return }
         let view = NetworkView(
             networks: agent.networks.values.sorted { $0.id < $1.id },
             endpoints: agent.endpoints.sorted { $0.key < $1.key }.map(\.value),
             services: agent.services.sorted { $0.key < $1.key }.map(\.value),
-            peers: agent.peers.values.sorted { $0.node < $1.node })
+            peers: agent.peers.values.sorted { $0.node < $1.node },
+            httpOrders: httpOrders.sorted { $0.key < $1.key }.map(\.value))
         switch networkUpdates.step(to: view) {
         case .done: answer(unanswered, in: sessionCount)
         case .apply(let view): apply(view)
@@ -191,6 +198,7 @@ public actor Worker {
                 try await runtime.update(view)
                 networkUpdates.onApplied()
                 answer(unanswered, in: sessionCount)
+                reportDoor()
                 updateNetworks()
             } catch {
                 let pause = networkUpdates.onFailure(now: Clock.now)
@@ -199,6 +207,11 @@ public actor Worker {
                 networkAlarm.set(for: networkUpdates.retryAt) { [weak self] in await self?.retryNetworks() }
             }
         }
+    }
+
+    private func reportDoor() {
+        let status = runtime.doorStatus
+        if exchange(&toldDoor, with: status) != status { report(.door(status)) }
     }
 
     private func retryNetworks() {

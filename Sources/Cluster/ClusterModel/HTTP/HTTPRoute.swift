@@ -252,12 +252,30 @@ extension ServiceSpec {
         }
         if task.httpPorts.isEmpty { return nil }
         if let port = other.portOfFrontDoor {
-            return "the front door needs port '\(port)', which service '\(other.name)' publishes: remove that port first"
+            return
+                "the front door needs port '\(port)', which service '\(other.name)' publishes: remove that port first"
         }
         let taken = other.httpClaims
         if taken.isEmpty { return nil }
         return httpClaims.lazy.flatMap { claim in
             taken.compactMap { claim.conflict(with: $0, of: "service '\(other.name)'") }
         }.first
+    }
+}
+
+extension TaskSpec {
+    /// The port that ``HTTPRoute/exposedPort`` stands for; 0 if no route needs it.
+    ///
+    /// - Parameter exposed: the image's ports, such as `80/tcp`.
+    /// - Throws: ``Failure`` unless exactly one of them is a TCP port.
+    public func exposedPort(among exposed: [String]) throws(Failure) -> UInt16 {
+        guard httpPorts.contains(HTTPRoute.exposedPort) else { return 0 }
+        let ports = Set(exposed.compactMap { UInt16($0.hasSuffix("/tcp") ? $0.dropLast(4) : $0[...]) }).sorted()
+        if ports.count == 1 { return ports[0] }
+        let found = ports.isEmpty ? "no TCP port" : "the ports " + ports.map(\.description).joined(separator: ", ")
+        throw Failure(
+            .failedPrecondition,
+            "the image \(container.image) exposes \(found): name the one for HTTP, with `port` in x-http or --http-port"
+        )
     }
 }

@@ -16,7 +16,8 @@ public struct HostName: Hashable, Comparable, Sendable, CustomStringConvertible 
         if text.contains(":") { throw refusal("give the container's port as `port`") }
         guard text.allSatisfy(\.isASCII) else { throw refusal("write it in Punycode (xn--…)") }
         let name = text.lowercased()
-        let labels = name.dropFirst(name.hasPrefix("*.") ? 2 : 0).split(separator: ".", omittingEmptySubsequences: false)
+        let labels = name.dropFirst(name.hasPrefix("*.") ? 2 : 0).split(
+            separator: ".", omittingEmptySubsequences: false)
         let isValid = labels.allSatisfy { label in
             (1...63).contains(label.count) && label.first != "-" && label.last != "-"
                 && label.allSatisfy { $0.isLetter || $0.isNumber || $0 == "-" }

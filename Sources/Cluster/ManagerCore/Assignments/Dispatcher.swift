@@ -434,7 +434,8 @@ extension Dispatcher {
         of id: SessionID, _ node: NodeID, _ tables: ClusterTables, _ ingress: [Network]
     ) -> OwnStep {
         let before = sessions[id]?.own ?? OwnAssignments()
-        let after = tables.ownAssignments(of: node, ingress: ingress, door: door ?? DoorOrders(), held: withdrawals.held(on: node))
+        let after = tables.ownAssignments(
+            of: node, ingress: ingress, door: door ?? DoorOrders(), held: withdrawals.held(on: node))
         var step = OwnStep(from: before.networks)
         step.updates = after.items.values.filter { before.items[$0.key] != $0 }
         step.removals = before.items.keys.filter { after.items[$0] == nil }

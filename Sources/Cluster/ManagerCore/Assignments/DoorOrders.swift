@@ -58,7 +58,9 @@ extension SiteOrder {
         var secrets: [String: String] = [:]
         for name in spec.httpRoutes.flatMap(\.secrets) {
             // A secret that was removed and created again has not been validated.
-            guard let data = tables.secret(named: name)?.data, data.count <= ModelLimits.routeSecretBytes else { continue }
+            guard let data = tables.secret(named: name)?.data, data.count <= ModelLimits.routeSecretBytes else {
+                continue
+            }
             secrets[name] = String(decoding: data, as: UTF8.self)
         }
         self.init(

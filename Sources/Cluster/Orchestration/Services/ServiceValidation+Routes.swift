@@ -36,7 +36,8 @@ extension ServiceValidation {
                 throw refuse("the route for \(route.hosts[0]) needs the secret \(name), which does not exist")
             }
             guard secret.data.count <= ModelLimits.routeSecretBytes else {
-                throw refuse("the secret \(name) is larger than a route's limit of \(ModelLimits.routeSecretBytes) bytes")
+                throw refuse(
+                    "the secret \(name) is larger than a route's limit of \(ModelLimits.routeSecretBytes) bytes")
             }
             guard name == route.auth else { continue }
             do throws(Failure) { _ = try PasswordFile(secret.data) } catch {

@@ -169,6 +169,7 @@ final class Machine: NodePort {
             description.overlayEndpoint = endpoint
             description.agentPort = membership.agentPort
             description.volumes = nodeVolumes.reported
+            description.frontDoor = network.doorStatus
             return description
         }
         self.tasks.set(tasks)

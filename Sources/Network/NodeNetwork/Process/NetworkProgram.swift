@@ -12,9 +12,11 @@ public enum NetworkProgram {
     static let name = "swarm-network"
     static let channel: Int32 = 3
 
-    /// If this process was started as the network process, runs it and never returns. Call this first in `main`.
+    /// If this process was started as the network process or the proxy's keeper, runs it and never returns. Call this
+    /// first in `main`.
     public static func runIfAsked() {
         let words = CommandLine.arguments
+        if words.first == ProxyKeeper.name { exit(ProxyKeeper.run(words)) }
         guard words.first == name else { return }
         guard words.count > 2, let half = Half(rawValue: words[1]) else { exit(2) }
         exit(run(half, folder: words[2]))
@@ -42,6 +44,13 @@ public enum NetworkProgram {
     /// Opens the running executable, even if its file was renamed or replaced.
     static func file() throws(Errno) -> OwnedDescriptor { try File.open("/proc/self/exe", O_RDONLY) }
 
+    /// Only the variables that the process needs. LD_LIBRARY_PATH locates its shared libraries.
+    static var environment: [String] {
+        ["LD_LIBRARY_PATH", OverlayThreads.variable].compactMap { name in
+            getenv(name).map { name + "=" + String(cString: $0) }
+        }
+    }
+
     /// Starts the keeper or the carrier. The caller has to reap the returned pid.
     ///
     /// - Parameter folder: the directory for the socket through which later daemons find the process.
@@ -49,10 +58,6 @@ public enum NetworkProgram {
         _ half: Half, folder: String = "-", channel: borrowing MessageSocket
     ) throws(Errno) -> Int32 {
         let null = try File.open("/dev/null", O_RDWR)
-        // Pass only the variables that the process needs. LD_LIBRARY_PATH locates its shared libraries.
-        let environment = ["LD_LIBRARY_PATH", OverlayThreads.variable].compactMap { name in
-            getenv(name).map { name + "=" + String(cString: $0) }
-        }
         return try ChildProcess.spawn(
             try file(), arguments: [name, half.rawValue, folder], environment: environment,
             descriptors: [null.number, null.number, null.number, channel.descriptor.number], isSessionLeader: true)

@@ -89,6 +89,7 @@ public final class ContainerTasks: Sendable {
     }
     /// The node's volumes that later tasks may need, sorted by name.
     var reportedVolumes: [NodeVolume] { volumes.reported }
+    var doorStatus: DoorStatus { network.doorStatus }
     public func describe() async throws -> NodeDescription { try await machine() }
     /// Persists the record for ``restore()``.
     func save(_ record: TaskRecord) throws { try records.save(record) }
@@ -137,6 +138,7 @@ public final class ContainerTasks: Sendable {
         own.spec.logDriver = logs.driver(named: log?.name, options: log?.options ?? [:])
         let image = try await image(task.spec.container.image, for: task)
         let mounted = try await mountedImages(of: own)
+        let exposedPort = try task.spec.exposedPort(among: image.config.exposedPorts)
         try records.save(image: image.id, mounted: mounted.values.sorted(), of: task.id)
         try Task.checkCancellation()
         let plan = ContainerPlan(
@@ -166,8 +168,10 @@ public final class ContainerTasks: Sendable {
         }
         containers.withLock { $0[task.id] = made.container }
         tell(task, .created)
+        var status = ContainerStatus(made.container)
+        status.exposedPort = exposedPort
         return PreparedContainer(
-            status: ContainerStatus(made.container), imageHealthcheck: image.config.healthcheck.map(Healthcheck.init),
+            status: status, imageHealthcheck: image.config.healthcheck.map(Healthcheck.init),
             hasEmptyStorage: made.hasEmptyStorage, logDriver: own.spec.logDriver)
     }
 

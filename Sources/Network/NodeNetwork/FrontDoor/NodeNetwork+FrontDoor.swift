@@ -1,0 +1,31 @@
+public import ClusterModel
+import Primitives
+
+extension ClusterNetwork {
+    /// Whether the node answers at the front door's ports, and what is wrong.
+    public var doorStatus: DoorStatus { machine.proxy.status }
+}
+
+extension NodeNetwork {
+    /// Returns once the proxy routes according to the current view. A proxy of an earlier run is left alone until the
+    /// managers have sent one.
+    func followFrontDoor(isRepair: Bool = false) async {
+        guard let part, part.isActive, let orders = part.httpOrders, let view = part.view else { return }
+        let wish = ProxyControl.Wish { () throws(Failure) in
+            var plan = try ProxyPlan(orders, view, node: part.membership.node, unreachable: part.unreachableNodes)
+            // Such a port is forwarded before any socket of the host sees its clients.
+            for local in tasks.values.sorted(by: { $0.task.id < $1.task.id }) where plan != nil {
+                for port in local.task.ports where port.protocol == .tcp && FrontDoor.ports.contains(port.publishedPort)
+                {
+                    plan?.faults.append("\(local.title) publishes port \(port.publishedPort), and gets its clients")
+                }
+            }
+            return plan
+        }
+        if proxy.set(wish, isRepair: isRepair) { await proxy.follow() }
+    }
+
+    func closeFrontDoor() async {
+        if proxy.set(.success(nil), isRepair: false) { await proxy.follow() }
+    }
+}

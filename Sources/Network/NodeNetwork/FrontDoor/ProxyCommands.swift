@@ -1,0 +1,41 @@
+import Primitives
+
+/// Commands that bring a running proxy's servers and relay addresses to those of a plan (HAProxy's Runtime API).
+enum ProxyCommands {
+    static let showServers = "show servers state"
+    static let showNodes = "show acl \(ProxyConfiguration.nodesFile)"
+
+    /// New servers come first, so that no backend is empty in between. A server with connections cannot be deleted, but
+    /// gets no more requests; later calls try again.
+    ///
+    /// - Parameter state: the answer to ``showServers``.
+    static func changes(from state: String, to servers: [String: [ProxyPlan.Server]]) -> (
+        needed: [String], tidying: [String]
+    ) {
+        var isEnabled: [String: Bool] = [:]
+        for line in state.split(separator: "\n") where !line.hasPrefix("#") {
+            let fields = line.split(separator: " ")
+            guard fields.count > 6, fields[3] != ProxyConfiguration.holdServer else { continue }
+            isEnabled["\(fields[1])/\(fields[3])"] = fields[6] == "0"
+        }
+        var needed: [String] = []
+        for (backend, servers) in servers.sorted(by: { $0.key < $1.key }) {
+            for server in servers {
+                let name = "\(backend)/\(server)"
+                let known = isEnabled.removeValue(forKey: name)
+                if known == nil { needed.append("add server \(name) \(server) \(server.options)") }
+                if known != true { needed.append("enable server \(name)") }
+            }
+        }
+        needed += isEnabled.filter(\.value).keys.sorted().map { "disable server \($0)" }
+        return (needed, isEnabled.keys.sorted().map { "del server \($0)" })
+    }
+
+    /// - Parameter list: the answer to ``showNodes``.
+    static func changes(from list: String, to nodes: [IPv4Address]) -> [String] {
+        let known = Set(list.split(whereSeparator: \.isWhitespace).compactMap { IPv4Address(String($0)) })
+        let file = ProxyConfiguration.nodesFile
+        return nodes.filter { !known.contains($0) }.map { "add acl \(file) \($0)" }
+            + known.subtracting(nodes).sorted().map { "del acl \(file) \($0)" }
+    }
+}

@@ -1,0 +1,356 @@
+import ClusterModel
+import Primitives
+
+/// HAProxy's configuration for a ``ProxyPlan``, with the files that it refers to.
+///
+/// The proxy's master reads it as root. Every text in it has been validated to need no quoting, or passes `literal`.
+struct ProxyConfiguration: Sendable {
+    private enum Line {
+        case text(String)
+        /// The servers of a backend.
+        case servers(String)
+    }
+
+    /// The variables that name the listening sockets of ports 80 and 443.
+    static let socketVariables = ["HTTP", "HTTPS"]
+    /// The list of ``ProxyPlan/nodes``.
+    static let nodesFile = "nodes.list"
+    /// The root folder of the workers.
+    static let emptyFolder = "empty"
+    /// The server to which a backend without tasks sends requests to wait.
+    static let holdServer = "hold"
+
+    private let plan: ProxyPlan
+    /// The folder of ``files``, relative to the proxy's working directory.
+    private let folder: String
+    private var lines: [Line] = []
+    private(set) var files: [String: String] = [:]
+
+    /// - Parameter name: the name of the files' folder, which the running proxy also reports as its description.
+    init(_ plan: ProxyPlan, name: String) {
+        self.plan = plan
+        folder = name
+        addGlobal()
+        guard plan.door.isEntry else {
+            for (port, variable) in zip(FrontDoor.ports, Self.socketVariables) { addRelay(port, variable) }
+            return
+        }
+        addFrontend()
+        addHoldFrontend()
+        for route in plan.routes { addBackends(of: route) }
+    }
+
+    /// - Parameter withServers: false gives the part that only a reload changes.
+    func text(withServers: Bool = true) -> String {
+        lines.flatMap { line -> [String] in
+            switch line {
+            case .text(let text): [text]
+            case .servers(let backend):
+                (withServers ? plan.servers[backend] ?? [] : []).map { "    server \($0) \($0) \($0.options)" }
+            }
+        }.joined(separator: "\n") + "\n"
+    }
+
+    /// A configuration that only loads a certificate.
+    static func trial(ofCertificate file: String) -> String {
+        "defaults\n    timeout client 1s\nfrontend trial\n    bind 127.0.0.1:443 ssl crt \(file)\n"
+    }
+
+    private mutating func section(_ head: String) { lines.append(.text(head)) }
+
+    private mutating func add(_ text: String) { lines += text.split(separator: "\n").map { .text("    " + $0) } }
+
+    /// - Returns: the file's path in the configuration.
+    private mutating func file(_ name: String, _ content: [String]) -> String {
+        files[name] = content.map { $0 + "\n" }.joined()
+        return folder + "/" + name
+    }
+
+    /// Any text as one argument in which HAProxy expands neither variables nor samples.
+    private func literal(_ text: String) -> String {
+        text.utf8.map { byte in
+            byte.isLetterOrDigit
+                ? String(Unicode.Scalar(byte)) : byte == UInt8(ascii: "%") ? "%%" : "\\x" + Hexadecimal.text(of: [byte])
+        }.joined()
+    }
+
+    // MARK: All nodes
+
+    private mutating func addGlobal() {
+        section("global")
+        add(
+            """
+            description \(folder)
+            chroot \(Self.emptyFolder)
+            uid 65534
+            gid 65534
+            fd-hard-limit \(ProxyLimits.descriptors)
+            mworker-max-reloads \(ProxyLimits.reloadsOfOldWorker)
+            tune.bufsize \(ProxyLimits.bufferBytes)
+            tune.maxrewrite \(ProxyLimits.rewriteBytes)
+            ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets
+            ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
+            """)
+        if plan.door.isEntry { add("lua-load \(file("hold.lua", [Self.holdScript]))") }
+        section("defaults")
+        add(
+            """
+            balance roundrobin
+            retries \(ProxyLimits.retries)
+            option redispatch 1
+            timeout connect \(ProxyLimits.connectSeconds)s
+            timeout tunnel \(ProxyLimits.tunnelSilenceSeconds)s
+            timeout client \(ProxyLimits.clientSilenceSeconds)s
+            timeout server \(ProxyLimits.taskSilenceSeconds)s
+            option clitcpka
+            option srvtcpka
+            srvtcpka-idle \(ProxyLimits.probeSeconds)s
+            srvtcpka-intvl \(ProxyLimits.probeSeconds)s
+            srvtcpka-cnt \(ProxyLimits.probes)
+            """)
+        guard plan.door.isEntry else { return }
+        add(
+            """
+            mode http
+            retry-on conn-failure empty-response
+            timeout http-request \(ProxyLimits.headSeconds)s
+            timeout http-keep-alive \(ProxyLimits.keepAliveSeconds)s
+            """)
+        for (status, page) in plan.door.settings.pages.sorted(by: { $0.key < $1.key }) {
+            add(
+                "http-error status \(status) content-type \"text/html; charset=utf-8\" file \(file("\(status).html", [page]))"
+            )
+        }
+    }
+
+    /// The pattern option that matches the trusted proxies.
+    private mutating func trusted() -> String { "-f \(file("trusted.list", plan.door.settings.trustedProxies))" }
+
+    private mutating func addRelay(_ port: UInt16, _ variable: String) {
+        section("listen \(ProxyPlan.relayBackend(port))")
+        add("bind \"${\(variable)}\"")
+        if plan.door.settings.expectsProxyProtocol {
+            add("tcp-request connection expect-proxy layer4 if { src \(trusted()) }")
+        }
+        lines.append(.servers(ProxyPlan.relayBackend(port)))
+    }
+}
+
+/// The parts for entry nodes.
+extension ProxyConfiguration {
+    /// The value in the map of hosts for one whose routes differ by path.
+    private static let byPath = "paths"
+
+    /// Waits until the backend has a server. A worker that is being replaced learns of none, so it passes the request on
+    /// to its successor.
+    private static let holdScript = """
+        core.register_action("hold", { "http-req" }, function(txn)
+          local backend = core.backends[txn.f:so_name()]
+          for _ = 1, \(ProxyLimits.holdSeconds * 1000 / ProxyLimits.holdPollMilliseconds) do
+            if backend:get_stats()["act"] > 0 or txn.f:stopping() == 1 then return end
+            core.msleep(\(ProxyLimits.holdPollMilliseconds))
+          end
+          txn:set_var("txn.expired", true)
+        end)
+        """
+
+    private mutating func addFrontend() {
+        let tls = "ssl crt-list \(certificateList()) strict-sni alpn h2,http/1.1"
+        section("frontend door")
+        // Tasks are in the ingress network too, and must not be able to claim a client's address.
+        add(
+            """
+            bind "${\(Self.socketVariables[0])}"
+            bind "${\(Self.socketVariables[1])}" \(tls)
+            bind \(plan.address):\(FrontDoor.ports[0]) name relay transparent accept-proxy
+            bind \(plan.address):\(FrontDoor.ports[1]) name relay transparent accept-proxy \(tls)
+            tcp-request connection reject if { so_name relay } !{ src -f \(Self.nodesFile) }
+            """)
+        if plan.door.settings.expectsProxyProtocol {
+            add("tcp-request connection expect-proxy layer4 if !{ so_name relay } { src \(trusted()) }")
+        }
+        addClient()
+        addRouting()
+    }
+
+    private mutating func certificateList() -> String {
+        var names: [String: String] = [:]
+        var list: [String] = []
+        for case (let host, let pem?) in plan.certificates.sorted(by: { $0.key < $1.key }) {
+            let path = names[pem] ?? file("\(names.count).pem", [pem])
+            names[pem] = path
+            list.append("\(path) \(host)")
+        }
+        return file("certificates.list", list)
+    }
+
+    /// Finds the client's address and scheme, and replaces whatever an untrusted client has said about them.
+    private mutating func addClient() {
+        add(
+            """
+            http-request set-var(txn.client) src
+            http-request set-var(txn.scheme) ssl_fc,iif(https,http)
+            """)
+        if !plan.door.settings.trustedProxies.isEmpty {
+            let trusted = trusted()
+            add(
+                "http-request set-var(txn.scheme) str(https) "
+                    + "if { src \(trusted) } { req.hdr(x-forwarded-proto) -i https }")
+            for hop in 1...ProxyLimits.trustedHops {
+                add(
+                    "http-request set-var(txn.client) req.hdr_ip(x-forwarded-for,-\(hop)) "
+                        + "if { var(txn.client) -m ip \(trusted) }")
+            }
+        }
+        add(
+            """
+            http-request del-header forwarded
+            http-request del-header x-forwarded- -m beg
+            http-request set-header x-forwarded-for %[var(txn.client)]
+            http-request set-header x-real-ip %[var(txn.client)]
+            http-request set-header x-forwarded-proto %[var(txn.scheme)]
+            http-request set-header x-forwarded-host %[req.fhdr(host)]
+            """)
+    }
+
+    /// The backend for each path of each host. The first of two routes with one claim gets it.
+    private var backends: [HostName: [String: String]] {
+        var found: [HostName: [String: String]] = [:]
+        for route in plan.routes.reversed() {
+            for host in route.settings.hosts { found[host, default: [:]][route.settings.path] = route.backend }
+            for host in route.settings.redirectedHosts { found[host, default: [:]][""] = route.backend + ".redirect" }
+        }
+        return found
+    }
+
+    private mutating func addRouting() {
+        let backends = backends.sorted { $0.key < $1.key }
+        let hosts = file(
+            "hosts.map", backends.map { "\($0.key) \(($0.value.count == 1 ? $0.value[""] : nil) ?? Self.byPath)" })
+        let paths = file(
+            "paths.map", backends.flatMap { host, paths in paths.map { "\(host)\($0.key)/ \($0.value)" }.sorted() })
+        let (isKnown, isByPath) = ("{ var(txn.backend) -m found }", "{ var(txn.backend) -m str \(Self.byPath) }")
+        add(
+            """
+            http-request set-var(txn.host) req.fhdr(host),lower,field(1,:),rtrim(.)
+            http-request set-var(txn.backend) var(txn.host),map_str(\(hosts))
+            http-request set-var(txn.host) 'var(txn.host),regsub("^[^.]+",*)' unless \(isKnown)
+            http-request set-var(txn.backend) var(txn.host),map_str(\(hosts)) unless \(isKnown)
+            http-request deny deny_status 404 unless \(isKnown)
+            """)
+        addCertificateRules()
+        // Route by the path as a task would read it, so that no spelling of it avoids a route's login.
+        add(
+            """
+            http-request set-var(txn.path) 'path,url_dec,regsub(";[^/]*",,g),regsub("[/\\x5c]+",/,g),concat(/)' if \(isByPath)
+            http-request deny deny_status 400 if \(isByPath) !{ var(txn.path) -m found }
+            http-request deny deny_status 400 if \(isByPath) { var(txn.path) -m sub /./ /../ }
+            http-request set-var(txn.backend) var(txn.host),concat(,txn.path),map_beg(\(paths)) if \(isByPath)
+            http-request deny deny_status 404 if \(isByPath)
+            http-request disable-l7-retry unless { method GET HEAD OPTIONS }
+            use_backend %[var(txn.backend)]
+            """)
+    }
+
+    private mutating func addCertificateRules() {
+        func isAmong(_ name: String, _ hosts: some Sequence<HostName>) -> String {
+            "{ var(txn.host) -m str -f \(file(name, hosts.sorted().map(\.description))) }"
+        }
+        let thumbprint = plan.door.settings.acme.thumbprint
+        if !thumbprint.isEmpty {
+            // The answer follows from the token and the account (RFC 8555 section 8.3), so it needs no order.
+            let prefix = "/.well-known/acme-challenge/"
+            let isChallenged = isAmong("challenged.list", plan.challengedHosts.filter { !$0.isWildcard })
+            add(
+                "http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].\(literal(thumbprint)) "
+                    + "if { path_beg \(prefix) } \(isChallenged) { path_reg '^\(prefix)[-_a-zA-Z0-9]+$' }")
+        }
+        let isPlain = "{ var(txn.scheme) -m str http }"
+        let isSecured = isAmong("secured.list", plan.certificates.filter { $0.value != nil }.keys)
+        let isWaiting = isAmong("waiting.list", plan.certificates.filter { $0.value == nil }.keys)
+        let notice = literal("This host is waiting for its certificate.\n")
+        add(
+            """
+            http-request redirect scheme https code 308 if \(isPlain) \(isSecured)
+            http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)
+            """)
+    }
+
+    /// A backend without tasks sends its requests here, and gets them back once it has one. It is a backup server, so
+    /// that this includes requests that the last task has refused.
+    private mutating func addHoldFrontend() {
+        let holding = plan.routes.filter(\.holds)
+        if holding.isEmpty { return }
+        section("frontend hold")
+        for route in holding { add("bind \(holdAddress(of: route)) name \(route.backend)") }
+        add(
+            """
+            http-request lua.hold
+            http-request deny deny_status 503 if { var(txn.expired) -m found }
+            http-request disable-l7-retry
+            use_backend %[so_name]
+            """)
+    }
+
+    /// Abstract sockets belong to the node's network namespace, which no container is in.
+    private func holdAddress(of route: ProxyPlan.Route) -> String {
+        "abns@\(route.backend)" + (route.settings.usesHTTP2 ? ".h2 proto h2" : "")
+    }
+
+    private mutating func addBackends(of route: ProxyPlan.Route) {
+        let settings = route.settings
+        if let users = route.users?.users {
+            section("userlist \(route.backend)")
+            for user in users { add("user \(user.name) password \(user.hash)") }
+        }
+        section("backend \(route.backend)")
+        if route.holds {
+            add("server \(Self.holdServer) \(holdAddress(of: route)) backup")
+            add("http-request allow if { fe_name hold }")
+        }
+        addGuards(of: route)
+        if settings.stripsPath {
+            add("http-request replace-path '^\(settings.path.replacing(".", with: "[.]"))/*(.*)' '/\\1'")
+            add("http-request set-header x-forwarded-prefix \(settings.path)")
+        }
+        for (action, headers) in [
+            ("http-request", settings.requestHeaders), ("http-response", settings.responseHeaders),
+        ] {
+            for header in headers {
+                add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
+            }
+        }
+        lines.append(.servers(route.backend))
+        if settings.redirectedHosts.isEmpty { return }
+        section("backend \(route.backend).redirect")
+        add("http-request redirect prefix %[var(txn.scheme)]://\(settings.hosts[0]) code 308")
+    }
+
+    /// The rate comes first, because it also limits guesses at passwords.
+    private mutating func addGuards(of route: ProxyPlan.Route) {
+        if let rate = route.settings.rate {
+            // An IPv6 client usually has a whole /64.
+            add(
+                """
+                stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s \
+                store http_req_rate(\(rate.seconds)s)
+                http-request track-sc0 var(txn.client),ipmask(32,64)
+                http-request deny deny_status 429 if { sc_http_req_rate(0) gt \(rate.requests) }
+                """)
+        }
+        if route.users != nil {
+            add("http-request auth realm login unless { http_auth(\(route.backend)) }")
+        } else if route.settings.auth != nil {
+            add("http-request deny deny_status 503")
+        }
+        guard let bytes = route.settings.maxBodyBytes else { return }
+        let hasLength = "{ req.hdr(content-length) -m found }"
+        add(
+            """
+            http-request deny deny_status 413 if { req.hdr_val(content-length) gt \(bytes) }
+            http-request wait-for-body time \(ProxyLimits.headSeconds)s at-least 1 unless \(hasLength)
+            http-request return status 411 content-type text/plain string \(literal("Content-Length is required.\n")) \
+            if !\(hasLength) { req.body_len gt 0 }
+            """)
+    }
+}

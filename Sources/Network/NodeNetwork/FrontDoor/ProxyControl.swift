@@ -1,0 +1,179 @@
+import ClusterModel
+import Crypto
+import Glibc
+import LinuxSystem
+import Primitives
+import Synchronization
+
+/// Makes the node's proxy follow a ``ProxyPlan``. It is level-triggered: it asks the proxy what it runs, so that it needs
+/// no state of its own after a restart of either.
+final class ProxyControl: Sendable {
+    /// Nil turns the proxy off.
+    typealias Wish = Result<ProxyPlan?, Failure>
+
+    private struct Work {
+        /// HAProxy's objections to certificates, by their PEM.
+        var refusedCertificates: [String: String] = [:]
+    }
+
+    private let process: ProxyProcess
+    private let namespaceFile: String
+    private let report: @Sendable (String) -> Void
+    private let wish = Mutex<Wish?>(nil)
+    private let work = Mutex(Work())
+    private let current = Mutex(DoorStatus.off)
+
+    var status: DoorStatus { current.withLock { $0 } }
+
+    init(runFolder: String, cgroup: Cgroup?, report: @escaping @Sendable (String) -> Void) {
+        let folder = runFolder.hasPrefix("/") ? runFolder : "/proc/\(CurrentProcess.pid)/cwd/" + runFolder
+        process = ProxyProcess(folder: folder + "/http", cgroup: cgroup)
+        namespaceFile = NodeNamespace.path(in: runFolder)
+        self.report = report
+    }
+
+    /// Records the wish for ``follow()``.
+    ///
+    /// - Returns: whether there is anything to do.
+    func set(_ new: Wish, isRepair: Bool) -> Bool {
+        wish.withLock { old in
+            defer { old = new }
+            guard case .success(let before)? = old, case .success(let plan) = new else { return true }
+            return before != plan || isRepair && plan != nil
+        }
+    }
+
+    /// Applies the latest wish. Problems become the ``status``, and the proxy goes on as it was.
+    func follow() async {
+        try? await OwnThread.run("front-door") { [self] in
+            work.withLock { work in
+                let status = followLatest(&work)
+                let before = current.withLock { exchange(&$0, with: status) }
+                if status.fault != before.fault, !status.fault.isEmpty { report("front door: \(status.fault)") }
+            }
+        }
+    }
+
+    private func followLatest(_ work: inout Work) -> DoorStatus {
+        do {
+            guard var plan = try wish.withLock({ $0 })?.get() else {
+                process.stop()
+                if File.exists(process.folder) { try File.removeTree(process.folder) }
+                return .off
+            }
+            try apply(&plan, &work)
+            return DoorStatus(isServing: true, fault: plan.faults.joined(separator: "; "))
+        } catch { return DoorStatus(isServing: process.runningName != nil, fault: "\(error)") }
+    }
+
+    private func apply(_ plan: inout ProxyPlan, _ work: inout Work) throws {
+        let haproxy = try ProxyControl.haproxy()
+        try File.createFolders("\(process.folder)/\(ProxyConfiguration.emptyFolder)", mode: 0o700)
+        try write(plan.nodes.map { "\($0)\n" }.joined(), to: ProxyConfiguration.nodesFile)
+        let used = Set(plan.certificates.values.compactMap { $0 })
+        work.refusedCertificates = work.refusedCertificates.filter { used.contains($0.key) }
+        plan.leaveOut(work.refusedCertificates)
+        let name = try ProxyControl.name(of: plan, haproxy)
+        let configuration = ProxyConfiguration(plan, name: name)
+        if process.runningName == name {
+            // Write the file first: a proxy that restarts meanwhile reads it.
+            try write(configuration.text(), to: ProxyKeeper.configurationFile)
+            return try changeServers(to: plan)
+        }
+        try File.createFolders("\(process.folder)/\(name)", mode: 0o700)
+        for (file, content) in configuration.files { try write(content, to: "\(name)/\(file)") }
+        if let objection = try process.objection(of: haproxy, to: configuration.text()) {
+            // One service's certificate must not keep the others from being served.
+            let refused = try refusals(of: plan, haproxy)
+            try File.removeTree("\(process.folder)/\(name)")
+            if refused.isEmpty {
+                throw Failure(.internal, "\(haproxy) (2.6 or newer is needed) refuses its configuration: \(objection)")
+            }
+            work.refusedCertificates.merge(refused) { $1 }
+            plan.leaveOut(refused)
+            return try apply(&plan, &work)
+        }
+        try write(configuration.text(), to: ProxyKeeper.configurationFile)
+        try load(name, haproxy)
+    }
+
+    private func write(_ text: String, to file: String) throws(Errno) {
+        try File.replace("\(process.folder)/\(file)", with: Array(text.utf8), isDurable: false)
+    }
+
+    /// Starts or reloads the proxy with the configuration file, and removes the files of earlier configurations.
+    private func load(_ name: String, _ haproxy: String) throws {
+        if !process.isStarted {
+            try process.start(haproxy, namespace: try File.open(namespaceFile, O_RDONLY))
+        } else if process.runningName != name {
+            // If the proxy does not answer, its keeper is restarting it.
+            try? process.reload()
+        }
+        guard process.wait(until: { process.runningName == name || process.complaint != nil }),
+            process.runningName == name
+        else { throw Failure(.unavailable, "\(haproxy) does not start: \(process.complaint ?? "it does not answer")") }
+        for old in try File.names(in: process.folder) where old.hasPrefix(ProxyControl.namePrefix) && old != name {
+            try File.removeTree("\(process.folder)/\(old)")
+        }
+    }
+
+    private func changeServers(to plan: ProxyPlan) throws {
+        let (needed, tidying) = ProxyCommands.changes(
+            from: try process.ask([ProxyCommands.showServers]), to: plan.servers)
+        let answers = try process.ask(needed + tidying)
+        process.clearLog()
+        if plan.door.isEntry {
+            try process.ask(ProxyCommands.changes(from: try process.ask([ProxyCommands.showNodes]), to: plan.nodes))
+        }
+        if needed.isEmpty { return }
+        let left = ProxyCommands.changes(from: try process.ask([ProxyCommands.showServers]), to: plan.servers).needed
+        if let command = left.first {
+            throw Failure(.internal, "the proxy has not executed `\(command)`: \(answers.stripped)")
+        }
+    }
+
+    /// HAProxy's objections to single certificates, by their PEM.
+    private func refusals(of plan: ProxyPlan, _ haproxy: String) throws(Errno) -> [String: String] {
+        let file = "trial.pem"
+        var refused: [String: String] = [:]
+        for pem in Set(plan.certificates.values.compactMap { $0 }) {
+            try write(pem + "\n", to: file)
+            refused[pem] = try process.objection(of: haproxy, to: ProxyConfiguration.trial(ofCertificate: file))
+            try File.remove("\(process.folder)/\(file)")
+        }
+        return refused
+    }
+
+    private static let namePrefix = "files-"
+
+    /// A name for everything that only a reload changes. That includes HAProxy's file, so that its upgrades take effect.
+    private static func name(of plan: ProxyPlan, _ haproxy: String) throws(Errno) -> String {
+        let unnamed = ProxyConfiguration(plan, name: "")
+        var hash = SHA256()
+        let parts = ["\(try FileIdentity(try File.open(haproxy, O_RDONLY)))", unnamed.text(withServers: false)]
+        for part in parts + unnamed.files.sorted(by: { $0.key < $1.key }).flatMap({ [$0.key, $0.value] }) {
+            hash.update(data: Array(part.utf8) + [0])
+        }
+        return namePrefix + Hexadecimal.text(of: Array(hash.finalize()).prefix(12))
+    }
+
+    private static func haproxy() throws(Failure) -> String {
+        guard
+            let path = ["/usr/local/sbin", "/usr/sbin", "/usr/bin"].map({ $0 + "/haproxy" }).first(where: File.exists)
+        else {
+            throw Failure(.failedPrecondition, "haproxy is not installed: run `apt install haproxy` on this node")
+        }
+        return path
+    }
+}
+
+extension ProxyPlan {
+    /// Makes hosts wait whose certificate HAProxy refuses.
+    fileprivate mutating func leaveOut(_ refused: [String: String]) {
+        for case (let host, let pem?) in certificates.sorted(by: { $0.key < $1.key }) {
+            guard let objection = refused[pem] else { continue }
+            certificates.updateValue(nil, forKey: host)
+            faults.append("the certificate of \(host) cannot be used: \(objection)")
+        }
+    }
+}

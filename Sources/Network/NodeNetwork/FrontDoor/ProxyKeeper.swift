@@ -1,0 +1,109 @@
+import ClusterModel
+import Glibc
+import LinuxSystem
+import Primitives
+
+/// The process that holds the host's ports 80 and 443 and keeps HAProxy running in the node's network namespace, also
+/// while `swarmd` is down. Connections wait in its sockets while the proxy restarts.
+enum ProxyKeeper {
+    static let name = "swarm-http"
+    static let configurationFile = "haproxy.cfg"
+    static let socketFile = "master.sock"
+    /// HAProxy's messages since its last start or reload.
+    static let logFile = "haproxy.log"
+
+    /// The descriptor of the node's namespace. The listening sockets follow, for each port in turn.
+    private static let namespace: Int32 = 3
+
+    /// Starts the keeper, which the caller has to reap. The folder must contain a configuration.
+    ///
+    /// - Parameter place: records the keeper and moves it into its cgroup, before it starts the proxy.
+    static func start(
+        _ haproxy: String, in folder: String, namespace: borrowing OwnedDescriptor, place: (Int32) throws -> Void
+    ) throws -> Int32 {
+        var sockets: [SharedDescriptor] = []
+        for port in FrontDoor.ports {
+            sockets.append(try listen(port) { try InternetSocket.listenTCP("0.0.0.0", port: port) })
+        }
+        if File.exists("/proc/net/if_inet6") {
+            let any = IPv6Address(high: 0, low: 0)
+            for port in FrontDoor.ports {
+                sockets.append(try listen(port) { try IPv6Socket.listenTCP(any, port: port) })
+            }
+        }
+        let gate = try Pipe()
+        let log = try File.open("\(folder)/\(logFile)", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, mode: 0o600)
+        let pid = try ChildProcess.spawn(
+            try NetworkProgram.file(), arguments: [name, haproxy, folder, "\(sockets.count)"],
+            environment: NetworkProgram.environment,
+            descriptors: [gate.reading.number, log.number, log.number, namespace.number]
+                + sockets.map { $0.descriptor.number },
+            isSessionLeader: true)
+        try place(pid)
+        try gate.writing.write(all: [1])
+        withExtendedLifetime(sockets) {}
+        return pid
+    }
+
+    private static func listen(_ port: UInt16, _ open: () throws -> OwnedDescriptor) throws -> SharedDescriptor {
+        do {
+            let socket = SharedDescriptor(try open())
+            _ = Glibc.listen(socket.descriptor.number, ProxyLimits.backlog)
+            return socket
+        } catch {
+            guard let owner = PortOwner.of(port) else {
+                throw Failure(.unavailable, "cannot listen on port \(port)", cause: error)
+            }
+            throw Failure(.unavailable, "port \(port) is in use by \(owner): stop it, or move it to another port")
+        }
+    }
+
+    /// Writes to the log as HAProxy does.
+    private static func complain(_ text: String) {
+        let line = Array("[ALERT] : \(text)\n".utf8)
+        _ = write(2, line, line.count)
+    }
+
+    /// The keeper's main function.
+    ///
+    /// - Parameter words: the arguments that ``start(_:in:namespace:place:)`` has passed.
+    static func run(_ words: [String]) -> Int32 {
+        guard words.count == 4, let count = Int32(words[3]) else { return 2 }
+        let sockets = (namespace + 1)..<(namespace + 1 + count)
+        CurrentProcess.setName(name)
+        CurrentProcess.resetSignals()
+        try? CurrentProcess.closeDescriptors(from: UInt32(sockets.upperBound))
+        try? CurrentProcess.raiseOpenFiles()
+        try? File.writeValue("/proc/self/oom_score_adj", "\(ProcessLimits.outOfMemoryScore)")
+        var byte: UInt8 = 0
+        // Without the byte, swarmd has ended before it recorded this process.
+        guard read(0, &byte, 1) == 1, chdir("/") == 0 else { return 1 }
+        do throws(Errno) {
+            // The descriptor is closed afterwards: with it, a worker could keep the namespace alive.
+            try Namespaces.network.enter(OwnedDescriptor(adopting: namespace))
+            try File.writeValue("/proc/sys/net/ipv4/tcp_retries2", "\(ProxyLimits.retransmissions)")
+        } catch {
+            complain("cannot use the node's network namespace: \(error)")
+            return 1
+        }
+        let variables = ProxyConfiguration.socketVariables
+        let environment = variables.enumerated().map { index, variable in
+            let own = stride(from: sockets.lowerBound + Int32(index), to: sockets.upperBound, by: variables.count)
+            return variable + "=" + own.map { "fd@\($0)" }.joined(separator: ",")
+        }
+        let arguments = [words[1], "-W", "-S", "unix@\(socketFile)", "-C", words[2], "-f", configurationFile]
+        var backoff = RestartBackoff()
+        while true {
+            backoff.onStart(at: Clock.now)
+            let pid = try? ChildProcess.fork {
+                complain(
+                    "cannot run it: \(CurrentProcess.execute(words[1], arguments: arguments, environment: environment))"
+                )
+                exit(1)
+            }.pid
+            if let pid { _ = try? ChildProcess.wait(pid) }
+            usleep(UInt32(backoff.onEnd(at: Clock.now).wholeMilliseconds * 1000))
+            _ = ftruncate(2, 0)
+        }
+    }
+}

@@ -1,0 +1,43 @@
+/// Limits of the front door's proxy. docs/http.md lists those that users meet.
+enum ProxyLimits {
+    /// A request's or response's head must fit into the buffer, less the room for the headers that are added.
+    static let bufferBytes = 32 << 10
+    static let rewriteBytes = 4 << 10
+    /// Allows about 50,000 connections, each with two descriptors.
+    static let descriptors = 100_000
+    /// Connections that wait while the proxy restarts; the kernel lowers it to `net.core.somaxconn`.
+    static let backlog: Int32 = 65_535
+    /// A worker that still has connections after this many reloads is ended.
+    static let reloadsOfOldWorker = 50
+
+    static let connectSeconds = 1
+    /// Further attempts at other tasks or entry nodes.
+    static let retries = 2
+    /// The time for a client to send a request's head, which is the defence against slow clients.
+    static let headSeconds = 10
+    /// Above the 60 s of common load balancers, so that they close an idle connection first.
+    static let keepAliveSeconds = 75
+    static let clientSilenceSeconds = 300
+    static let taskSilenceSeconds = 3600
+    static let tunnelSilenceSeconds = 24 * 3600
+    /// How long a request waits for a service without a task, and how often it looks.
+    static let holdSeconds = 30
+    static let holdPollMilliseconds = 50
+    /// A connection to a lost node fails after this many retransmissions (12 s) or, if it is idle, keep-alive probes.
+    static let retransmissions = 5
+    static let probeSeconds = 4
+    static let probes = 3
+
+    /// The trusted proxies in a row that X-Forwarded-For is followed through.
+    static let trustedHops = 3
+    /// The clients whose rate a route remembers.
+    static let ratedClients = 100_000
+
+    /// The time for the proxy to answer a command, and to start or reload.
+    static let commandSeconds = 5
+    static let startSeconds = 20
+    static let startPollMilliseconds: UInt32 = 20
+    /// Commands in one line, which must fit into the buffer.
+    static let commandsPerLine = 100
+    static let answerBytes = 64 << 20
+}

@@ -1,0 +1,109 @@
+import ClusterModel
+import Primitives
+
+/// What a node's proxy has to do, according to the managers' orders and the tasks' endpoints.
+struct ProxyPlan: Hashable, Sendable {
+    struct Route: Hashable, Sendable {
+        var service: String
+        var settings: HTTPRoute
+        /// Nil if the route's password file is missing or invalid.
+        var users: PasswordFile?
+        /// Whether requests wait for a task.
+        var holds: Bool
+
+        var backend: String { "\(service).\(settings.number)" }
+    }
+
+    struct Server: Hashable, Comparable, Sendable, CustomStringConvertible {
+        var address: IPv4Address
+        var port: UInt16
+        /// HAProxy's keywords for the server.
+        var options: String
+
+        /// Its address, which is also its name.
+        var description: String { "\(address):\(port)" }
+
+        static func < (a: Server, b: Server) -> Bool { (a.address, a.port) < (b.address, b.port) }
+    }
+
+    let door: DoorOrder
+    /// This node's address in the ingress network.
+    let address: IPv4Address
+    private(set) var routes: [Route] = []
+    /// The hosts that are served by HTTPS, each with its chain and key; nil while it has none.
+    var certificates: [HostName: String?] = [:]
+    /// The hosts for which the node answers ACME challenges.
+    private(set) var challengedHosts: Set<HostName> = []
+    /// The servers by backend. They and ``nodes`` change without a reload.
+    private(set) var servers: [String: [Server]] = [:]
+    /// The addresses that may relay connections to this node.
+    private(set) var nodes: [IPv4Address] = []
+    /// Problems that affect single routes.
+    var faults: [String] = []
+
+    static func relayBackend(_ port: UInt16) -> String { "relay:\(port)" }
+
+    /// - Parameter unreachable: nodes that do not answer this one.
+    /// - Returns: nil if the front door is off.
+    /// - Throws: ``Failure`` if the node cannot reach tasks.
+    init?(_ orders: [HTTPOrder], _ view: NetworkView, node: NodeID, unreachable: Set<NodeID>) throws(Failure) {
+        guard let door = orders.lazy.compactMap({ if case .door(let door) = $0 { door } else { nil } }).first else {
+            return nil
+        }
+        guard let ingress = view.networks.first(where: \.spec.isIngress),
+            let addresses = ingress.allocation?.nodeAddresses, let address = addresses[node]
+        else { throw Failure(.unavailable, "the node has no address in the ingress network yet") }
+        (self.door, self.address) = (door, address)
+        guard door.isEntry else {
+            let entries = ProxyPlan.preferring(door.entries) { !unreachable.contains($0) }.compactMap { addresses[$0] }
+            for port in FrontDoor.ports {
+                servers[ProxyPlan.relayBackend(port)] =
+                    entries.map { Server(address: $0, port: port, options: "send-proxy-v2") }.sorted()
+            }
+            return
+        }
+        nodes = addresses.values.sorted()
+        var issued: [String: String] = [:]
+        for case .certificate(let certificate) in orders { issued[certificate.host] = certificate.pem }
+        let serving = view.endpoints.filter { $0.network == ingress.id && $0.isServing && !$0.httpPorts.isEmpty }
+        let endpoints = Dictionary(grouping: serving, by: \.serviceName)
+        for case .site(let site) in orders {
+            add(site, issued, ProxyPlan.preferring(endpoints[site.name] ?? []) { !unreachable.contains($0.node) })
+        }
+    }
+
+    /// The reachable ones, or all if there is none: this node may be the one that is cut off.
+    private static func preferring<Element>(_ all: [Element], _ isReachable: (Element) -> Bool) -> [Element] {
+        all.contains(where: isReachable) ? all.filter(isReachable) : all
+    }
+
+    private mutating func add(_ site: SiteOrder, _ issued: [String: String], _ endpoints: [NetworkEndpoint]) {
+        let all: [HTTPRoute]
+        do throws(Failure) { all = try HTTPRoute.all(in: site.labels) } catch {
+            return faults.append("service \(site.name): \(error.message)")
+        }
+        for settings in all {
+            let users = settings.auth.flatMap { site.secrets[$0] }.flatMap { try? PasswordFile(Array($0.utf8)) }
+            let route = Route(service: site.name, settings: settings, users: users, holds: !site.isStopped)
+            routes.append(route)
+            if let name = settings.auth, users == nil {
+                faults.append("\(settings.hosts[0]) refuses all requests: the secret \(name) is no password file")
+            }
+            for claim in settings.claims {
+                if door.settings.ordersCertificate(for: claim) {
+                    challengedHosts.insert(claim.host)
+                    certificates.updateValue(issued[claim.host.description], forKey: claim.host)
+                } else if case .secret(let name) = claim.certificate {
+                    certificates.updateValue(site.secrets[name], forKey: claim.host)
+                }
+            }
+            let options = settings.usesHTTP2 ? "proto h2" : ""
+            let targets = endpoints.compactMap { endpoint in
+                settings.port(among: endpoint.httpPorts).map {
+                    Server(address: endpoint.address, port: $0, options: options)
+                }
+            }
+            servers[route.backend] = Set(targets).sorted()
+        }
+    }
+}

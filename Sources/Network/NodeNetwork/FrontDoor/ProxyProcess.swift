@@ -1,0 +1,127 @@
+import Glibc
+import LinuxSystem
+import Primitives
+
+/// The keeper and HAProxy of a folder, whichever run of `swarmd` has started them. All methods block.
+struct ProxyProcess: Sendable {
+    /// An absolute path.
+    let folder: String
+    let cgroup: Cgroup?
+
+    private var keeperFile: String { folder + "/keeper" }
+
+    private var keeper: ProcessIdentity? {
+        let words = ((try? File.readText(keeperFile)) ?? "").split(separator: " ")
+        guard words.count == 2, let pid = Int32(words[0]), let start = UInt64(words[1]) else { return nil }
+        return ProcessIdentity(pid: pid, startTime: start)
+    }
+
+    private var master: ProcessIdentity? {
+        let rows = ((try? send("show proc")) ?? "").split(separator: "\n").map { $0.split(separator: " ") }
+        return rows.first { $0.count > 1 && $0[1] == "master" }.flatMap { Int32($0[0]) }
+            .flatMap { try? ProcessIdentity(ofProcess: $0) }
+    }
+
+    /// A proxy that has lost its keeper is left running.
+    var isStarted: Bool { keeper?.isAlive == true || master != nil }
+
+    /// The name of the configuration that serves new connections; nil if no worker answers.
+    var runningName: String? {
+        let prefix = "description: "
+        return (try? ask(["show info"]))?.split(separator: "\n").first { $0.hasPrefix(prefix) }
+            .map { String($0.dropFirst(prefix.count)) }
+    }
+
+    /// HAProxy's first complaint since its last start or reload.
+    var complaint: String? {
+        ProxyProcess.complaint(in: (try? File.readText("\(folder)/\(ProxyKeeper.logFile)")) ?? "")
+    }
+
+    private static func complaint(in output: String) -> String? {
+        output.split(separator: "\n").first { $0.hasPrefix("[ALERT]") }
+            .map { String(($0.split(separator: " : ", maxSplits: 1).last ?? $0).stripped) }
+    }
+
+    func start(_ haproxy: String, namespace: borrowing OwnedDescriptor) throws {
+        end(keeper)
+        _ = try ProxyKeeper.start(haproxy, in: folder, namespace: namespace) { pid in
+            if let cgroup { NetworkProcess.place(pid, in: cgroup) }
+            let keeper = try ProcessIdentity(ofProcess: pid)
+            try File.replace(keeperFile, with: Array("\(keeper.pid) \(keeper.startTime)".utf8), isDurable: false)
+        }
+    }
+
+    /// Starts a new worker. The old one finishes its requests.
+    func reload() throws(Errno) {
+        clearLog()
+        _ = try send("reload")
+    }
+
+    /// HAProxy logs each change of a server, and the folder is in memory.
+    func clearLog() { _ = truncate("\(folder)/\(ProxyKeeper.logFile)", 0) }
+
+    /// Ends the processes with their connections, and returns once the ports are free.
+    func stop() {
+        guard let keeper else { return }
+        // The proxy and its workers are in the keeper's process group, whose number is not reused while it has members.
+        if keeper.isAlive || master != nil { kill(-keeper.pid, SIGKILL) }
+        end(keeper)
+        _ = wait { kill(-keeper.pid, 0) != 0 || !LocalSocket.answers(at: "\(folder)/\(ProxyKeeper.socketFile)") }
+    }
+
+    /// Reaps an ended keeper, if it is a child of this process.
+    private func end(_ keeper: ProcessIdentity?) {
+        guard let keeper, (try? ProcessIdentity(ofProcess: keeper.pid)) == keeper else { return }
+        _ = try? ChildProcess.wait(keeper.pid)
+    }
+
+    /// - Returns: false if the condition does not hold within ``ProxyLimits/startSeconds``.
+    func wait(until condition: () -> Bool) -> Bool {
+        let deadline = Clock.now + .seconds(ProxyLimits.startSeconds)
+        while !condition() {
+            if Clock.now > deadline { return false }
+            usleep(ProxyLimits.startPollMilliseconds * 1000)
+        }
+        return true
+    }
+
+    /// Sends commands to the current worker, and returns their answers.
+    @discardableResult
+    func ask(_ commands: [String]) throws(Errno) -> String {
+        var answers = ""
+        for start in stride(from: 0, to: commands.count, by: ProxyLimits.commandsPerLine) {
+            answers += try send(
+                commands[start...].prefix(ProxyLimits.commandsPerLine).map { "@1 " + $0 }.joined(separator: ";"))
+        }
+        return answers
+    }
+
+    private func send(_ line: String) throws(Errno) -> String {
+        // By descriptor, because a socket's path is limited to 107 bytes.
+        let directory = try File.open(folder, O_RDONLY | O_DIRECTORY)
+        let socket = try LocalSocket.connect(to: "\(directory.path)/\(ProxyKeeper.socketFile)")
+        var limit = timeval(tv_sec: ProxyLimits.commandSeconds, tv_usec: 0)
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
+            setsockopt(socket.number, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
+        }
+        try socket.write(all: Array((line + "\n").utf8))
+        shutdown(socket.number, Int32(SHUT_WR))
+        _ = consume directory
+        return String(decoding: try socket.readAll(maximumBytes: ProxyLimits.answerBytes), as: UTF8.self)
+    }
+
+    /// Has HAProxy check a configuration in the folder.
+    ///
+    /// - Returns: its objection; nil if it has none.
+    func objection(of haproxy: String, to configuration: String) throws(Errno) -> String? {
+        let input = try File.inMemory(named: "configuration", Array(configuration.utf8))
+        let output = try File.inMemory(named: "output", [])
+        let pid = try ChildProcess.spawn(
+            try File.open(haproxy, O_RDONLY), arguments: [haproxy, "-c", "-C", folder, "-f", "/proc/self/fd/0"],
+            environment: ProxyConfiguration.socketVariables.map { $0 + "=127.0.0.1:1" },
+            descriptors: [input.number, output.number, output.number])
+        let end = try ChildProcess.wait(pid)
+        if end == .exited(code: 0) { return nil }
+        return ProxyProcess.complaint(in: try File.readText(output.path)) ?? "it exits with \(end.exitCode)"
+    }
+}
