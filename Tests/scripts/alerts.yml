@@ -146,6 +146,20 @@ tests:
           - {labels: '{alertname="OutOfMemory", node="n1"}', value: 1}
           - {labels: '{alertname="ForeignPackets", node="n1"}', value: 1}
 
+  - name: http
+    interval: 1m
+    input_series:
+      - {series: 'swarm_http_certificate_expiry_timestamp_seconds{host="soon",node="n1"}', values: "86400x60"}
+      - {series: 'swarm_http_certificate_expiry_timestamp_seconds{host="late",node="n1"}', values: "8640000x60"}
+      - {series: 'swarm_http_node_serving{hostname="n1",node="n1"}', values: "1x60"}
+      - {series: 'swarm_http_node_serving{hostname="n2",node="n1"}', values: "0x60"}
+    promql_expr_test:
+      - expr: 'count by (alertname, host, hostname) (ALERTS{alertstate="firing"})'
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="HostCertificateExpires", host="soon"}', value: 1}
+          - {labels: '{alertname="FrontDoorDown", hostname="n2"}', value: 1}
+
   - name: volumes
     interval: 1m
     input_series:

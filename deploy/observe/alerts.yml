@@ -60,6 +60,18 @@ groups:
         for: 5m
         annotations: {summary: "The standby copy of {{ $labels.hostname }}/{{ $labels.volume }} is missing, too old or failing: `swarmctl volume ls --cluster`."}
 
+  - name: http
+    rules:
+      # The expiry is 0 while a host has no certificate.
+      - alert: HostCertificateExpires
+        expr: max by (host) (swarm_http_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
+        for: 30m
+        annotations: {summary: "The certificate of {{ $labels.host }} is missing or expires within a week: `swarmctl http ls`."}
+      - alert: FrontDoorDown
+        expr: max by (hostname) (swarm_http_node_serving) == 0
+        for: 5m
+        annotations: {summary: "{{ $labels.hostname }} does not answer at ports 80 and 443: `swarmctl http ls`."}
+
   - name: nodes
     rules:
       - alert: DiskFull

@@ -1,5 +1,9 @@
 /// All limits and timeouts of this module.
 public enum EngineLimits {
+    /// The front door's settings: trusted proxies, the size of the ACME roots, and that of a URL, key or path.
+    static let trustedProxies = 256
+    static let acmeRootsBytes = 64 << 10
+    static let doorSettingBytes = 1_024
     /// Listen backlog of the API's socket. When it is full, clients are refused at once. The kernel caps it at
     /// net.core.somaxconn, usually the same value.
     static let waitingConnections: CInt = 4_096

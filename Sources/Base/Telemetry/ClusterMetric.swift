@@ -5,6 +5,7 @@ public enum ClusterMetric: Metric, CaseIterable {
     case wantedTasks, runningTasks, endedTasks, updates
     case sessions, startDelay
     case backupTime, backupOverdue, standbyAge, standbyStale
+    case certificateExpiry, doorServing
 
     public var definition: MetricDefinition {
         switch self {
@@ -44,6 +45,12 @@ public enum ClusterMetric: Metric, CaseIterable {
             .gauge(
                 "swarm_volume_standby_stale",
                 "Whether a volume's standby copy is missing, too old or failing (1) or not (0).")
+        case .certificateExpiry:
+            .gauge(
+                "swarm_http_certificate_expiry_timestamp_seconds",
+                "Unix time at which a host's certificate expires; 0 while it has none.")
+        case .doorServing:
+            .gauge("swarm_http_node_serving", "Whether a node answers at ports 80 and 443 (1) or not (0).")
         }
     }
 }

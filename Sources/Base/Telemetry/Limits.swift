@@ -11,4 +11,6 @@ public enum TelemetryLimits {
     public static let nodes = 1_000
     /// Maximum number of volumes with series for their backups and standby copies.
     public static let volumes = 2_000
+    /// Maximum number of hosts with a series for their certificate.
+    public static let hosts = 2_000
 }

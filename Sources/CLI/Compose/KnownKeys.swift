@@ -113,6 +113,8 @@ enum KnownKeys {
         "volumes[].tmpfs": ["mode", "size"],
         "volumes[].volume": ["labels", "nocopy", "subpath"],
         "x-autoscale": AutoscaleRule.Label.allCases.map(\.rawValue),
+        "x-http": HTTPRoute.Key.composeKeys,
+        "x-http[]": HTTPRoute.Key.composeKeys,
         "x-pre-deploy": ["command", "entrypoint", "environment", "image", "timeout"],
         "x-readiness": ["exec", "http", "interval", "retries", "start_period", "tcp", "timeout"],
         "x-readiness.http": ["headers", "path", "port", "status"],

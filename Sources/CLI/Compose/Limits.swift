@@ -1,5 +1,8 @@
 /// All limits of this module.
 enum ComposeLimits {
+    /// The length of a Traefik rule, and the nesting of its parentheses.
+    static let traefikRuleCharacters = 4_096
+    static let traefikRuleDepth = 8
     /// Size of a compose file or env_file.
     static let fileBytes = 4 << 20
     /// Compose files per stack, counting `include` and `extends`; also YAML documents per file.

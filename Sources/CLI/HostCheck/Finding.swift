@@ -25,7 +25,7 @@ public struct Finding: Hashable, Sendable {
 /// The subjects of the checks, in the order they run.
 public enum Subject: String, Hashable, Sendable, CaseIterable {
     case kernel, modules, cgroups, container, randomness
-    case ports, addresses, width, firewall, forwarding, names, hostname
+    case ports, http, addresses, width, firewall, forwarding, names, hostname
     case engines, clock, certificate, disk, limits
 
     public func findings(_ host: HostReadings) -> [Finding] {
@@ -36,6 +36,7 @@ public enum Subject: String, Hashable, Sendable, CaseIterable {
         case .container: host.containerFindings
         case .randomness: host.randomnessFindings
         case .ports: host.portFindings
+        case .http: host.doorFindings
         case .addresses: host.addressFindings
         case .width: host.widthFindings
         case .firewall: host.firewallFindings

@@ -27,6 +27,8 @@ public struct HostReadings: Hashable, Sendable {
     /// Whether iptables-legacy has rules, which nft does not show.
     public var hasLegacyRules = false
     public var nameservers = 1
+    /// The version of HAProxy; nil if it is not installed.
+    public var haproxy: KernelVersion? = CheckLimits.haproxy
 
     // MARK: Other readings
 

@@ -3,6 +3,9 @@ enum CheckLimits {
     /// The default ports of a cluster.
     static let nodePort: UInt16 = 2377
     static let dataPort: UInt16 = 4789
+    /// The front door's ports, and the oldest HAProxy that it works with.
+    static let doorPorts: [UInt16] = [80, 443]
+    static let haproxy = KernelVersion(2, 6)
     /// Creating containers needs mount_setattr(2).
     static let kernel = KernelVersion(5, 12)
     /// From this version on, the kernel's random numbers do not depend on an entropy estimate.

@@ -40,6 +40,29 @@ extension HostReadings {
         }
     }
 
+    /// Only notes: without the daemon it is unknown whether any service has a host name.
+    var doorFindings: [Finding] {
+        var found: [Finding] = []
+        if haproxy.map({ $0 < CheckLimits.haproxy }) ?? true {
+            let state = haproxy.map { "has the version \($0)" } ?? "is not installed"
+            found.append(
+                Finding(
+                    .http, .note,
+                    "haproxy \(state): services with a host name (x-http) need \(CheckLimits.haproxy) or newer",
+                    "Install it: apt install haproxy"))
+        }
+        for port in CheckLimits.doorPorts {
+            let programs = sockets.filter { $0.kind == .tcp && $0.port == port }.compactMap(\.program)
+            guard let name = programs.first(where: { $0 != "haproxy" && !$0.hasPrefix("swarm") }) else { continue }
+            found.append(
+                Finding(
+                    .http, .note,
+                    "port \(port)/tcp, needed for services with a host name (x-http), is in use by \(name)",
+                    "Stop that program before you give a service a host name."))
+        }
+        return found
+    }
+
     private var reachable: [Interface] { interfaces.filter { !$0.addresses.isEmpty } }
 
     var addressFindings: [Finding] {

@@ -86,6 +86,11 @@ enum CommandLimits {
     static let dashboardCertificateBytes = 1 << 20
     /// The size of a file that is named on the command line.
     static let inputFileBytes = 256 << 20
+    /// How long a deployment waits for the front door and its certificates, and after which time it says so.
+    static let doorWaitSeconds = 30
+    static let doorSilenceSeconds = 2
+    /// Nodes that are named for one fault of the front door.
+    static let doorNodeNames = 5
     /// Size of the firewall ruleset that `check` reads.
     static let rulesetBytes = 16 << 20
 }

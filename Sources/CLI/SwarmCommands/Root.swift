@@ -51,7 +51,8 @@ public struct Swarmctl: AsyncParsableCommand {
         CommandGroup(
             name: "Application",
             subcommands: [
-                StackCommand.self, ServiceCommand.self, NetworkCommand.self, SecretCommand.self, ConfigCommand.self,
+                StackCommand.self, ServiceCommand.self, HTTPCommand.self, NetworkCommand.self, SecretCommand.self,
+                ConfigCommand.self,
             ]),
         CommandGroup(
             name: "Container",

@@ -35,6 +35,9 @@ extension ClusterModel.Node: UpdatableKind {
             var node = try Lookup.node(name, in: tables)
             try EngineAPI.checkVersion(version, node.meta, "node \(name)")
             if node.spec.role == .manager, spec.role == .worker { try Self.checkDemotion(of: node, tables) }
+            if spec.labels[FrontDoor.entryLabel] != node.spec.labels[FrontDoor.entryLabel] {
+                try FrontDoor.checkEntryLabel(in: spec.labels)
+            }
             node.spec = spec
             return [.update(.node(node), bySpec: true)]
         }

@@ -26,7 +26,7 @@ protocol StoredPayload: UpdatableKind {
 
     static func all(in tables: ClusterTables) -> [Self]
     static func find(_ name: String, in tables: ClusterTables) throws(Failure) -> Self
-    func isUsed(by container: ContainerSpec) -> Bool
+    func isUsed(by spec: ServiceSpec) -> Bool
 }
 
 extension Secret: StoredPayload {
@@ -39,7 +39,9 @@ extension Secret: StoredPayload {
     static func find(_ name: String, in tables: ClusterTables) throws(Failure) -> Secret {
         try Lookup.secret(name, in: tables)
     }
-    func isUsed(by container: ContainerSpec) -> Bool { container.secrets.contains { $0.id == id } }
+    func isUsed(by spec: ServiceSpec) -> Bool {
+        spec.task.container.secrets.contains { $0.id == id } || spec.httpRoutes.contains { $0.secrets.contains(name) }
+    }
 }
 
 extension ClusterModel.Config: StoredPayload {
@@ -52,7 +54,7 @@ extension ClusterModel.Config: StoredPayload {
     static func find(_ name: String, in tables: ClusterTables) throws(Failure) -> ClusterModel.Config {
         try Lookup.config(name, in: tables)
     }
-    func isUsed(by container: ContainerSpec) -> Bool { container.configs.contains { $0.id == id } }
+    func isUsed(by spec: ServiceSpec) -> Bool { spec.task.container.configs.contains { $0.id == id } }
 }
 
 extension StoredPayload {
@@ -111,7 +113,7 @@ extension StoredPayload {
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         try await api.write { tables in
             let payload = try find(name, in: tables)
-            let users = tables.services.sorted.filter { payload.isUsed(by: $0.spec.task.container) }.map(\.spec.name)
+            let users = tables.services.sorted.filter { payload.isUsed(by: $0.spec) }.map(\.spec.name)
             guard users.isEmpty else {
                 throw Failure(
                     .failedPrecondition,

@@ -5,7 +5,7 @@ import Orchestration
 import Primitives
 
 /// Moves published ports from other services to a service in a single transaction. An extension of Docker's API, where
-/// a port has to be freed first.
+/// a port has to be freed first. Hosts, and the ports of the front door, move in the same way.
 struct PortRelease {
     /// Names or ids of the services that give up ports.
     let givers: [String]
@@ -24,7 +24,8 @@ struct PortRelease {
             var reduced = giver.spec
             reduced.ports = zip(giver.spec.ports, giver.claimedPorts)
                 .filter { _, port in !spec.ports.contains { $0.conflicts(with: port) } }.map(\.0)
-            guard reduced.ports != giver.spec.ports,
+            reduced.yieldRoutes(to: spec)
+            guard reduced != giver.spec,
                 let updated = try ServiceChanges.updated(giver, to: reduced, in: tables, now: now)
             else { continue }
             updates.append((giver, updated))
@@ -34,10 +35,16 @@ struct PortRelease {
 
     /// The state after the ports have been released.
     func applied(for spec: ServiceSpec, to tables: ClusterTables, now: Timestamp) throws(Failure) -> ClusterTables {
-        let changes = try updates(for: spec, in: tables, now: now).map {
-            Change.update(.service($0.service), bySpec: true)
+        let released = try updates(for: spec, in: tables, now: now).map(\.service)
+        if released.isEmpty { return tables }
+        var changes = released.map { Change.update(.service($0), bySpec: true) }
+        // Services that share a host change its certificate together, so the service's old routes must go too.
+        if var own = tables.service(named: spec.name),
+            released.contains(where: { $0.spec.httpConflict(with: own.spec) != nil })
+        {
+            own.spec.labels = spec.labels
+            changes.append(.update(.service(own), bySpec: true))
         }
-        if changes.isEmpty { return tables }
         var future = tables
         if case .failure(let refusal) = future.apply(Transaction(changes, time: now), at: tables.index + 1) {
             throw Failure(refusal)
@@ -50,6 +57,7 @@ extension PortRelease {
     /// Takes ports from all other services of a deployment that do not ask for the same ports themselves.
     init(for spec: ServiceSpec, among services: [Docker.ServiceSpec], in tables: ClusterTables) {
         let others = services.filter { other in
+            if spec.httpConflict(with: ServiceSpec(routesOf: other)) != nil { return false }
             let asked = other.EndpointSpec?.Ports ?? []
             return !spec.ports.contains { port in
                 asked.contains {

@@ -25,6 +25,9 @@ struct ServiceTrial {
         case refused(String)
     }
 
+    /// The content of placeholders for secrets, which passes as a route's password file.
+    private static let placeholder = Array("a:$5$a$a".utf8)
+
     private var tables: ClusterTables
     private let now: Timestamp
     private let id: () -> UInt128
@@ -52,6 +55,7 @@ struct ServiceTrial {
             try ServiceValidation.validateAlone(spec)
             try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
             try expectRepositories(of: spec)
+            try expectSecrets(ofRoutes: spec)
             tables = try PortRelease(for: spec, among: services, in: tables).applied(for: spec, to: tables, now: now)
             _ = try check(spec, tables)
             guard let service = tables.service(named: spec.name) else {
@@ -99,6 +103,13 @@ struct ServiceTrial {
         }
     }
 
+    /// Creates placeholders for the missing secrets of routes.
+    private mutating func expectSecrets(ofRoutes spec: ServiceSpec) throws(Failure) {
+        for name in spec.httpRoutes.flatMap(\.secrets) where tables.secret(named: name) == nil {
+            try apply(.create(.secret(Secret(id: SecretID(value: id()), name: name, data: Self.placeholder))))
+        }
+    }
+
     /// Creates placeholders for the networks, secrets and configs that the spec references by ids that do not exist
     /// yet.
     private mutating func withObjectsToBeMade(_ docker: Docker.ServiceSpec) throws(Failure) -> Docker.ServiceSpec {
@@ -112,7 +123,12 @@ struct ServiceTrial {
         }
         for reference in docker.TaskTemplate?.ContainerSpec?.Secrets ?? [] {
             guard let id = SecretID(reference.SecretID ?? ""), tables.secrets[id] == nil else { continue }
-            try apply(.create(.secret(Secret(id: id, name: reference.SecretName ?? id.description, data: []))))
+            // An earlier service's route may have left a placeholder with this name.
+            if let other = reference.SecretName.flatMap(tables.secret(named:)), other.data == Self.placeholder {
+                try apply(.delete(.secret(other.id), version: nil))
+            }
+            try apply(
+                .create(.secret(Secret(id: id, name: reference.SecretName ?? id.description, data: Self.placeholder))))
         }
         for reference in docker.TaskTemplate?.ContainerSpec?.Configs ?? [] {
             guard let id = ConfigID(reference.ConfigID ?? ""), tables.configs[id] == nil else { continue }

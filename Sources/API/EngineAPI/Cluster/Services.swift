@@ -114,6 +114,7 @@ extension Service: UpdatableKind {
         let now = api.cluster.now()
         let release = PortRelease(exchange.query)
         warnings += try api.check(spec, try release.applied(for: spec, to: tables, now: now))
+        warnings += try OwnCertificate.check(spec, in: tables, now: now)
         if spec.task.container.imageNames != current.spec.task.container.imageNames {
             warnings += await api.shareImages(of: spec)
         }
@@ -175,6 +176,7 @@ extension EngineAPI {
         let now = cluster.now()
         let release = PortRelease(exchange.query)
         warnings += try check(spec, try release.applied(for: spec, to: tables, now: now))
+        warnings += try OwnCertificate.check(spec, in: tables, now: now)
         var service = ServiceUpdates.created(
             ServiceID(value: cluster.freshID()), spec, now: tables.startOfRun(of: spec, at: now))
         warnings += ServiceChanges.delayOfVirtualIPs(of: service, in: tables)

@@ -103,6 +103,7 @@ extension EngineAPI {
         guard let token = docker.JoinToken, !token.isEmpty else {
             throw Failure(.invalidArgument, "JoinToken is missing")
         }
+        try FrontDoor.checkEntryLabel(in: docker.NodeLabels ?? [:])
         let warning = try await cluster.join(
             JoinRequest(
                 token: token, managers: docker.RemoteAddrs?.filter { !$0.isEmpty } ?? [],

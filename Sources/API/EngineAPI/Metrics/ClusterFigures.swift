@@ -65,6 +65,31 @@ extension Exposition {
         }
     }
 
+    /// Adds the metrics of the front door, while it is on.
+    mutating func add(frontDoorOf tables: ClusterTables, now: Timestamp, _ omitted: inout Omissions) {
+        if tables.routedServices.isEmpty { return }
+        let status = Docker.HTTPStatus(tables, now: now)
+        var seen: Set<String> = []
+        let secured = status.Routes.filter {
+            [.acme, .secret].contains($0.Certificate.Kind) && seen.insert($0.Host).inserted
+        }
+        let hosts = omitted.first(TelemetryLimits.hosts, "host", of: secured) { $0.Host < $1.Host }
+        add(ClusterMetric.certificateExpiry) { samples in
+            for host in hosts {
+                let end = host.Certificate.NotAfter.flatMap(Timestamp.init(rfc3339:)) ?? .zero
+                samples.add(nanoseconds: UInt64(clamping: end.nanoseconds), ["host": host.Host])
+            }
+        }
+        // The omitted nodes are counted with the other figures of nodes.
+        add(ClusterMetric.doorServing) { samples in
+            for node in status.Nodes.sorted(by: { $0.ID < $1.ID }).prefix(TelemetryLimits.nodes) {
+                samples.add(
+                    node.Serving ? 1 : 0,
+                    ["node_id": node.ID, "hostname": node.Hostname, "role": node.Entry ? "entry" : "relay"])
+            }
+        }
+    }
+
     private mutating func add(nodes: [Node]) {
         add(ClusterMetric.nodeUp) { samples in
             for node in nodes {

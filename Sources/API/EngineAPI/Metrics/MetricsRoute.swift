@@ -52,6 +52,7 @@ actor Scrapes {
         var omitted = Omissions()
         if let reading = api.metrics?.cluster() {
             exposition.add(reading, &omitted)
+            exposition.add(frontDoorOf: reading.tables, now: api.cluster.now(), &omitted)
             exposition.add(volumesOf: reading.tables, now: api.cluster.now(), &omitted)
         }
         await api.metrics?.write(to: &exposition)

@@ -30,7 +30,7 @@ enum Route: Sendable {
         "secrets": [ObjectRoute<Secret>.self, UpdateRoute<Secret>.self],
         "services": [ObjectRoute<Service>.self, UpdateRoute<Service>.self, ServiceRoute.self],
         "stacks": [StackRoute.self],
-        "swarm": [SwarmRoute.self, ClusterVolumeRoute.self, BackupRoute.self],
+        "swarm": [SwarmRoute.self, ClusterVolumeRoute.self, BackupRoute.self, FrontDoorRoute.self],
         "system": [SystemRoute.self, MachineEndRoute.self],
         "tasks": [TaskRoute.self],
         "v2": [RegistryCallRoute.self],

@@ -20,6 +20,8 @@ struct StackReader {
     private var policies: [VolumePolicy] = []
     /// The links of the services read so far.
     var links: [ServiceLink] = []
+    /// Whether the files say `x-http: traefik`.
+    private(set) var translatesTraefik = false
 
     init(loader: ComposeLoader, project: Project, stack: String, isPartial: Bool) {
         self.loader = loader
@@ -42,6 +44,12 @@ struct StackReader {
         for section in try root.members() {
             switch section.key {
             case "version", "name", "services": break
+            // Other values than text are the user's, such as a map with an anchor.
+            case "x-http" where section.element.text != nil:
+                translatesTraefik = section.element.text == "traefik"
+                if !translatesTraefik {
+                    diagnostics.warn("x-http is ignored: beside services, its only value is traefik", at: section.place)
+                }
             case "networks": networks = try readNetworks(section)
             case "volumes": try readVolumes(section)
             case "secrets": try readPayloads(section, kind: .secret)

@@ -80,7 +80,10 @@ extension ServiceReader {
         let prefixes = [Affinity.labelPrefix, AutoscaleRule.labelPrefix, Disconnect.labelPrefix]
         let names = [ClientAddress.label, Rebalance.label, SlotHomes.label, StableNames.label]
         let hasPrefix = prefixes.contains { name.hasPrefix($0) }
-        guard hasPrefix || names.contains(name) || JobSchedule.isLabel(name) || Readiness.isLabel(name) else { return }
+        guard
+            hasPrefix || names.contains(name) || JobSchedule.isLabel(name) || Readiness.isLabel(name)
+                || HTTPRoute.isLabel(name)
+        else { return }
         stack.diagnostics.warn(
             "\(service.path).\(key): \(name) has no effect on a container: move it to deploy.labels", at: place)
     }

@@ -46,6 +46,7 @@ struct ServiceReader {
         try checkNetworks()
         try readPlacementKeys()
         try readReadiness()
+        try readRoutes()
         let choosesEndpointMode = try readEndpointMode()
         spec.labels[StackLabels.namespace] = stack.stack
         spec.labels[StackLabels.image] = spec.task.container.image

@@ -27,6 +27,11 @@ enum Merging {
             return mergeMaps(asConditions(base), asConditions(other), path: path)
         }
         if setting(path) == ["build"] { return mergeMaps(asContext(base), asContext(other), path: path) }
+        if setting(path) == ["x-http"] {
+            // Hosts replace only the hosts of a route, so that it keeps its login.
+            guard base.isMap || other.isMap, [base, other].allSatisfy({ $0.isMap || $0.isHosts }) else { return other }
+            return mergeMaps(asRoute(base), asRoute(other), path: path)
+        }
         switch (base.content, other.content) {
         case (.map, .map):
             if path.last == "logging", path.count == 3, driver(base) != nil, driver(other) != nil,
@@ -71,7 +76,7 @@ enum Merging {
         guard let setting = setting(path) else { return false }
         return [
             ["command"], ["entrypoint"], ["healthcheck", "test"], ["x-readiness", "exec"], ["x-pre-deploy", "command"],
-            ["x-pre-deploy", "entrypoint"],
+            ["x-pre-deploy", "entrypoint"], ["x-http", "host"], ["x-http", "redirect_from"],
         ].contains(setting)
     }
 
@@ -111,6 +116,13 @@ enum Merging {
             return Element(content: .scalar(scalar), place: entry.keyPlace)
         }
         return Element(content: .list(lines), place: element.place)
+    }
+
+    /// Converts `x-http: shop.example.com` to the long syntax.
+    private static func asRoute(_ element: Element) -> Element {
+        if element.isMap { return element }
+        let host = Element.Entry(key: "host", keyPlace: element.place, value: element)
+        return Element(content: .map([host]), place: element.place)
     }
 
     /// Converts `build: ./web` to the long syntax.

@@ -141,6 +141,10 @@ extension HostReader {
         host.interfaces = HostReader.interfaces()
         host.membership = HostReadings.Membership(settings: HostReader.text(stateFolder + "/identity/node.conf"))
         host.sockets = HostReader.sockets()
+        // "HAProxy version 2.6.12-1 2023/10/11"
+        host.haproxy = HostReader.output(of: ["haproxy", "-v"])?.words.dropFirst(2).first.flatMap {
+            KernelVersion(release: $0)
+        }
         host.nameservers = HostReader.text("/etc/resolv.conf").split(separator: "\n").count {
             $0.hasPrefix("nameserver")
         }

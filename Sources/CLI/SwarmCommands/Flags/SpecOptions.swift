@@ -45,6 +45,7 @@ struct SpecOptions: ParsableArguments {
     @OptionGroup(title: "Node") var host: HostOptions
     @OptionGroup(title: "Health") var health: HealthOptions
     @OptionGroup(title: "Readiness") var readiness: ReadinessOptions
+    @OptionGroup(title: "Front door") var routes: HTTPOptions
     @OptionGroup(title: "Restart") var restart: RestartOptions
     @OptionGroup(title: "Updates") var update: UpdateOptions
     @OptionGroup(title: "Rollbacks") var rollback: RollbackOptions
@@ -53,6 +54,7 @@ struct SpecOptions: ParsableArguments {
     func apply(to spec: inout Docker.ServiceSpec) throws {
         try applyNumbers(to: &spec)
         spec.Labels = try readiness.applied(to: spec.Labels)
+        spec.Labels = try routes.applied(to: spec.Labels)
         var task = spec.TaskTemplate ?? Docker.TaskSpec()
         var container = task.ContainerSpec ?? Docker.ContainerSpec()
         try apply(to: &container)

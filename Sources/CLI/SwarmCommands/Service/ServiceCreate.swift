@@ -44,6 +44,8 @@ struct ServiceCreate: EngineCommand {
         let query = noResolveImage ? [] : [("resolveImage", "true")]
         let spec = try spec(environment: ProcessInfo.processInfo.environment)
         let headers = try registry.headers(for: image)
+        let routes = [ServiceSpec(routesOf: spec)]
+        try await engine.announceRoutes(of: routes)
         let notice = noResolveImage ? nil : ImageLookup.notice(of: [image])
         let created = try await withNotice(notice, after: CommandLimits.imageSilenceSeconds) {
             try await engine.post(["services", "create"], query, spec, headers: headers, as: Docker.Created.self)
@@ -53,6 +55,10 @@ struct ServiceCreate: EngineCommand {
         guard !wait.detach else { return }
         let requested = RequestedSpec(spec, version: created.Version)
         try await ServiceWait(engine: engine, options: wait, requested: requested).run(created.ID)
+        if routes[0].httpRoutes.isEmpty { return }
+        // The daemon may have chosen the name.
+        let stored = try await engine.get(["services", created.ID], as: Docker.Service.self)
+        await engine.reportRoutes(of: [ServiceSpec(routesOf: stored.Spec)], isQuiet: wait.quiet)
     }
 
     func spec(environment: [String: String]) throws -> Docker.ServiceSpec {

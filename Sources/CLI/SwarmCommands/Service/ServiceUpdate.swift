@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterModel
 import DockerSchema
 import Foundation
 
@@ -34,6 +35,7 @@ struct ServiceUpdate: EngineCommand {
         let interruption = await CommandInterruption { notes.text }
         defer { interruption.end() }
         let requested: RequestedSpec
+        var routes = rollback ? [ServiceSpec(routesOf: current.PreviousSpec ?? current.Spec)] : []
         if rollback {
             notes.reach(.sent)
             requested = try await engine.rollBackService(current)
@@ -48,6 +50,8 @@ struct ServiceUpdate: EngineCommand {
                 let spec = try changed(
                     service.Spec, networks: networks, environment: ProcessInfo.processInfo.environment,
                     published: service.Endpoint.Ports ?? [])
+                routes = [ServiceSpec(routesOf: spec)]
+                try await engine.announceRoutes(of: routes)
                 let headers = try registry.headers(for: spec.TaskTemplate?.ContainerSpec?.Image ?? "")
                 let notice = noResolveImage ? nil : image.flatMap { ImageLookup.notice(of: [$0]) }
                 notes.reach(.sent)
@@ -62,6 +66,7 @@ struct ServiceUpdate: EngineCommand {
         notes.reach(.made(progress: nil))
         try await ServiceWait(engine: engine, options: wait, requested: requested, expectsRun: force, notes: notes)
             .run(current, named: service)
+        if !wait.detach { await engine.reportRoutes(of: routes, isQuiet: wait.quiet) }
     }
 
     /// - Parameters:

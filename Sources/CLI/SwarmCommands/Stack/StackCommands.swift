@@ -88,6 +88,7 @@ struct StackDeploy: EngineCommand {
         } catch let failure as CommandFailure where onFailure == .rollback {
             throw await deployment.undone(after: failure)
         }
+        await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
     }
 }
 

@@ -16,7 +16,8 @@ struct PortGivers {
 }
 
 extension StackDeployment {
-    /// Returns the stack's services that publish a port that `spec` wants, but no longer do in the files.
+    /// Returns the stack's services that publish a port that `spec` wants, but no longer do in the files. The same
+    /// goes for hosts, and for the ports of the front door.
     func portGivers(for spec: ServiceSpec) -> PortGivers {
         var givers = PortGivers()
         for other in plan.services where other.spec.name != spec.name {
@@ -25,7 +26,12 @@ extension StackDeployment {
                 existing.publishedPorts.contains { $0.isInTheWay(of: port) }
                     && !other.spec.ports.contains { $0.conflicts(with: port) }
             }
-            if moved.isEmpty { continue }
+            let current = ServiceSpec(routesOf: existing.Spec)
+            let yieldsRoutes = spec.httpConflict(with: current) != nil
+            if moved.isEmpty, !yieldsRoutes { continue }
+            if yieldsRoutes, let port = current.portOfFrontDoor {
+                givers.moves.append("Published port \(port) moves from service \(other.spec.name) to the front door")
+            }
             givers.services.append(existing)
             givers.specs.append(other.spec)
             givers.moves += moved.map {

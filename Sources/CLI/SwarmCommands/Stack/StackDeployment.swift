@@ -49,6 +49,7 @@ struct StackDeployment {
     mutating func run(prunes: Bool) async throws {
         try await fetchAfterConcurrentJobs()
         if prunes { try checkPruning() }
+        try await checkRoutes(prunes: prunes)
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
         try await buildImages()

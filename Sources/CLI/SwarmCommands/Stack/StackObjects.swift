@@ -221,6 +221,8 @@ struct StackObjects {
             used.formUnion((task?.Networks ?? []).compactMap(\.Target))
             used.formUnion((task?.ContainerSpec?.Secrets ?? []).compactMap(\.SecretID))
             used.formUnion((task?.ContainerSpec?.Configs ?? []).compactMap(\.ConfigID))
+            let named = ServiceSpec(routesOf: spec).httpRoutes.flatMap(\.secrets)
+            used.formUnion(secrets.filter { named.contains($0.Spec.Name ?? "") }.map(\.ID))
         }
         var planned = Set(plan.networks.map { "networks/" + $0.name })
         planned.formUnion(plan.secrets.map { "secrets/" + $0.name })

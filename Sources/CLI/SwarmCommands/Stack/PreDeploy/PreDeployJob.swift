@@ -28,6 +28,7 @@ extension PreDeploy {
         // The job needs a log, whose last lines are shown if it fails.
         if task.logDriver?.name == "none" { task.logDriver = nil }
         task.forceUpdate = 0
+        task.httpPorts = []
         var job = ServiceSpec(
             name: PreDeploy.jobName(for: spec.name), labels: labels, task: task,
             mode: .replicatedJob(completions: 1, concurrent: 1), endpointMode: .dnsrr)

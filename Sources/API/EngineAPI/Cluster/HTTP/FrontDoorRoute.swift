@@ -1,0 +1,86 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HTTPTypes
+import Hummingbird
+import Orchestration
+import Primitives
+
+/// The front door's state and settings. An extension of Docker's API.
+enum FrontDoorRoute: SubjectRoute {
+    case inspect, update
+
+    init?(_ method: HTTPRequest.Method, _ path: [String]) {
+        switch (method, path.dropFirst()) {
+        case (.get, ["http"]): self = .inspect
+        case (.post, ["http"]): self = .update
+        default: return nil
+        }
+    }
+
+    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        if self == .inspect {
+            return try Reply.json(Docker.HTTPStatus(try await api.managerTables(), now: api.cluster.now()))
+        }
+        let request = try await exchange.body(Docker.HTTPSettings.self).value
+        try await api.write { tables in
+            guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
+            if let refusal = StoredFeature.refusal(of: [.frontDoor], in: tables) { throw refusal }
+            try stored.frontDoor.merge(request)
+            return stored == tables.cluster ? [] : [.update(.cluster(stored), bySpec: true)]
+        }
+        return Reply.empty()
+    }
+}
+
+extension Docker.HTTPStatus {
+    init(_ tables: ClusterTables, now: Timestamp) {
+        self.init()
+        let door = tables.cluster?.frontDoor ?? FrontDoor()
+        Settings = Docker.HTTPSettings(door)
+        for service in tables.routedServices {
+            let tasks = tables.tasks(of: service.id).filter { $0.status.isServing && $0.desiredState == .running }
+            for route in service.spec.httpRoutes {
+                let ports = tasks.compactMap { route.port(among: $0.httpPorts(in: $0.status.container)) }
+                let own = OwnCertificate(of: route, in: tables)
+                for (index, claim) in route.claims.enumerated() {
+                    var host = Docker.HTTPHost(
+                        Host: claim.host.description, Path: claim.path, Service: service.spec.name, Tasks: ports.count,
+                        Certificate: Docker.HTTPCertificate(claim, own: own, door, tables, now: now))
+                    host.Port = route.port == HTTPRoute.exposedPort ? ports.min() : route.port
+                    if index >= route.hosts.count { host.RedirectsTo = route.hosts[0].description }
+                    Routes.append(host)
+                }
+            }
+        }
+        Routes.sort { ($0.Host, $0.Path) < ($1.Host, $1.Path) }
+        let entries = Set(tables.entryNodes.map(\.id))
+        Nodes = tables.nodes.sorted.map { node in
+            let fault = node.status.state == .down ? "the node is down" : node.description?.frontDoor.fault ?? ""
+            return Docker.HTTPNode(
+                ID: node.id.description, Hostname: node.hostname, Entry: entries.contains(node.id),
+                Serving: node.servesHTTP, Fault: fault.isEmpty || Routes.isEmpty ? nil : fault)
+        }.sorted { ($0.Hostname, $0.ID) < ($1.Hostname, $1.ID) }
+    }
+}
+
+extension Docker.HTTPCertificate {
+    fileprivate init(
+        _ claim: HTTPClaim, own: OwnCertificate?, _ door: FrontDoor, _ tables: ClusterTables, now: Timestamp
+    ) {
+        switch claim.certificate {
+        case .none: self.init(Kind: .off)
+        case .secret(let name):
+            self.init(Kind: .secret)
+            (Secret, NotAfter) = (name, own?.notAfter.rfc3339)
+            Fault = own == nil ? "the secret \(name) holds no certificate" : own?.fault(for: claim.host, now: now)
+        case .automatic:
+            self.init(Kind: door.ordersCertificate(for: claim) ? .acme : .privateName)
+            guard Kind == .acme, let stored = tables.certificate(of: claim.host) else { return }
+            if !stored.pem.isEmpty { NotAfter = stored.notAfter.rfc3339 }
+            if stored.fault.isEmpty { return }
+            Fault = stored.fault
+            if stored.retryAt > now { RetryAt = stored.retryAt.rfc3339 }
+        }
+    }
+}

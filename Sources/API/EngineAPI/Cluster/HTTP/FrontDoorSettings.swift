@@ -1,0 +1,149 @@
+import ClusterModel
+import DockerSchema
+import NIOSSL
+import Primitives
+
+extension Docker.HTTPSettings {
+    /// Without the keys.
+    init(_ door: FrontDoor) {
+        self.init()
+        let acme = door.acme
+        (ACMEDirectory, ACMEEmail, ACMECACert) = (acme.directoryURL, acme.email, acme.roots)
+        (ACMESkipCheck, DNSServer, DNSHook) = (acme.skipsCheck, acme.dnsServer, acme.dnsHook)
+        DNSKeyName = acme.dnsKey.split(separator: ":").dropFirst().first.map(String.init) ?? ""
+        (TrustedProxies, ProxyProtocol) = (door.trustedProxies, door.expectsProxyProtocol)
+        Pages = Dictionary(uniqueKeysWithValues: door.pages.map { (String($0.key), $0.value) })
+    }
+}
+
+private func refusal(_ field: String, _ text: String) -> Failure { Failure(.invalidArgument, "\(field): \(text)") }
+
+extension FrontDoor {
+    static func checkEntryLabel(in labels: [String: String]) throws(Failure) {
+        guard let text = labels[entryLabel], Bool(text) == nil else { return }
+        throw refusal("the label \(entryLabel)", "\(text.debugDescription) is not true or false")
+    }
+
+    /// Changes the settings that the request names.
+    mutating func merge(_ request: Docker.HTTPSettings) throws(Failure) {
+        if let proxies = request.TrustedProxies {
+            guard proxies.count <= EngineLimits.trustedProxies else {
+                throw refusal(
+                    "TrustedProxies", "\(proxies.count) are more than the limit of \(EngineLimits.trustedProxies)")
+            }
+            trustedProxies = try proxies.map(FrontDoor.proxy)
+        }
+        expectsProxyProtocol = request.ProxyProtocol ?? expectsProxyProtocol
+        if expectsProxyProtocol, trustedProxies.isEmpty {
+            throw refusal("ProxyProtocol", "it needs trusted proxies, since only their headers are believed")
+        }
+        for (text, page) in (request.Pages ?? [:]).sorted(by: { $0.key < $1.key }) {
+            guard let status = UInt64(text), FrontDoor.pageStatuses.contains(status) else {
+                let statuses = FrontDoor.pageStatuses.map { String($0) }.joined(separator: ", ")
+                throw refusal("Pages", "\(text.debugDescription) is not one of \(statuses)")
+            }
+            guard page.utf8.count <= ModelLimits.pageBytes else {
+                throw refusal(
+                    "Pages", "the page for \(status) is larger than the limit of \(ModelLimits.pageBytes) bytes")
+            }
+            pages[status] = page.isEmpty ? nil : page
+        }
+        try acme.mergeAuthority(request)
+        try acme.mergeDNS(request)
+    }
+
+    /// - Returns: the parsed value as text, so that nothing else reaches the proxy's configuration.
+    private static func proxy(_ text: String) throws(Failure) -> String {
+        let parsed =
+            IPv4Address(text)?.description ?? IPv4Network(text)?.description ?? IPv6Address(text)?.description
+            ?? IPv6Network(text)?.description
+        guard let parsed else {
+            throw refusal("TrustedProxies", "\(text.debugDescription) is not an address or a subnet such as 10.0.0.0/8")
+        }
+        return parsed
+    }
+}
+
+extension ACMESettings {
+    private static func isWord(_ text: some StringProtocol) -> Bool {
+        (1...EngineLimits.doorSettingBytes).contains(text.utf8.count)
+            && text.utf8.allSatisfy { (0x21..<0x7f).contains($0) }
+    }
+
+    /// Parses `HOST`, `HOST:PORT` or `[ADDRESS]:PORT`.
+    ///
+    /// - Returns: the text with a port; nil if it is none of those.
+    private static func server(_ text: Substring, defaultPort: UInt16) -> String? {
+        let colon = text.hasSuffix("]") ? nil : text.lastIndex(of: ":")
+        let host = text[..<(colon ?? text.endIndex)]
+        guard let port = colon.map({ UInt16(text[$0...].dropFirst()) }) ?? defaultPort, port > 0 else { return nil }
+        let isIPv6 =
+            host.hasPrefix("[") && host.hasSuffix("]") && IPv6Address(String(host.dropFirst().dropLast())) != nil
+        return isIPv6 || (try? HostName(host))?.isWildcard == false ? "\(host):\(port)" : nil
+    }
+
+    fileprivate mutating func mergeAuthority(_ request: Docker.HTTPSettings) throws(Failure) {
+        if let url = request.ACMEDirectory {
+            let server = Self.server(url.dropFirst("https://".count).prefix { $0 != "/" }, defaultPort: 443)
+            guard url.isEmpty || url.hasPrefix("https://") && Self.isWord(url) && server != nil else {
+                throw refusal("ACMEDirectory", "\(url.debugDescription) is not a URL that begins with https://")
+            }
+            // Certificates for private names are ordered only from a directory other than the default.
+            directory = url == Self.defaultDirectory ? "" : url
+        }
+        if let text = request.ACMEEmail {
+            let parts = text.split(separator: "@", omittingEmptySubsequences: false)
+            guard text.isEmpty || parts.count == 2 && Self.isWord(parts[0]) && (try? HostName(parts[1])) != nil else {
+                throw refusal("ACMEEmail", "\(text.debugDescription) is not an email address")
+            }
+            email = text
+        }
+        if let pem = request.ACMECACert {
+            guard pem.utf8.count <= EngineLimits.acmeRootsBytes else {
+                throw refusal("ACMECACert", "it is larger than the limit of \(EngineLimits.acmeRootsBytes) bytes")
+            }
+            guard pem.isEmpty || (try? NIOSSLCertificate.fromPEMBytes(Array(pem.utf8)))?.isEmpty == false else {
+                throw refusal("ACMECACert", "it holds no certificates in PEM")
+            }
+            if pem.contains("PRIVATE KEY") { throw refusal("ACMECACert", "it holds a key: give only the certificates") }
+            roots = pem
+        }
+        skipsCheck = request.ACMESkipCheck ?? skipsCheck
+    }
+
+    fileprivate mutating func mergeDNS(_ request: Docker.HTTPSettings) throws(Failure) {
+        if let text = request.DNSServer {
+            guard let server = text.isEmpty ? "" : Self.server(text[...], defaultPort: 53) else {
+                throw refusal("DNSServer", "\(text.debugDescription) is not HOST or HOST:PORT")
+            }
+            dnsServer = server
+            if server.isEmpty { dnsKey = "" }
+        }
+        if let key = request.DNSKey {
+            let algorithms = ["hmac-sha1", "hmac-sha256", "hmac-sha384", "hmac-sha512"]
+            let parts = key.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
+            guard
+                key.isEmpty
+                    || Self.isWord(key) && parts.count == 3 && algorithms.contains(parts[0]) && !parts[1].isEmpty
+                        && DockerJSON.bytes(base64: parts[2])?.isEmpty == false
+            else {
+                throw refusal(
+                    "DNSKey", "it is not ALGORITHM:NAME:BASE64 with one of \(algorithms.joined(separator: ", "))")
+            }
+            dnsKey = key
+        }
+        if let path = request.DNSHook {
+            let isPath = path.hasPrefix("/") && path.utf8.count <= EngineLimits.doorSettingBytes
+            guard path.isEmpty || isPath && path.utf8.allSatisfy({ $0 >= 0x20 }) else {
+                throw refusal("DNSHook", "\(path.debugDescription) is not an absolute path")
+            }
+            dnsHook = path
+        }
+        guard dnsServer.isEmpty == dnsKey.isEmpty else {
+            throw refusal("DNSServer", "a name server and its key go together")
+        }
+        guard dnsServer.isEmpty || dnsHook.isEmpty else {
+            throw refusal("DNSHook", "records are set by a name server or by a hook: set the other to the empty string")
+        }
+    }
+}

@@ -1,0 +1,140 @@
+import ArgumentParser
+import ClusterModel
+import DockerSchema
+import Primitives
+
+struct HTTPCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "http", abstract: "Manage the front door: host names and certificates",
+        subcommands: [HTTPList.self, HTTPInspect.self, HTTPSet.self])
+}
+
+struct HTTPList: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "ls", abstract: "List the hosts that the cluster serves, and their problems",
+        discussion: "EXAMPLE: swarmctl http ls")
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var output: OutputOptions
+
+    func run(_ engine: EngineClient) async throws {
+        let report = try await engine.doorReport()
+        let rows = report.status.Routes.map { route -> [String: String] in
+            [
+                "Name": route.url, "Host": route.Host, "Path": route.Path, "Service": route.Service,
+                "Port": route.Port.map { String($0) } ?? "", "Tasks": String(route.Tasks),
+                "Certificate": route.Certificate.words, "NotAfter": route.Certificate.NotAfter ?? "",
+                "Fault": route.Certificate.Fault ?? "", "RedirectsTo": route.RedirectsTo ?? "",
+            ]
+        }
+        var columns = [
+            ("URL", "Name"), ("SERVICE", "Service"), ("PORT", "Port"), ("TASKS", "Tasks"), ("TLS", "Certificate"),
+        ]
+        if report.status.Routes.contains(where: { $0.RedirectsTo != nil }) {
+            columns.append(("REDIRECTS TO", "RedirectsTo"))
+        }
+        try Listing(columns: columns, rows: rows, key: "Name").print(output)
+        for problem in report.problems { Console.error("WARNING: \(problem)") }
+    }
+}
+
+struct HTTPInspect: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "inspect", abstract: "Show the front door's settings, routes and nodes",
+        discussion: "EXAMPLE: swarmctl http inspect --format '{{json .Settings}}'")
+
+    @OptionGroup var connection: ConnectionOptions
+    @Option(name: .shortAndLong, help: "Output format: json, or a template such as {{.Settings.ACMEDirectory}}")
+    var format: String?
+
+    func run(_ engine: EngineClient) async throws {
+        let status = try await engine.newer { try await engine.get(EngineClient.doorPath, as: JSONValue.self) }
+        try Inspection.print([status], format: format)
+    }
+}
+
+struct HTTPSet: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "set", abstract: "Change the front door's settings",
+        discussion: """
+            Settings without an option stay as they are. An empty value restores the default.
+
+            EXAMPLES
+              swarmctl http set --acme-email ops@example.com
+              swarmctl http set --dns-server ns1.example.com --dns-key-file acme.key
+              swarmctl http set --trusted-proxy 10.0.0.0/24 --proxy-protocol
+              swarmctl http set --page 503=maintenance.html
+            """)
+
+    private static let stagingDirectory = "https://acme-staging-v02.api.letsencrypt.org/directory"
+
+    @OptionGroup var connection: ConnectionOptions
+    @Option(
+        help: ArgumentHelp("The authority's directory: a URL, or Let's Encrypt's staging or default", valueName: "url"))
+    var acmeDirectory: String?
+    @Option(help: ArgumentHelp("The contact of the cluster's account there", valueName: "address")) var acmeEmail:
+        String?
+    @Option(help: ArgumentHelp("Trust the certificates in this PEM file for the directory", valueName: "file"))
+    var acmeCacert: String?
+    @Flag(inversion: .prefixedNo, help: "Order certificates without checking that their names lead to the cluster")
+    var acmeSkipCheck: Bool?
+    @Option(help: ArgumentHelp("The name server that takes updates for DNS challenges", valueName: "host[:port]"))
+    var dnsServer: String?
+    @Option(help: ArgumentHelp("Its TSIG key: ALGORITHM:NAME:BASE64, or the output of tsig-keygen", valueName: "file"))
+    var dnsKeyFile: String?
+    @Option(help: ArgumentHelp("A program on the managers that sets the DNS records instead", valueName: "path"))
+    var dnsHook: String?
+    @Option(
+        help: ArgumentHelp(
+            "Address or subnet of a proxy in front of the nodes, or none; repeatable, replaces the list",
+            valueName: "subnet"))
+    var trustedProxy: [String] = []
+    @Flag(inversion: .prefixedNo, help: "Expect the PROXY protocol from the trusted proxies") var proxyProtocol: Bool?
+    @Option(help: ArgumentHelp("The HTML page for the status 404 or 503; repeatable", valueName: "status=file"))
+    var page: [String] = []
+
+    func run(_ engine: EngineClient) async throws {
+        let request = try request(contents: Surroundings.current.contents)
+        try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath, [], request) }
+        Console.line("Changed the front door's settings")
+    }
+
+    func request(contents: (String) throws -> String) throws -> Docker.HTTPSettings {
+        func read(_ path: String) throws -> String {
+            if path.isEmpty { return "" }
+            let text = try contents(path)
+            // An empty text would remove the setting.
+            if text.stripped.isEmpty { throw CommandFailure("the file \(path) is empty") }
+            return text
+        }
+        var request = Docker.HTTPSettings()
+        request.ACMEDirectory = acmeDirectory.map { ["default": "", "staging": HTTPSet.stagingDirectory][$0] ?? $0 }
+        (request.ACMEEmail, request.ACMESkipCheck) = (acmeEmail, acmeSkipCheck)
+        request.ACMECACert = try acmeCacert.map(read)
+        (request.DNSServer, request.DNSHook, request.ProxyProtocol) = (dnsServer, dnsHook, proxyProtocol)
+        request.DNSKey = try dnsKeyFile.map(read).map(HTTPSet.key)
+        if !trustedProxy.isEmpty {
+            request.TrustedProxies = [["none"], [""]].contains(trustedProxy) ? [] : trustedProxy
+        }
+        for text in page {
+            guard let equals = text.firstIndex(of: "=") else {
+                throw CommandFailure("--page \"\(text)\": write STATUS=FILE")
+            }
+            let html = try read(String(text[equals...].dropFirst()))
+            request.Pages = (request.Pages ?? [:]).merging([String(text[..<equals]): html]) { $1 }
+        }
+        if request == Docker.HTTPSettings() {
+            throw CommandFailure("nothing to change: see `swarmctl http set --help`")
+        }
+        return request
+    }
+
+    /// Converts `key "NAME" { algorithm ALGORITHM; secret "BASE64"; };`, and leaves other text to the daemon's check.
+    static func key(_ text: String) -> String {
+        let words = text.split { $0.isWhitespace || "\"{};".contains($0) }
+        guard words.count == 6, words[0] == "key", words[2] == "algorithm", words[4] == "secret" else {
+            return String(text.stripped)
+        }
+        return "\(words[3].lowercased()):\(words[1]):\(words[5])"
+    }
+}

@@ -1,0 +1,33 @@
+import ClusterModel
+import Compose
+import DockerSchema
+
+extension StackDeployment {
+    /// Refuses hosts and ports that would conflict once the stack is deployed, and says what the routes will cause.
+    func checkRoutes(prunes: Bool) async throws {
+        let specs = plan.services.map(\.spec)
+        let replaced = Set(specs.map(\.name) + (prunes ? surplusServices.compactMap(\.Spec.Name) : []))
+        let others = objects.services.map { ServiceSpec(routesOf: $0.Spec) }.filter { !replaced.contains($0.name) }
+        if let conflict = StackDeployment.conflict(among: specs, others) {
+            throw CommandFailure("nothing was changed: \(conflict)")
+        }
+        try await engine.announceRoutes(of: specs)
+    }
+
+    /// - Parameter others: the services that the deployment leaves as they are.
+    static func conflict(among specs: [ServiceSpec], _ others: [ServiceSpec]) -> String? {
+        for (index, spec) in specs.enumerated() {
+            let claims = spec.httpClaims
+            var conflicts = claims.indices.flatMap { position in
+                claims[..<position].compactMap { claims[position].conflict(with: $0, of: "this service") }
+            }
+            if !claims.isEmpty, let port = spec.portOfFrontDoor {
+                conflicts.append(
+                    "the front door takes port \(port) for this service's host name: do not publish it as well")
+            }
+            conflicts += (others + specs[..<index]).compactMap(spec.httpConflict)
+            if let conflict = conflicts.first { return "service \(spec.name): \(conflict)" }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,95 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
+
+// The front door: extensions of Docker's API.
+extension Docker {
+    public struct HTTPStatus: Codable, Hashable, Sendable {
+        /// Sorted by host and path. The front door is off while there is none.
+        public var Routes: [HTTPHost] = []
+        /// Sorted by name.
+        public var Nodes: [HTTPNode] = []
+        public var Settings = HTTPSettings()
+
+        public init() {}
+    }
+
+    /// One host of a route.
+    public struct HTTPHost: Codable, Hashable, Sendable {
+        public var Host: String
+        /// Empty for all paths.
+        public var Path: String
+        public var Service: String
+        /// The container's port; nil while no task has told which port its image exposes.
+        public var Port: UInt16?
+        /// Set for a host that only redirects.
+        public var RedirectsTo: String?
+        /// The tasks that take requests.
+        public var Tasks: Int
+        public var Certificate: HTTPCertificate
+
+        public init(Host: String, Path: String, Service: String, Tasks: Int, Certificate: HTTPCertificate) {
+            self.Host = Host
+            self.Path = Path
+            self.Service = Service
+            self.Tasks = Tasks
+            self.Certificate = Certificate
+        }
+    }
+
+    public struct HTTPCertificate: Codable, Hashable, Sendable {
+        public enum Source: String, Codable, Hashable, Sendable {
+            case acme, secret
+            /// The route asks for plain HTTP.
+            case off = "none"
+            /// Plain HTTP, because the authority issues no certificate for the name.
+            case privateName = "private"
+        }
+
+        public var Kind: Source
+        public var Secret: String?
+        /// nil while there is no certificate.
+        public var NotAfter: String?
+        public var Fault: String?
+        /// The next attempt after a fault.
+        public var RetryAt: String?
+
+        public init(Kind: Source) { self.Kind = Kind }
+    }
+
+    public struct HTTPNode: Codable, Hashable, Sendable {
+        public var ID: String
+        public var Hostname: String
+        /// Whether it serves HTTP itself. Otherwise it relays connections to the entry nodes.
+        public var Entry: Bool
+        public var Serving: Bool
+        public var Fault: String?
+
+        public init(ID: String, Hostname: String, Entry: Bool, Serving: Bool, Fault: String? = nil) {
+            self.ID = ID
+            self.Hostname = Hostname
+            self.Entry = Entry
+            self.Serving = Serving
+            self.Fault = Fault
+        }
+    }
+
+    /// In a request, a missing field keeps its setting, and an empty one restores the default.
+    public struct HTTPSettings: Codable, Hashable, Sendable {
+        public var ACMEDirectory: String?
+        public var ACMEEmail: String?
+        /// PEM.
+        public var ACMECACert: String?
+        public var ACMESkipCheck: Bool?
+        public var DNSServer: String?
+        /// `ALGORITHM:NAME:BASE64`. Only in requests.
+        public var DNSKey: String?
+        /// Only in answers.
+        public var DNSKeyName: String?
+        public var DNSHook: String?
+        public var TrustedProxies: [String]?
+        public var ProxyProtocol: Bool?
+        /// HTML by status. A request changes only the statuses that it names.
+        public var Pages: [String: String]?
+
+        public init() {}
+    }
+}

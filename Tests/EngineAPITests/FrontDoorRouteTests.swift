@@ -1,0 +1,107 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import EngineFakes
+import Testing
+
+@Suite struct FrontDoorRouteTests {
+    private let certificate = """
+        -----BEGIN CERTIFICATE-----
+        MIIBjDCCATKgAwIBAgIUOW7L2L8B14mm7tZiEOuu5HHPSikwCgYIKoZIzj0EAwIw
+        ETEPMA0GA1UEAwwGYS50ZXN0MCAXDTI2MTIyNjAzMDAzMFoYDzIxMjYxMjAyMDMw
+        MDMwWjARMQ8wDQYDVQQDDAZhLnRlc3QwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNC
+        AARbub5/SlIzf+SGndTmvKlB7dM58bHs8uhQ9JRgnir3md93VJ3OlsekK8a97Aej
+        9AGmoByIQxvuYDW3MfYgM4e3o2YwZDAdBgNVHQ4EFgQUW31Kymt8evVBFGmc3vA/
+        B3ADoo4wHwYDVR0jBBgwFoAUW31Kymt8evVBFGmc3vA/B3ADoo4wDwYDVR0TAQH/
+        BAUwAwEB/zARBgNVHREECjAIggZhLnRlc3QwCgYIKoZIzj0EAwIDSAAwRQIhALZk
+        VTCQDvlpVDhMv91nKNMhKOkciQHYuFe5E4sjR/MiAiAMmK7rw1OOF3gaRpQTI8uY
+        XgnswlUXsJSf58XTAscw+g==
+        -----END CERTIFICATE-----
+
+        """
+    private let key = """
+        -----BEGIN PRIVATE KEY-----
+        MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgBpviPF9fAJULRtFH
+        Wh1SSLfu419DzHYfu4MTYZxH0GOhRANCAARbub5/SlIzf+SGndTmvKlB7dM58bHs
+        8uhQ9JRgnir3md93VJ3OlsekK8a97Aej9AGmoByIQxvuYDW3MfYgM4e3
+        -----END PRIVATE KEY-----
+
+        """
+    private let otherKey = """
+        -----BEGIN PRIVATE KEY-----
+        MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQg6z3eIiAECrkgWALw
+        86JJR+V/DPg8sSS11XX6luAUr9ShRANCAAQWR/HIAybz5RWatQgeA5k+/su0RLYE
+        lzLfPc4kWAe+3TRcPiGH+jnMMNL/c8pcY4E7VKSL9y5KIuHtbr8SmbzZ
+        -----END PRIVATE KEY-----
+
+        """
+
+    private func spec(_ name: String, _ labels: [String: String], port: UInt16? = nil) -> Docker.ServiceSpec {
+        var spec = ServiceSpec(name: name, labels: labels, task: TaskSpec(container: ContainerSpec(image: "web:1")))
+        if let port { spec.ports = [PortConfig(targetPort: port, publishedPort: port)] }
+        return Docker.ServiceSpec(spec)
+    }
+
+    private func store(_ name: String, _ text: String, _ client: TestClient) async throws {
+        let secret = Docker.PayloadSpec(
+            Name: name, Labels: [:], Data: DockerJSON.base64(Array(text.utf8)), isTemplate: false)
+        #expect(try await client.send("POST", "/secrets/create", secret).status == 201)
+    }
+
+    @Test func settingsAreCheckedAndKeysAreNotReturned() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            func post(_ json: String) async throws -> Int {
+                Int(try await client.send("POST", "/swarm/http", raw: Array(json.utf8)).status)
+            }
+            for json in [
+                #"{"TrustedProxies":["10.0.0.1\n"]}"#, #"{"ProxyProtocol":true}"#,
+                #"{"ACMEDirectory":"http://ca.test"}"#,
+                #"{"ACMECACert":"x"}"#, #"{"DNSHook":"hook"}"#, #"{"DNSServer":"ns.test"}"#, #"{"Pages":{"500":"x"}}"#,
+            ] {
+                #expect(try await post(json) == 400, "\(json)")
+            }
+            #expect(try await post(#"{"DNSServer":"ns.test","DNSKey":"hmac-sha256:acme:c2VjcmV0"}"#) == 200)
+            #expect(try await post(#"{"TrustedProxies":["10.0.0.0/8"]}"#) == 200)
+            let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
+            #expect(status.Settings.DNSServer == "ns.test:53" && status.Settings.TrustedProxies == ["10.0.0.0/8"])
+            #expect(status.Settings.DNSKey == nil && status.Settings.DNSKeyName == "acme")
+        }
+    }
+
+    @Test func anOwnCertificateIsCheckedAndKept() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            for (name, text) in [("good", certificate + key), ("mixed", certificate + otherKey), ("bare", certificate)]
+            {
+                try await store(name, text, client)
+                let service = spec(
+                    name,
+                    ["swarm.http": "a.test,b.test", "swarm.http.path": "/" + name, "swarm.http.certificate": name])
+                let answer = try await client.send("POST", "/services/create", service)
+                #expect(answer.status == (name == "good" ? 201 : 400), "\(name)")
+                guard name == "good" else { continue }
+                let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
+                #expect(
+                    status.Routes.map(\.Certificate.Fault) == [
+                        nil, "the certificate in the secret good is not for b.test",
+                    ])
+                #expect(try await client.send("DELETE", "/secrets/good").message.contains("is in use"))
+                #expect(try await client.send("DELETE", "/services/good").status == 200)
+            }
+        }
+    }
+
+    @Test func portsAndHostsMoveInOneRequest() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            #expect(try await client.send("POST", "/services/create", spec("proxy", [:], port: 80)).status == 201)
+            let web = spec("web", ["swarm.http": "a.test,b.test"])
+            #expect(try await client.send("POST", "/services/create?portsFrom=proxy", web).status == 201)
+            let next = spec("next", ["swarm.http": "b.test"])
+            #expect(try await client.send("POST", "/services/create?portsFrom=web", next).status == 201)
+            let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
+            #expect(status.Routes.map { "\($0.Host) \($0.Service)" } == ["a.test web", "b.test next"])
+        }
+    }
+}

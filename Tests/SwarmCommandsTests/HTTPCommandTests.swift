@@ -1,0 +1,66 @@
+import ArgumentParser
+import ClusterModel
+import DockerSchema
+import Testing
+
+@testable import SwarmCommands
+
+@Suite struct HTTPCommandTests {
+    private func spec(_ name: String, _ labels: [String: String]) -> ServiceSpec {
+        var docker = Docker.ServiceSpec(Name: name)
+        docker.Labels = labels
+        return ServiceSpec(routesOf: docker)
+    }
+
+    @Test func optionsChangeOnlyTheirLabels() throws {
+        let current = ["swarm.http": "a.test", "swarm.http.auth": "users", "team": "x"]
+        let changed = try HTTPOptions.parse(["--http", "b.test", "--http", "c.test"]).applied(to: current)
+        #expect(changed == ["swarm.http": "b.test,c.test", "swarm.http.auth": "users", "team": "x"])
+        #expect(try HTTPOptions.parse(["--no-http"]).applied(to: current) == ["team": "x"])
+    }
+
+    @Test func aKeyOfTSIGKeygenIsConverted() throws {
+        let file = "key \"acme\" {\n\talgorithm hmac-sha256;\n\tsecret \"c2VjcmV0\";\n};\n"
+        let request = try HTTPSet.parse(["--dns-key-file", "key", "--trusted-proxy", "none"]).request { _ in file }
+        #expect(
+            request.DNSKey == "hmac-sha256:acme:c2VjcmV0" && request.TrustedProxies == []
+                && request.ProxyProtocol == nil)
+    }
+
+    @Test func theReportWaitsOnlyForWhatCanStillCome() {
+        var status = Docker.HTTPStatus()
+        status.Settings.ACMEDirectory = ACMESettings.defaultDirectory
+        #expect(
+            DoorReport(status: status).notices(before: spec("a", ["swarm.http": "a.example.com"]).httpClaims).count == 2
+        )
+        #expect(DoorReport(status: status).notices(before: spec("a", ["swarm.http": "a.test"]).httpClaims).count == 1)
+        status.Routes = [
+            .init(Host: "a.example.com", Path: "", Service: "a", Tasks: 1, Certificate: .init(Kind: .acme))
+        ]
+        status.Nodes = ["n1", "n2"].map {
+            .init(ID: $0, Hostname: $0, Entry: true, Serving: false, Fault: "no haproxy")
+        }
+        var report = DoorReport(status: status)
+        #expect(report.lines == ["https://a.example.com: waiting for its certificate, 1 task"] && !report.isPending)
+        #expect(
+            report.problems.first == "nodes n1, n2: no haproxy"
+                && report.problems.last?.hasPrefix("no entry node") == true)
+        report.status.Nodes[0].Serving = true
+        #expect(report.isPending)
+    }
+
+    @Test func aTakenHostIsRefusedBeforehand() {
+        let (web, other) = (spec("web", ["swarm.http": "a.test"]), spec("other", ["swarm.http": "a.test"]))
+        #expect(
+            StackDeployment.conflict(among: [web], [other])
+                == "service web: a.test is already served by service 'other'")
+        #expect(StackDeployment.conflict(among: [web], []) == nil)
+    }
+
+    @Test func servicesThatShareAHostChangeItsCertificateTogether() {
+        var api = spec("api", ["swarm.http": "a.test", "swarm.http.path": "/api", "swarm.http.certificate": "old"])
+        let web = spec("web", ["swarm.http": "a.test", "swarm.http.certificate": "new"])
+        api.yieldRoutes(to: web)
+        #expect(api.httpClaims.map(\.description) == ["a.test/api"] && web.httpConflict(with: api) == nil)
+    }
+}
