@@ -125,7 +125,7 @@ extension ACMESettings {
             guard
                 key.isEmpty
                     || Self.isWord(key) && parts.count == 3 && algorithms.contains(parts[0]) && !parts[1].isEmpty
-                        && DockerJSON.bytes(base64: parts[2])?.isEmpty == false
+                        && !parts[2].isEmpty && DockerJSON.bytes(base64: parts[2]).map(DockerJSON.base64) == parts[2]
             else {
                 throw refusal(
                     "DNSKey", "it is not ALGORITHM:NAME:BASE64 with one of \(algorithms.joined(separator: ", "))")
