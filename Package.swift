@@ -32,7 +32,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
     ],
-    "Wire": ["ClusterWire", "DockerSchema"],
+    "Wire": ["ACME", "ClusterWire", "DockerSchema"],
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
     "Network": ["OverlayProtocol", "NameService", "NodeNetwork"],
     "Node": [
@@ -236,6 +236,13 @@ let drivers: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "LinuxSystem", grpc, grpcTransport, nioCore, nioEmbedded,
             nioPosix, x509, asn1, crypto,
         ]),
+    module(
+        "ACME",
+        [
+            "Primitives", "ClusterModel", "LinuxSystem", asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, x509,
+            asn1, crypto,
+        ]),
+    tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", yams]),
     tests("Compose", ["Primitives", "ClusterModel"]),
     module(
@@ -279,7 +286,8 @@ let shells: [Target] = [
         "ManagerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "ManagerCore", "ClusterWire", "LinuxSystem", "Telemetry", deques, heaps, grpc, logging, x509,
+            "ManagerCore", "ClusterWire", "LinuxSystem", "Telemetry", "ACME", "ImageStore",
+            asyncHTTPClient, deques, heaps, grpc, logging, x509,
         ]),
     tests(
         "ManagerNode",

@@ -204,6 +204,7 @@ public final class Manager: Sendable {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.keepRoles() }
             group.addTask { await self.keepRoots() }
+            group.addTask { await self.keepCertificates() }
             await leader.run()
             group.cancelAll()
         }

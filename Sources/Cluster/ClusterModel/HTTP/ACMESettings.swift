@@ -26,6 +26,15 @@ public struct ACMESettings: Hashable, Sendable {
     public init() {}
 
     public var directoryURL: String { directory.isEmpty ? ACMESettings.defaultDirectory : directory }
+
+    /// Whether DNS-01 is configured.
+    public var updatesDNS: Bool { !dnsServer.isEmpty || !dnsHook.isEmpty }
+
+    /// Changes with the settings that users make (FNV-1a). It is stored, so the computation must not change.
+    public var digest: UInt64 {
+        [directoryURL, email, roots, "\(skipsCheck)", dnsServer, dnsKey, dnsHook].joined(separator: "\0").utf8
+            .reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
+    }
 }
 
 extension ACMESettings: StructMessage {

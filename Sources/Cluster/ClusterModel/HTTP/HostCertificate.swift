@@ -16,6 +16,24 @@ public struct HostCertificate: Hashable, Sendable {
     public var fault = ""
     /// The earliest time of the next attempt after a fault.
     public var retryAt = Timestamp.zero
+    /// When ``pem`` is due for renewal.
+    public var renewAt = Timestamp.zero
+    /// The directory URL of the authority that issued ``pem``.
+    public var directory = ""
+    /// The attempts since the last certificate or change of settings, each counted before it begins.
+    public var attempts: UInt64 = 0
+    /// When the last attempt began.
+    public var attemptedAt = Timestamp.zero
+    /// ``ACMESettings/digest`` at the last attempt. ``retryAt`` holds only for those settings.
+    public var settingsDigest: UInt64 = 0
+    /// The order that the next attempt resumes; empty if there is none.
+    public var orderURL = ""
+    /// The directory URL of the authority that has the order.
+    public var orderDirectory = ""
+    /// The next certificate's P-256 key, stored before the order is finalized. No API returns it.
+    public var orderKey: [UInt8] = []
+    /// The value of a TXT record for DNS-01 that may still be in the zone; empty if there is none.
+    public var dnsValue = ""
 
     public init(id: CertificateID, host: String) {
         self.id = id
@@ -34,6 +52,15 @@ extension HostCertificate: StructMessage {
         try coder.field(5, "not_after", &notAfter)
         try coder.field(6, "fault", &fault)
         try coder.field(7, "retry_at", &retryAt)
+        try coder.field(8, "renew_at", &renewAt)
+        try coder.field(9, "directory", &directory)
+        try coder.field(10, "attempts", &attempts)
+        try coder.field(11, "attempted_at", &attemptedAt)
+        try coder.field(12, "settings_digest", &settingsDigest)
+        try coder.field(13, "order_url", &orderURL)
+        try coder.field(14, "order_directory", &orderDirectory)
+        try coder.field(15, "order_key", &orderKey)
+        try coder.field(16, "dns_value", &dnsValue)
         coder.uses(.frontDoor, if: true)
     }
 }

@@ -1,0 +1,60 @@
+public import ClusterModel
+public import Primitives
+
+/// The steps of an attempt to get a certificate, as they are stored.
+extension HostCertificate {
+    /// Counts an attempt before the authority hears of it, so that a leader that keeps crashing backs off too.
+    public mutating func beginAttempt(with settings: ACMESettings, at now: Timestamp) {
+        if settingsDigest != settings.digest { attempts = 0 }
+        if orderDirectory != settings.directoryURL { dropOrder() }
+        (settingsDigest, orderDirectory, attemptedAt) = (settings.digest, settings.directoryURL, now)
+        attempts += 1
+        retryAt = now + CertificateLimits.firstResume.grown(by: 2, attempts, upTo: CertificateLimits.longestRetry)
+    }
+
+    /// - Parameter retryAfter: how long the authority asked to be left alone.
+    public mutating func failAttempt(_ reason: String, retryAfter: Duration?, at now: Timestamp) {
+        let delay = CertificateLimits.firstRetry.grown(by: 4, attempts, upTo: CertificateLimits.longestRetry)
+        fault = reason
+        retryAt = now + max(delay, min(retryAfter ?? .zero, CertificateLimits.longestRetryAfter))
+    }
+
+    public mutating func finishAttempt(pem: String, notBefore: Timestamp, notAfter: Timestamp, at now: Timestamp) {
+        let lifetime = notAfter - notBefore
+        let due = notAfter - lifetime / (lifetime <= CertificateLimits.shortLifetime ? 2 : 3)
+        // A backdated certificate, or a clock that is ahead, must not cause one renewal after the other.
+        renewAt = max(due, now + (notAfter - now) / 4)
+        (self.pem, self.notAfter, directory) = (pem, notAfter, orderDirectory)
+        (fault, retryAt, attempts) = ("", .zero, 0)
+        dropOrder()
+    }
+
+    public mutating func dropOrder() { (orderURL, orderKey) = ("", []) }
+
+    /// Whether the authority has accepted the host, and may have issued the certificate.
+    public func isFinalizing(with settings: ACMESettings) -> Bool {
+        !orderKey.isEmpty && orderDirectory == settings.directoryURL
+    }
+}
+
+/// The failed checks of whether a host leads to the cluster. They cost the authority nothing, so they are not stored.
+public struct HostChecks: Hashable, Sendable {
+    public private(set) var failures = 0
+    public private(set) var next = Timestamp.zero
+
+    public init() {}
+
+    public mutating func fail(at now: Timestamp) {
+        failures += 1
+        next = now + CertificateLimits.firstCheck.grown(by: 2, UInt64(failures), upTo: CertificateLimits.longestCheck)
+    }
+}
+
+extension Duration {
+    /// The delay after attempt number `count`, if this is the one after the first.
+    fileprivate func grown(by factor: Int, _ count: UInt64, upTo limit: Duration) -> Duration {
+        var (delay, rest) = (self, count)
+        while rest > 1, delay < limit { (delay, rest) = (delay * factor, rest - 1) }
+        return min(delay, limit)
+    }
+}

@@ -1,0 +1,132 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import Orchestration
+
+extension World {
+    fileprivate init(hosts: [String]) throws {
+        try self.init()
+        try setACME { ($0.accountKey, $0.thumbprint) = ([1], "print") }
+        for (number, host) in hosts.enumerated() {
+            try service("web\(number)") { ($0.labels, $0.task.httpPorts) = ([HTTPRoute.label: host], [0]) }
+        }
+    }
+
+    fileprivate var acme: ACMESettings { tables.cluster?.frontDoor.acme ?? ACMESettings() }
+
+    fileprivate mutating func setACME(_ change: (inout ACMESettings) -> Void) throws {
+        var cluster = try #require(tables.cluster)
+        change(&cluster.frontDoor.acme)
+        try apply([.update(.cluster(cluster), bySpec: true)])
+    }
+
+    /// Stores the record of an attempt that got a certificate for so many days, or failed.
+    fileprivate mutating func attempt(_ host: String, days: Int? = nil) throws {
+        var record = HostCertificate(id: CertificateID(using: &random), host: host)
+        record.beginAttempt(with: acme, at: now)
+        if let days {
+            record.finishAttempt(pem: "pem", notBefore: now, notAfter: now + .seconds(days * 86_400), at: now)
+        } else {
+            record.failAttempt("refused", retryAfter: nil, at: now)
+        }
+        try create(.certificate(record))
+    }
+
+    fileprivate func certificatePlan(
+        after seconds: Int = 0, running: Set<HostName> = [], checks: [HostName: HostChecks] = [:]
+    ) -> CertificatePlan {
+        CertificatePlan(tables, running: running, checks: checks, now: now + .seconds(seconds))
+    }
+}
+
+@Suite struct CertificatePlanTests {
+    @Test func withoutRoutesThereIsNothingToDo() throws {
+        let plan = try World().certificatePlan()
+        #expect(!plan.needsAccount && plan.starts.isEmpty && plan.nextLook == nil)
+    }
+
+    @Test func theAccountComesFirst() throws {
+        var world = try World(hosts: ["a.example.com"])
+        #expect(world.certificatePlan().starts.count == 1)
+        try world.setACME { $0.thumbprint = "" }
+        #expect(world.certificatePlan().needsAccount && world.certificatePlan().starts.isEmpty)
+    }
+
+    @Test(arguments: [(90, 60), (6, 3)]) func renewalDependsOnTheLifetime(days: Int, due: Int) throws {
+        var world = try World(hosts: ["a.example.com"])
+        try world.attempt("a.example.com", days: days)
+        #expect(world.certificatePlan(after: due * 86_400 - 1).starts.isEmpty)
+        #expect(world.certificatePlan(after: due * 86_400).starts.count == 1)
+        try world.setACME { $0.email = "ops@example.com" }
+        #expect(world.certificatePlan().starts.isEmpty)
+        try world.setACME { $0.directory = "https://ca.test/dir" }
+        #expect(world.certificatePlan().starts.count == 1)
+    }
+
+    @Test func newSettingsEndABackOff() throws {
+        var world = try World(hosts: ["a.example.com"])
+        try world.attempt("a.example.com")
+        #expect(world.certificatePlan(after: 59).starts.isEmpty && world.certificatePlan(after: 60).starts.count == 1)
+        try world.setACME { $0.skipsCheck = true }
+        #expect(world.certificatePlan().starts.count == 1)
+    }
+
+    @Test func failuresStayWithinTheAuthoritysLimits() {
+        var (record, now, minutes) = (HostCertificate.blank, Timestamp.zero, [Int64]())
+        for _ in 0..<8 {
+            minutes.append((now - .zero).components.seconds / 60)
+            record.beginAttempt(with: ACMESettings(), at: now)
+            record.failAttempt("refused", retryAfter: nil, at: now)
+            now = record.retryAt
+        }
+        #expect(minutes == [0, 1, 5, 21, 85, 341, 821, 1301])
+        record.failAttempt("limited", retryAfter: .seconds(86_400), at: now)
+        #expect(record.retryAt == now + .seconds(86_400))
+    }
+
+    @Test func anInterruptedAttemptBacksOffAndKeepsItsOrder() {
+        var (record, settings) = (HostCertificate.blank, ACMESettings())
+        record.beginAttempt(with: settings, at: .zero)
+        (record.orderURL, record.orderKey) = ("https://ca.test/1", [1])
+        record.beginAttempt(with: settings, at: .zero)
+        #expect(record.retryAt == .zero + .seconds(6) && record.isFinalizing(with: settings))
+        settings.directory = "https://other.test/dir"
+        record.beginAttempt(with: settings, at: .zero)
+        #expect(record.orderURL.isEmpty && record.orderKey.isEmpty)
+    }
+
+    @Test func recordsOutlastTheirHosts() throws {
+        var world = try World(hosts: [])
+        try world.attempt("a.example.com", days: 1)
+        try world.attempt("b.example.com")
+        #expect([59, 60, 86_400].map { world.certificatePlan(after: $0).deletions.count } == [0, 1, 2])
+        #expect(world.certificatePlan(after: 60).nextLook == world.now + .seconds(86_400))
+        #expect(world.certificatePlan(after: 60, running: [try HostName("b.example.com")]).deletions.isEmpty)
+    }
+
+    @Test func aWildcardNeedsDNSAndTakesTurnsWithItsDomain() throws {
+        var world = try World(hosts: ["*.example.com", "example.com"])
+        let wildcard = try HostName("*.example.com")
+        #expect(world.certificatePlan().faults[wildcard]?.contains("--dns-server") == true)
+        try world.setACME { $0.dnsHook = "/hook" }
+        #expect(world.certificatePlan().starts == [wildcard])
+        #expect(world.certificatePlan(running: [wildcard]).starts.isEmpty)
+    }
+
+    @Test func namesThatLeadNowhereGoLast() throws {
+        let world = try World(hosts: ["a", "b", "c", "d", "e"].map { $0 + ".example.com" })
+        var failed = HostChecks()
+        failed.fail(at: world.now)
+        let plan = world.certificatePlan(after: 1, checks: [try HostName("a.example.com"): failed])
+        #expect(plan.starts.map { $0.description.prefix(1) } == ["b", "c", "d", "e"])
+    }
+
+    @Test func ordersAreLimitedForTheWholeCluster() throws {
+        var world = try World(hosts: ["a.example.com"])
+        for number in 0..<CertificateLimits.ordersPerWindow { try world.attempt("h\(number).example.com", days: 90) }
+        #expect(world.certificatePlan().starts.isEmpty && world.certificatePlan().faults.count == 1)
+        #expect(world.certificatePlan(after: 3 * 3600).starts.count == 1)
+    }
+}
