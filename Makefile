@@ -23,6 +23,7 @@ DEPS := libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev 
 LIBRARIES := libsodium libseccomp libarchive libisal libnftables
 # Servers and tools that the tests use.
 TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
+TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
 CLIENT_DEPS := docker-compose prometheus ansible chromium python3-pip openssh-server
@@ -36,6 +37,7 @@ PACKAGE_DEPS := debootstrap e2fsprogs zsh fish
 # Programs that the benchmarks compare with; their services are never started.
 BENCH_DEPS := etcd-server openssl docker.io runc docker-registry
 BENCH_DEPS += rsync restic postgresql-15
+BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 
 .PHONY: help
 help: ## Show this list.
@@ -192,8 +194,12 @@ bench-build: bench-deps build ## Measure image builds, compared with Docker's bu
 	@Tests/benchmarks/build.py $(RELEASE)
 
 .PHONY: bench-rollout
-bench-rollout: deps build ## Update a web service 20 times under RATE (200) requests a second, and count what is lost.
+bench-rollout: test-deps build ## Update a web service 20 times under RATE (200) requests a second, and count what is lost.
 	@Tests/benchmarks/rollout.py $(RELEASE)
+
+.PHONY: bench-http
+bench-http: bench-deps build ## Measure the front door's requests a second, compared with HAProxy and nginx alone.
+	@Tests/benchmarks/door.py $(RELEASE)
 
 .PHONY: bench-move
 bench-move: bench-deps build ## Move and back up a volume of GIGABYTES (2) under writes, compared with rsync and restic.

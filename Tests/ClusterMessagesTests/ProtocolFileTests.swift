@@ -80,12 +80,16 @@ import Testing
         Checked("CopyStart.Volume", CopyStart.Volume.self), Checked("CopyAnswer", CopyAnswer.self),
         Checked("VolumeUsage", VolumeUsage.self), Checked("RestoreOrder", RestoreOrder.self),
         Checked("BackupProgress", BackupProgress.self),
+        Checked("FrontDoor", FrontDoor.self), Checked("ACMESettings", ACMESettings.self),
+        Checked("HostCertificate", HostCertificate.self), Checked("HTTPOrder", HTTPOrder.self),
+        Checked("DoorOrder", DoorOrder.self), Checked("SiteOrder", SiteOrder.self),
+        Checked("CertificateOrder", CertificateOrder.self), Checked("DoorStatus", DoorStatus.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
         for checked in ProtocolFileTests.all {
             // These rounds cover every case of every `oneof`.
-            for kind in 0..<8 {
+            for kind in 0..<9 {
                 let bytes = try bytes(of: checked.message, kind: kind)
                 #expect(try checked.copy(bytes) == bytes, "\(checked.message), kind \(kind)")
             }

@@ -7,6 +7,7 @@ import socket
 import statistics
 import subprocess
 import sys
+import tarfile
 import tempfile
 import threading
 import time
@@ -171,6 +172,15 @@ class Lab:
 
     def supervisors(self):
         return processes("container-init", self.daemon("n1"))
+
+
+def add_libraries(image):
+    """Adds the symlinks to an open archive that the host's programs need to find their libraries in a mounted /usr."""
+    for name in ("lib", "lib64"):
+        if os.path.islink(f"/{name}"):
+            link = tarfile.TarInfo(name)
+            link.type, link.linkname = tarfile.SYMTYPE, f"usr/{name}"
+            image.addfile(link)
 
 
 class Diary:

@@ -23,8 +23,8 @@ import threading
 import time
 
 import writer
-from cluster import HERE, PYTHON, Diary, setting, table
-from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, link_libraries, require, run, wait
+from cluster import HERE, PYTHON, Diary, add_libraries, setting, table
+from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, require, run, wait
 
 GIGABYTES = setting("GIGABYTES", 2.0, 0.05)
 KILLS = setting("KILLS", 0, 1)
@@ -76,7 +76,7 @@ def fill(root):
 
 def add_writer(archive):
     with tarfile.open(archive, "a") as image:
-        link_libraries(image)
+        add_libraries(image)
         image.add(f"{HERE}/writer.py", "writer.py")
 
 

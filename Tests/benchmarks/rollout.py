@@ -2,8 +2,9 @@
 """rollout.py PROGRAMS: checks whether a web service loses requests during repeated updates and cluster maintenance.
 
 A lab of 3 managers and 2 workers runs a service of REPLICAS (6) tasks that updates start-first. It gets RATE (200)
-requests per second for at least SECONDS (500) by three routes: from a container by its tasks' name, from a container by
-its own name (resolved only once), and from outside by its published port. Half of each use new connections, half
+requests per second for at least SECONDS (500) by four routes: from a container by its tasks' name, from a container by
+its own name (resolved only once), and from outside by its published port and by its host name.
+Half of each use new connections, half
 keep-alive connections. Meanwhile the service is updated UPDATES (20) times. During some updates a node is drained, the
 leader is killed, the update is rolled back halfway, or every swarmd in turn is killed and restarted.
 
@@ -12,12 +13,11 @@ if any request was lost.
 """
 import http.client
 import json
-import os
 import sys
 import tarfile
 import time
 
-from cluster import HERE, PYTHON, SHORT, Diary, Lab, Load, setting, table
+from cluster import HERE, PYTHON, SHORT, Diary, Lab, Load, add_libraries, setting, table
 
 SECONDS = setting("SECONDS", 500.0, 40)
 RATE = setting("RATE", 200.0, 30)
@@ -38,6 +38,8 @@ def spec(network):
     rollout = {"Parallelism": 2, "Order": "start-first", "Monitor": second, "FailureAction": "pause"}
     return {
         "Name": "web",
+        # The host that web-load.py asks for.
+        "Labels": {"swarm.http": "web", "swarm.http.port": "80"},
         "TaskTemplate": {
             "ContainerSpec": {
                 "Image": "box:1", "Command": [PYTHON, "-IS", "/web-server.py"], "Env": ["VERSION=0"],
@@ -57,13 +59,9 @@ def spec(network):
 
 
 def add_server(archive):
-    """Adds the web server to the lab's image, and the symlinks that the host's Python needs to find its libraries."""
+    """Adds the web server to the lab's image."""
     with tarfile.open(archive, "a") as image:
-        for name in ("lib", "lib64"):
-            if os.path.islink(f"/{name}"):
-                link = tarfile.TarInfo(name)
-                link.type, link.linkname = tarfile.SYMTYPE, f"usr/{name}"
-                image.addfile(link)
+        add_libraries(image)
         image.add(f"{HERE}/web-server.py", "web-server.py")
 
 
@@ -198,11 +196,12 @@ def measure(lab):
     lab.on(CLIENT, "run", "--detach", "--init", "--name", "client", "--network", "shop", "box:1", "sleep", "1000000")
     inside = lab.on(CLIENT, "inspect", "client", "--format", "{{.State.Pid}}").strip()
     cluster.wait(f"{REPLICAS} tasks run", lambda: len(cluster.tasks()) == REPLICAS)
+    cluster.wait("the front door serves", lambda: all(node["Serving"] for node in cluster.get("/swarm/http")["Nodes"]))
     hosts = ",".join(f"{lab.prefix}.{11 + index}" for index in range(len(lab.nodes)))
     diary.say("requests begin")
     loads = [
-        Load(lab, CLIENT, RATE * 2 / 3, ["tasks' name=tasks.web:80", "name looked up once=web!:80"], diary, inside),
-        Load(lab, "outside", RATE / 3, [f"published port={hosts}:{PORT}"], diary)]
+        Load(lab, CLIENT, RATE / 2, ["tasks' name=tasks.web:80", "name looked up once=web!:80"], diary, inside),
+        Load(lab, "outside", RATE / 2, [f"published port={hosts}:{PORT}", f"host name={hosts}:80"], diary)]
     try:
         work(cluster)
     finally:

@@ -27,8 +27,8 @@ import tarfile
 import threading
 import time
 
-from cluster import Diary, median, setting, table
-from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, link_libraries, require, run, wait
+from cluster import Diary, add_libraries, median, setting, table
+from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, require, run, wait
 
 LOSSES = setting("LOSSES", 20, 1)
 INTERVAL = setting("INTERVAL", 5, 5)
@@ -70,7 +70,7 @@ echo THAWED >"/sys/fs/cgroup/freezer$freezer/freezer.state"
 def add_database(archive):
     """Adds PostgreSQL's user, its folder and the script that starts it to the lab's image."""
     with tarfile.open(archive, "a") as image:
-        link_libraries(image)
+        add_libraries(image)
         folder = tarfile.TarInfo("data")
         folder.type, folder.mode, folder.uid, folder.gid = tarfile.DIRTYPE, 0o700, USER_ID, USER_ID
         image.addfile(folder)

@@ -5,7 +5,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import tarfile
 import tempfile
 import time
 
@@ -52,15 +51,6 @@ def files(root):
     """Maps the path of each file below a folder, relative to it, to its status."""
     return {os.path.join(folder, name)[len(root) + 1:]: os.lstat(os.path.join(folder, name))
             for folder, _, names in os.walk(root) for name in names}
-
-
-def link_libraries(image):
-    """Adds the symlinks that the host's programs need to find their libraries, to an image that mounts its /usr."""
-    for name in ("lib", "lib64"):
-        if os.path.islink(f"/{name}"):
-            link = tarfile.TarInfo(name)
-            link.type, link.linkname = tarfile.SYMTYPE, f"usr/{name}"
-            image.addfile(link)
 
 
 class VolumeLab(Lab):

@@ -1,7 +1,8 @@
-/// The encrypted overlay and the containers' DNS resolver.
+/// The encrypted overlay, the containers' DNS resolver, and the front door.
 public enum NetworkMetric: Metric, CaseIterable {
     case sessions, frames, bytes, drops, failedSends, handshakes
     case queries, answers, forwarded
+    case responses
 
     public var definition: MetricDefinition {
         switch self {
@@ -17,6 +18,9 @@ public enum NetworkMetric: Metric, CaseIterable {
         case .answers: .counter("swarm_dns_answers_total", "DNS responses from this node's resolver, by response code.")
         case .forwarded:
             .counter("swarm_dns_forwarded_total", "DNS queries that this node forwarded to upstream resolvers.")
+        case .responses:
+            .counter(
+                "swarm_http_responses_total", "Responses of the front door on this node, by route and status class.")
         }
     }
 }

@@ -13,7 +13,7 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func object() -> ClusterObject {
-        switch Int.random(in: 0..<8, using: &random) {
+        switch Int.random(in: 0..<9, using: &random) {
         case 0: .cluster(cluster())
         case 1: .node(node())
         case 2: .service(service())
@@ -21,6 +21,7 @@ public struct RandomObjects: Sendable {
         case 4: .network(network())
         case 5: .secret(secret())
         case 6: .revision(revision())
+        case 7: .certificate(hostCertificate())
         default: .config(config())
         }
     }
@@ -32,7 +33,7 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func cluster() -> Cluster {
-        Cluster(
+        var cluster = Cluster(
             id: id(), meta: meta(),
             spec: ClusterSpec(
                 labels: pairs(), taskHistoryLimit: number(), heartbeatPeriod: duration(),
@@ -50,6 +51,8 @@ public struct RandomObjects: Sendable {
                     repository: $0.text(), tag: $0.text(), digest: $0.text(),
                     platform: Platform(architecture: $0.text(), os: $0.text()))
             }, transfers: list { $0.volumeTransfer() }, repositories: list { $0.backupRepository() })
+        cluster.frontDoor = maybe { $0.frontDoor() } ?? FrontDoor()
+        return cluster
     }
 
     public mutating func volumeTransfer() -> VolumeTransfer {
@@ -94,7 +97,7 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func nodeDescription() -> NodeDescription {
-        NodeDescription(
+        var description = NodeDescription(
             hostname: text(), os: text(), architecture: text(), resources: resources(), engineVersion: text(),
             engineLabels: pairs(), overlayKey: bytes(count: Bool.random(using: &random) ? 32 : 0),
             overlayEndpoint: text(),
@@ -112,6 +115,8 @@ public struct RandomObjects: Sendable {
                         backup: $0.maybe { $0.backupStatus() })
                 }
             })
+        description.frontDoor = DoorStatus(isServing: flag(), fault: text())
+        return description
     }
 
     public mutating func nodeStatus() -> NodeStatus {
@@ -173,6 +178,7 @@ public struct RandomObjects: Sendable {
                     containerID: $0.text(), pid: $0.number(), exitCode: $0.maybe { $0.number() }, health: $0.pick(),
                     isReady: $0.maybe { $0.flag() })
                 if container.isReady != nil { container.runningSince = $0.maybe { $0.timestamp() } }
+                container.exposedPort = $0.number()
                 return container
             }, isServing: Bool.random(using: &random))
     }
@@ -234,7 +240,7 @@ extension RandomObjects {
     }
 
     public mutating func assignmentItem() -> AssignmentItem {
-        switch Int.random(in: 0..<9, using: &random) {
+        switch Int.random(in: 0..<10, using: &random) {
         case 0: .task(task())
         case 1: .secret(secret())
         case 2: .config(config())
@@ -245,7 +251,8 @@ extension RandomObjects {
                     network: id(), task: id(), node: id(), address: address(), serviceName: text(), taskName: text(),
                     aliases: texts(), isServing: flag(), ports: list { $0.port() },
                     virtualIPs: list { $0.address() },
-                    ownNames: texts(), stack: text(), keepsClientAddress: flag(), isLost: flag()))
+                    ownNames: texts(), stack: text(), keepsClientAddress: flag(), isLost: flag(),
+                    httpPorts: Dictionary(list { ($0.number(), $0.number()) }) { first, _ in first }))
         case 5:
             .service(
                 ServiceEndpoint(
@@ -255,6 +262,7 @@ extension RandomObjects {
         case 7:
             .volume(
                 .backup(BackupOrder(volume: text(), service: id(), labels: pairs(), repository: backupRepository())))
+        case 8: .http(httpOrder())
         default: .peer(OverlayPeer(node: id(), key: bytes(count: 32), endpoint: text()))
         }
     }

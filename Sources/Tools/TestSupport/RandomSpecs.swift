@@ -17,6 +17,7 @@ extension RandomObjects {
             },
             logDriver: maybe { LogDriver(name: $0.text(), options: $0.pairs()) }, forceUpdate: number())
         spec.namesSlotsAfterNodes = flag()
+        spec.httpPorts = list { $0.number() }
         return spec
     }
 

@@ -109,6 +109,9 @@ extension ServiceSpec {
             guard let other = tables.config(named: config.name) else { throw gone("config \(config.name)") }
             spec.task.container.configs[index].id = other.id
         }
+        for name in httpRoutes.flatMap(\.secrets) where tables.secret(named: name) == nil {
+            throw gone("secret \(name)")
+        }
         for network in task.networks.map(\.network) where PredefinedNetwork(network) == nil {
             guard let found = tables.networks[network], !found.isRemoved else { throw gone("network \(network)") }
         }

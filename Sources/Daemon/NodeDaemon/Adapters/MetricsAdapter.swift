@@ -48,6 +48,7 @@ struct MetricsAdapter: MetricsPort {
         await runtime?.manager?.write(to: &exposition)
         // No counters are available without the network process. Its absence is logged elsewhere.
         if let counters = try? await node.networkCounters() { counters.write(to: &exposition) }
+        await node.writeResponses(to: &exposition)
         node.containerCounts.write(to: &exposition)
         if let images = try? node.images.store() { images.write(to: &exposition) }
         writeProcess(to: &exposition)

@@ -14,6 +14,7 @@ import NodeNetwork
 import OverlayProtocol
 import Primitives
 import Synchronization
+import Telemetry
 import WorkerNode
 
 /// This machine's images, volumes, containers and host information.
@@ -274,6 +275,7 @@ final class Machine: NodePort {
 
     var containerCounts: RuntimeMetrics { runtime.figures }
     func networkCounters() async throws -> NetworkCounters { try await network.counters() }
+    func writeResponses(to exposition: inout Exposition) async { await network.writeResponses(to: &exposition) }
 
     /// The overlay MTU in bytes, as derived from this machine's underlay.
     func overlayMTU(_ membership: NodeMembership) -> UInt16 {

@@ -1,5 +1,6 @@
 public import ClusterModel
 import Primitives
+public import Telemetry
 
 extension ClusterNetwork {
     /// Whether the node answers at the front door's ports, and what is wrong.
@@ -23,6 +24,18 @@ extension NodeNetwork {
             return plan
         }
         if proxy.set(wish, isRepair: isRepair) { await proxy.follow() }
+    }
+
+    public nonisolated func writeResponses(to exposition: inout Exposition) async {
+        let responses = await proxy.responses()
+        exposition.add(NetworkMetric.responses) { samples in
+            for (route, counts) in responses {
+                let (host, path) = (route.settings.hosts[0].description, route.settings.path)
+                for (code, count) in counts.sorted(by: { $0.key < $1.key }) {
+                    samples.add(count, ["host": host, "path": path, "service_name": route.service, "code": code])
+                }
+            }
+        }
     }
 
     func closeFrontDoor() async {

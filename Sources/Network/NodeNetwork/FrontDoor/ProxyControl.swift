@@ -54,6 +54,15 @@ final class ProxyControl: Sendable {
         }
     }
 
+    /// The responses of each route since the last reload, by their class; empty unless this is a serving entry node.
+    func responses() async -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
+        guard case .success(let plan?)? = wish.withLock({ $0 }), plan.door.isEntry else { return [] }
+        let table = try? await OwnThread.run("front-door") { [process] in try process.ask([ProxyCommands.showBackends])
+        }
+        let counts = ProxyCommands.responses(in: table ?? "")
+        return plan.routes.map { ($0, counts[$0.backend] ?? [:]) }
+    }
+
     private func followLatest(_ work: inout Work) -> DoorStatus {
         do {
             guard var plan = try wish.withLock({ $0 })?.get() else {

@@ -1,0 +1,34 @@
+public import ClusterModel
+import Primitives
+
+extension RandomObjects {
+    public mutating func frontDoor() -> FrontDoor {
+        var door = FrontDoor()
+        (door.trustedProxies, door.expectsProxyProtocol) = (texts(), flag())
+        door.pages = Dictionary(list { ($0.number(), $0.text()) }) { first, _ in first }
+        for field in [\ACMESettings.directory, \.email, \.roots, \.dnsServer, \.dnsKey, \.dnsHook, \.thumbprint] {
+            door.acme[keyPath: field] = text()
+        }
+        (door.acme.skipsCheck, door.acme.accountKey) = (flag(), someBytes())
+        return door
+    }
+
+    public mutating func hostCertificate() -> HostCertificate {
+        var certificate = HostCertificate(id: id(), host: text())
+        for field in [\HostCertificate.pem, \.fault, \.directory, \.orderURL, \.orderDirectory, \.dnsValue] {
+            certificate[keyPath: field] = text()
+        }
+        for field in [\HostCertificate.notAfter, \.retryAt, \.renewAt, \.attemptedAt] {
+            certificate[keyPath: field] = timestamp()
+        }
+        (certificate.meta, certificate.orderKey) = (meta(), someBytes())
+        (certificate.attempts, certificate.settingsDigest) = (number(), number())
+        return certificate
+    }
+
+    public mutating func httpOrder() -> HTTPOrder {
+        if flag() { return .door(DoorOrder(settings: frontDoor(), isEntry: flag(), entries: list { $0.id() })) }
+        if flag() { return .certificate(CertificateOrder(host: text(), pem: text())) }
+        return .site(SiteOrder(name: text(), labels: pairs(), secrets: pairs(), isStopped: flag()))
+    }
+}

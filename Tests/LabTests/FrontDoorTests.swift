@@ -1,0 +1,228 @@
+import Foundation
+import Testing
+
+/// n1 is the entry node, and n2 relays to it. The tasks run on n2.
+@Suite(.serialized, .lab("door", number: 73, managers: 1, workers: 1)) struct FrontDoorTests {
+    /// Answers with its task's version, the path and the headers; echoes after an upgrade; streams events on request.
+    private static let server = """
+        import http.server, os, signal, sys
+        class Handler(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            def do_GET(self):
+                if self.headers["Upgrade"]:
+                    self.wfile.write(b"HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n\\r\\n")
+                    return self.wfile.write(self.rfile.readline().upper())
+                if self.path == "/events":
+                    self.wfile.write(b"HTTP/1.1 200 OK\\r\\nContent-Type: text/event-stream\\r\\n\\r\\ndata: first\\n\\n")
+                    return self.rfile.read()
+                left = size = int(self.headers["Content-Length"] or 0)
+                while left: left -= len(self.rfile.read(min(left, 1 << 20)))
+                text = ("version %s, %s, %d bytes\\n%s" % (os.environ["VERSION"], self.path, size, self.headers)).encode()
+                self.wfile.write(b"HTTP/1.1 200 OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s" % (len(text), text))
+            do_POST = do_PUT = do_GET
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+        http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
+        """
+
+    private let lab: Lab
+    private let folder: String
+
+    init() throws {
+        lab = try #require(Lab.current)
+        folder = lab.folder + "/door"
+        if FileManager.default.fileExists(atPath: folder) { return }
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        try FrontDoorTests.server.write(toFile: folder + "/server.py", atomically: true, encoding: .utf8)
+        // The image takes its programs from the host's /usr.
+        let script = """
+            set -e; cd "$1"; htpasswd -nbB ann secret >users; cp "$2" image.tar; ln -s usr/lib usr/lib64 .
+            tar -rf image.tar lib lib64 server.py
+            for name in own next; do
+                openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$name -keyout - \\
+                    -addext subjectAltName=DNS:own.test,DNS:h2.test >$name.pem
+            done
+            """
+        let made = try Command.run(["sh", "-c", script, "sh", folder, try TestImage.archive()])
+        try #require(made.status == 0, "\(made.errors)")
+        try lab.on("n2", "image", "import", "--change", "EXPOSE 8080", folder + "/image.tar", "web:1")
+    }
+
+    /// - Parameters:
+    ///   - keys: further keys of the service `web`.
+    ///   - others: further services.
+    /// - Returns: all that the command printed.
+    @discardableResult
+    private func deploy(
+        _ keys: String, version: Int = 1, port: Int = 8080, pem: String = "own", others: String = ""
+    ) throws -> String {
+        let text = """
+            x-task: &task
+              image: web:1
+              volumes: ["/usr:/usr:ro"]
+              deploy: {placement: {constraints: [node.hostname==n2]}, update_config: {monitor: 100ms}}
+            services:
+              web: {<<: *task, command: /usr/bin/python3 -IS /server.py \(port), environment: [VERSION=\(version)], \(keys)}
+              \(others)
+            secrets: {users: {file: ./users}, own: {file: ./\(pem).pem, name: \(pem)}}
+            """
+        try text.write(toFile: folder + "/compose.yml", atomically: true, encoding: .utf8)
+        let result = try lab.exec(
+            "n1",
+            [
+                "swarmctl", "stack", "deploy", "--prune", "--resolve-image", "never", "-c", folder + "/compose.yml",
+                "shop",
+            ])
+        try #require(result.status == 0, "\(result)")
+        return result.output + result.errors
+    }
+
+    /// - Returns: the response with its head; empty if there is none.
+    private func get(_ url: String, at node: String = "n2", _ options: String...) throws -> String {
+        let curl = ["curl", "-si", "--max-time", "20", "--path-as-is", "--connect-to", "::\(lab.address(of: node)):"]
+        return try lab.exec("outside", curl + options + [url]).output
+    }
+
+    private func status(_ response: String) -> Int? {
+        response.split(separator: " ").dropFirst().first.flatMap { Int($0) }
+    }
+
+    /// Sends each text in turn on one connection, and returns what comes back until it closes.
+    private func raw(_ texts: String...) throws -> String {
+        let script = """
+            import socket, sys
+            peer = socket.create_connection((sys.argv[1], 80), timeout=20)
+            for text in sys.argv[2:]:
+                peer.sendall(text.encode())
+                print(peer.recv(4096).decode())
+            """
+        return try lab.exec("outside", ["/usr/bin/python3", "-c", script, lab.address(of: "n2")] + texts).output
+    }
+
+    @Test func aPublishedPortBecomesAHostNameOnEveryNodeThatHasThePortsFree() throws {
+        try deploy(#"ports: ["80:8080"]"#)
+        let other = try lab.start("n2", ["busybox", "httpd", "-f", "-p", "443"], output: folder + "/other.log")
+        let printed = try deploy("x-http: shop.test")
+        #expect(printed.contains("ports 80 and 443") && printed.contains("http://shop.test: "), "\(printed)")
+        #expect(printed.contains("port 443 is in use by busybox (pid \(other))"), "\(printed)")
+        #expect(try get("http://shop.test/a", at: "n1").contains("version 1, /a"))
+
+        try lab.stop(other, on: "n2")
+        try lab.waitUntil("n2 relays") { try get("http://shop.test/").contains("version 1") }
+        for node in lab.nodes {
+            let response = try get("http://shop.test/", at: node, "-H", "X-Forwarded-For: 192.0.2.1")
+            #expect(
+                response.contains("x-forwarded-for: \(lab.address(of: "outside"))\n") && !response.contains("192.0.2.1")
+            )
+        }
+        let byIPv6 = try lab.exec("n2", ["curl", "-s", "-H", "Host: shop.test", "http://[::1]/"]).output
+        #expect(byIPv6.contains("x-forwarded-for: ::1\n"))
+        #expect(status(try get("http://other.test/")) == 404)
+
+        try lab.on("n1", "http", "set", "--trusted-proxy", lab.address(of: "outside"))
+        try lab.waitUntil("a named proxy is believed") {
+            try get("http://shop.test/", "-H", "X-Forwarded-For: 192.0.2.1").contains("x-real-ip: 192.0.2.1")
+        }
+        let second = try lab.exec(
+            "n1",
+            ["swarmctl", "service", "create", "--no-resolve-image", "--name", "b", "--http", "shop.test", "web:1"])
+        #expect(second.errors.contains("shop.test is already served by service 'shop_web'"), "\(second)")
+    }
+
+    @Test func routesGuardTheirRequests() throws {
+        try deploy(
+            """
+            x-http: [{host: [shop.test, "*.shop.test"], redirect_from: old.test, max_body: 1k, headers: {X-A: "%[src] 'b' # $$c"}}, \
+            {host: shop.test, path: /admin, strip_path: true, auth: users}, {host: rate.test, rate: 2/h}]
+            """)
+        try lab.waitUntil("the routes are there") { status(try get("http://a.shop.test/")) == 200 }
+        #expect(try get("http://shop.test/").contains("x-a: %[src] 'b' # $c\r\n"))
+        #expect(try get("http://old.test/a?b").contains("location: http://shop.test/a?b\r\n"))
+        for path in ["/admin", "//admin/", "/%61dmin", "/admin;x"] {
+            #expect(status(try get("http://shop.test" + path)) == 401)
+        }
+        #expect(status(try get("http://shop.test/x/../admin")) == 400)
+        #expect(try get("http://shop.test/admin/a", "-u", "ann:secret").contains("version 1, /a,"))
+        #expect(status(try get("http://shop.test/", "-d", String(repeating: "x", count: 2000))) == 413)
+        #expect(status(try get("http://shop.test/", "-d", "x", "-H", "Transfer-Encoding: chunked")) == 411)
+        #expect(try (1...3).map { _ in status(try get("http://rate.test/")) } == [200, 200, 429])
+        #expect(try lab.api("n1", "/metrics").contains(#"code="4xx",host="rate.test""#))
+
+        let head = "POST / HTTP/1.1\r\nHost: shop.test\r\n"
+        for rest in ["Content-Length: 1\r\nContent-Length: 2", "Transfer-Encoding: chunked, x", "Host: old.test"] {
+            #expect(try [400, 422, 501].contains(status(raw(head + rest + "\r\n\r\n"))), "\(rest)")
+        }
+        #expect(status(try raw(head + "X-A: " + String(repeating: "x", count: 40_000) + "\r\n\r\n")) == 400)
+        #expect(status(try raw(head)) == 408, "a slow client")
+    }
+
+    @Test func tlsAndStreamsPassTheRelay() throws {
+        let routes = "x-http: [{host: shop.test}, {host: own.test, certificate: own}]"
+        let others =
+            "h2: {<<: *task, command: /usr/sbin/nghttpd --no-tls 8080, init: true, x-http: {host: h2.test, protocol: grpc, certificate: own}}"
+        #expect(try deploy(routes, others: others).contains("https://own.test: "))
+        let trust = "--cacert"
+        try lab.waitUntil("TLS is served") {
+            try get("https://own.test/", trust, folder + "/own.pem").hasPrefix("HTTP/2 200")
+        }
+        #expect(try get("http://own.test/a").contains("location: https://own.test/a\r\n"))
+        #expect(try get("https://h2.test/server.py", trust, folder + "/own.pem").contains("server: nghttpd"))
+        let keys = try lab.exec("n2", ["grep", "-rl", "PRIVATE KEY", "/run/swarm/network/http"])
+        #expect(keys.status == 1, "a relay has no keys: \(keys)")
+
+        let upgrade =
+            "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: a2V5\r\n\r\n"
+        #expect(try raw(upgrade, "echo\n").contains("ECHO"))
+        #expect(try get("http://shop.test/events", "-N", "--max-time", "1").contains("data: first"))
+        _ = try Command.run(["truncate", "-s", "50M", folder + "/large"])
+        #expect(try get("http://shop.test/", "-T", folder + "/large").contains("52428800 bytes"))
+
+        try deploy(routes, pem: "next", others: others)
+        try lab.waitUntil("the next certificate is served") {
+            status(try get("https://own.test/", trust, folder + "/next.pem")) == 200
+        }
+    }
+
+    @Test func noRequestIsLostWhenTheOnlyTaskChangesItsPortOrTheDaemonsDie() throws {
+        try deploy("x-http: shop.test")
+        let (stop, log) = (folder + "/stop", folder + "/requests")
+        let loop =
+            #"while [ ! -e "$1" ]; do curl -s -m 40 -H 'Host: shop.test' "$2" | grep -o '^version .' || echo lost; done; echo end"#
+        _ = try lab.start("outside", ["sh", "-c", loop, "sh", stop, "http://\(lab.address(of: "n2"))/"], output: log)
+        func answers() throws -> [Substring] { try String(contentsOfFile: log, encoding: .utf8).split(separator: "\n") }
+        func awaitAnswers() throws {
+            let before = try answers().count
+            try lab.waitUntil("requests go on") { try answers().count > before + 5 }
+        }
+        try lab.waitUntil("requests begin") { try !answers().isEmpty }
+        try deploy("x-http: {host: shop.test, port: 81}", version: 2, port: 81)
+        try awaitAnswers()
+        let workers = { try lab.exec("n1", ["sh", "-c", "pgrep --ns $$ --nslist mnt -x haproxy"]).output }
+        let before = try workers()
+        for node in lab.nodes { try lab.lab("kill", node) }
+        try awaitAnswers()
+        for node in lab.nodes { try lab.lab("start", node) }
+        try lab.waitUntil("the nodes are back") { try !lab.on("n1", "node", "ls").contains("Down") }
+        try awaitAnswers()
+        try "".write(toFile: stop, atomically: true, encoding: .utf8)
+        try lab.waitUntil("the requests end") { try answers().last == "end" }
+        #expect(Set(try answers()) == ["version 1", "version 2", "end"])
+        #expect(
+            try !before.isEmpty && Set(workers().split(separator: "\n")).isSubset(of: before.split(separator: "\n")))
+
+        // Without swarmd, the keeper restarts the proxy while the connection waits.
+        try lab.lab("kill", "n1")
+        _ = try lab.exec("n1", ["sh", "-c", "pkill -KILL --ns $$ --nslist mnt -x haproxy"])
+        #expect(try get("http://shop.test/", at: "n1").contains("version 2"))
+        try lab.lab("start", "n1")
+    }
+
+    @Test func thePortsAreFreeAgainWithoutAHost() throws {
+        try deploy("x-http: shop.test")
+        try lab.on("n1", "stack", "rm", "shop")
+        for node in lab.nodes {
+            try lab.waitUntil("nothing listens on \(node)") {
+                try lab.exec(node, ["ss", "-Htln", "sport = 80 or sport = 443"]).output.isEmpty
+            }
+        }
+    }
+}
