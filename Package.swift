@@ -203,7 +203,7 @@ let drivers: [Target] = [
     module("DockerSchema", ["Primitives", "ClusterModel"]),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
-    module("Restic", ["Primitives", "ClusterModel", "LinuxSystem", "DockerSchema"]),
+    module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"]),
     tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
     systemLibrary("CNftables", pkgConfig: "libnftables", providers: [.apt(["libnftables-dev"])]),
     // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.

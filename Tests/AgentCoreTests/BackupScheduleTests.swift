@@ -69,6 +69,19 @@ import Testing
         #expect(schedule.next(time: midnight, now: start)?.job == .backUp(saved))
     }
 
+    @Test func withoutManagersOnlyVolumesInUseAreBackedUpAndNoneIsPruned() throws {
+        var schedule = BackupSchedule()
+        let saved = try plan(lastRun: midnight, keep: "7d")
+        schedule.follow([saved], time: midnight)
+        schedule.onSuccess(.backUp(saved))
+        #expect(schedule.next(time: midnight, now: start, doubts: ["other": .unused])?.job == .prune(saved))
+        #expect(schedule.next(time: midnight, now: start, doubts: ["data": .inUse])?.job == .backUp(saved))
+        let later = midnight + .seconds(86_400)
+        #expect(schedule.next(time: later, now: start, doubts: ["data": .unused]) == nil)
+        let missed = try #require(schedule.next(time: later, now: start))
+        #expect(missed.job == .backUp(saved) && missed.delay == .zero)
+    }
+
     @Test func aClockThatWasSetBackDoesNotSuspendBackups() throws {
         var schedule = BackupSchedule()
         schedule.follow([try plan(lastRun: midnight + .seconds(400 * 86_400))], time: midnight)

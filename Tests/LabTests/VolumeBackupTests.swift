@@ -43,6 +43,7 @@ struct VolumeBackupTests {
         // The node may still hold the lock of its keep rules.
         try lab.waitUntil("restic finds no error") { try lab.exec("n1", ["sh", "-c", "\(restic) check"]).status == 0 }
         let out = "\(lab.folder)/plain"
+        #expect(try lab.script("n1", "\(restic) snapshots --tag scheduled").contains("created=20"))
         let files = try lab.script(
             "n1", "\(restic) restore latest --target \(out) >&2; cd \(out)/_data; cat mark dump rows")
         #expect(files.hasPrefix("first\ndumped\nrow\n"))
@@ -60,6 +61,25 @@ struct VolumeBackupTests {
         let kept = try #require(printed.components(separatedBy: "is now ").last?.prefix { $0 != ":" })
         let marks = try lab.script("n2", "cat \(Lab.data("shop_data"))/mark \(Lab.data(String(kept)))/mark")
         #expect(marks == "first\nsecond")
+    }
+
+    @Test func aRestoreRenewsTheStandbyCopyAtOnce() throws {
+        func marks() throws -> [String] {
+            try ["n1", "n2"].map { try lab.script($0, "cat \(Lab.data("safe"))/mark 2>/dev/null || true") }
+        }
+        try lab.on("n2", "run", "--rm", "-v", "safe:/data", "box:1", "sh", "-c", "echo saved >/data/mark")
+        try lab.awaitVolumeList(with: "safe")
+        try lab.on("n1", "volume", "backup", "safe")
+        try lab.script("n2", "echo later >\(Lab.data("safe"))/mark")
+        try lab.on(
+            "n1", "service", "create", "--quiet", "--no-resolve-image", "--init", "--name", "safe", "--mount",
+            "source=safe,target=/data,volume-label=swarm.standby=1h", "box:1", "sleep", "1000")
+        try lab.waitUntil("the copy is made") { try marks() == ["later", "later"] }
+        try lab.on("n1", "service", "scale", "safe=0")
+        try lab.waitUntil("the task has exited") { try lab.on("n2", "ps", "--quiet").isEmpty }
+        try lab.on("n1", "volume", "restore", "safe")
+        try lab.waitUntil("the copy has the restored data") { try marks() == ["saved", "saved"] }
+        try lab.on("n1", "service", "rm", "safe")
     }
 
     @Test func aNewClusterNeedsOnlyThePassword() throws {

@@ -58,14 +58,16 @@ final class ResticTests {
     @Test func keepRulesSpareManualBackupsAndThoseOfOtherHostsAndVolumes() async throws {
         let restic = try restic()
         try await restic.create()
-        let scheduled = SnapshotTags(volume: "data", isScheduled: true)
+        let created = Timestamp(nanoseconds: 1_790_000_000_123_456_789)
+        let scheduled = SnapshotTags(volume: "data", isScheduled: true, created: created)
         var ids: [String] = []
         for pass in [
-            pass(scheduled), pass(scheduled, host: "n2"), pass(SnapshotTags(volume: "data")),
-            pass(SnapshotTags(volume: "other", isScheduled: true)), pass(scheduled),
+            pass(scheduled), pass(scheduled, host: "n2"), pass(SnapshotTags(volume: "data", created: created)),
+            pass(SnapshotTags(volume: "other", isScheduled: true, created: created)),
+            pass(SnapshotTags(volume: "data", isScheduled: true, created: .zero)), pass(scheduled),
         ] { ids.append(String(try await restic.backUp(pass).prefix(8))) }
         let policy = try BackupPolicy(labels: ["swarm.backup": "/x", "swarm.backup.keep": "1"])
-        try await restic.keep(try #require(policy).keep, of: "data", host: "n1")
+        try await restic.keep(try #require(policy).keep, of: "data", host: "n1", created: created)
         #expect(try await restic.snapshots().map { String($0.id.prefix(8)) } == Array(ids.dropFirst()))
     }
 

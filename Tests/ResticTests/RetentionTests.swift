@@ -5,15 +5,18 @@ import Testing
 @testable import Restic
 
 @Suite struct RetentionTests {
+    private static let created = "2025-01-01T00:00:00.123456789Z"
+    private static let scheduled = #""volume=data","scheduled""#
+
     /// A scheduled snapshot whose id is its time.
-    private func entry(_ time: String, tags: String = #""volume=data","scheduled""#) -> String {
+    private func entry(_ time: String, tags: String = #"\#(scheduled),"created=\#(created)""#) -> String {
         #"{"id":"\#(time)","time":"\#(time):00:00Z","hostname":"n1","tags":[\#(tags)]}"#
     }
 
-    private func expired(_ keep: String, _ entries: [String], created: String? = nil) throws -> [String] {
+    private func expired(_ keep: String, _ entries: [String]) throws -> [String] {
         let policy = try #require(try BackupPolicy(labels: ["swarm.backup": "/x", "swarm.backup.keep": keep]))
         let retention = Retention(
-            rules: policy.keep, volume: "data", host: "n1", created: created.flatMap { Timestamp(rfc3339: $0) })
+            rules: policy.keep, volume: "data", host: "n1", created: try #require(Timestamp(rfc3339: Self.created)))
         let listing = try SnapshotListing([Array("[\(entries.joined(separator: ","))]".utf8)])
         return retention.expired(in: listing, now: try #require(Timestamp(rfc3339: "2026-06-01T00:00:00Z")))
     }
@@ -38,9 +41,18 @@ import Testing
         #expect(try expired("1", entries) == ["2026-03-01T03"])
     }
 
-    @Test func aNewVolumeDoesNotPushOutTheBackupsOfAFormerOne() throws {
-        let entries = ["2026-03-02T03", "2026-03-02T10", "2026-03-02T11"].map { entry($0) }
-        #expect(try expired("7d", entries, created: "2026-03-02T09:00:00Z") == ["2026-03-02T10"])
+    /// The clocks were such that the other volume's backup lies between this one's.
+    @Test(arguments: ["", #","created=2025-01-01T00:00:00Z""#])
+    func aNewVolumeDoesNotPushOutTheBackupsOfAFormerOne(tag: String) throws {
+        let former = entry("2026-03-02T10", tags: Self.scheduled + tag)
+        #expect(try expired("7d", [entry("2026-03-02T03"), former, entry("2026-03-02T11")]) == ["2026-03-02T03"])
+    }
+
+    @Test func aBackupFromTheFutureIsNotTheLastOne() throws {
+        let entries = ["2026-03-02T03", "2036-01-01T03"].map { entry($0) }
+        let listing = try SnapshotListing([Array("[\(entries.joined(separator: ","))]".utf8)])
+        let now = try #require(Timestamp(rfc3339: "2026-06-01T00:00:00Z"))
+        #expect(listing.snapshots.last(of: "n1", until: now)?.id == "2026-03-02T03")
     }
 
     @Test func aDiscardedBackupIsNotCountedAndItsMarkerOutlivesIt() throws {

@@ -19,6 +19,11 @@ import Testing
         #expect(try moment(text).query.1 == expected)
     }
 
+    @Test(arguments: ["2026-02-31", "2026-02-29 14:00", "2026-04-31T00:00:00Z"])
+    func aDayThatItsMonthLacksIsRefused(text: String) {
+        #expect(throws: CommandFailure.self) { try moment(text) }
+    }
+
     @Test func otherTextsAreIDsOrRefused() throws {
         #expect(try moment("A1e6767b") == .snapshot("a1e6767b"))
         for text in ["2d", "tomorrow", "-3h ago", ""] { #expect(throws: CommandFailure.self) { try moment(text) } }

@@ -87,6 +87,41 @@ import Testing
         }
     }
 
+    /// `n2` was cut off, and `n4` has taken over. Without `n4`, the cluster was lost since.
+    @Test(arguments: [true, false]) func aFormerOwnersLaterBackupIsRestoredOnlyByChoice(hasOwner: Bool) async throws {
+        try await serve([("n2", 10, 1000), ("n4", 20, 1000), ("n2", 21, 1000)]) { engine in
+            if hasOwner { try await engine.cluster.addWorker(4, volumes: [NodeVolume(name: "data", usedAt: .zero)]) }
+            for words in [[], ["--at", "2100-01-01"]] {
+                let refused = try await CommandLineTool.swarmctl.run(
+                    ["volume", "restore", "--dry-run", "data"] + words, on: engine)
+                #expect(refused.status == 1 && refused.stderr.contains("with --at aaaaaaa1, or"), "\(refused)")
+                #expect(refused.stderr.contains("n4 has it now") == hasOwner)
+            }
+            let chosen = try await plan("data", "--at", "aaaaaaa2", on: engine)
+            #expect(chosen.status == 0, "\(chosen)")
+        }
+    }
+
+    @Test func theOwnersNewestBackupIsRestoredAfterAMoveBack() async throws {
+        try await serve([("n4", 10, 1000), ("n2", 20, 1000), ("n4", 30, 1000)]) { engine in
+            try await engine.cluster.addWorker(4, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            let output = try await plan("data", on: engine)
+            #expect(output.stdout.hasPrefix("Would restore data on n4 from the backup aaaaaaa2"), "\(output)")
+        }
+    }
+
+    @Test func aDisconnectedOwnerCanBeRemoved() async throws {
+        try await serve([("n4", 10, 1000)]) { engine in
+            try await engine.cluster.addWorker(4, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            let tables = try await engine.cluster.tables()
+            var node = try #require(tables.nodes[NodeID(value: 4)])
+            node.status.state = .disconnected
+            try await engine.cluster.apply([.update(.node(node), bySpec: false)])
+            let output = try await plan("n2/data", on: engine)
+            #expect(output.status == 1 && output.stderr.contains("swarmctl node rm --force \(node.id)"), "\(output)")
+        }
+    }
+
     @Test func aNewNameIsCheckedBeforeThePlanIsShown() async throws {
         try await serve([("n2", 10, 1000)]) { engine in
             let bad = try await plan("data", "--as", "a/b", on: engine)

@@ -1,6 +1,8 @@
 public enum ModelLimits {
     /// Maximum number of log files per container; nodes reject more.
     public static let logFiles: UInt32 = 100
+    /// A volume's name is that of a directory.
+    public static let volumeNameBytes = 255
     /// Maximum volumes that managers store per node, and maximum replicas of a service whose tasks stay with their
     /// volumes. Each list must fit into one object.
     static let volumesPerNode = 1_000

@@ -112,8 +112,8 @@ final class NodeRuntime: Sendable {
         transfers = VolumeTransfers(
             node: credentials.current.identity.node, tasks: agent.tasks, connections: connections)
         backups = VolumeBackups(
-            tasks: agent.tasks, hostname: agent.tasks.hostname, stateFolder: surroundings.folder.path,
-            runFolder: surroundings.runFolder, log: log)
+            tasks: agent.tasks, worker: agent.worker, transfers: transfers, hostname: agent.tasks.hostname,
+            stateFolder: surroundings.folder.path, runFolder: surroundings.runFolder, log: log)
         record = agent.record
         worker = agent.worker
         tasks = agent.tasks

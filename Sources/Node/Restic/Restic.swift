@@ -74,13 +74,16 @@ public struct Restic: Sendable {
         return bytes
     }
 
+    /// Version 0.14 fills the holes of sparse files.
+    public func restoresHoles() async throws -> Bool {
+        try await run(["restore", "--help"]).lines.contains { String(decoding: $0, as: UTF8.self).contains("--sparse") }
+    }
+
     /// Writes a snapshot's files to `folder`/_data.
     public func restore(
         _ snapshot: String, into folder: String, progress: @escaping @Sendable (ResticProgress) -> Void = { _ in }
     ) async throws {
-        // Version 0.14 fills the holes of sparse files.
-        let help = try await run(["restore", "--help"]).lines
-        let sparse = help.contains { String(decoding: $0, as: UTF8.self).contains("--sparse") } ? ["--sparse"] : []
+        let sparse = try await restoresHoles() ? ["--sparse"] : []
         try await run(["restore", "--json", "--no-lock", "--target", folder] + sparse + ["--", snapshot]) {
             $0.progress = progress
         }
@@ -197,9 +200,9 @@ public struct Restic: Sendable {
     /// Removes the host's scheduled snapshots of the volume that no rule keeps, and the data that only they use. Other
     /// hosts' snapshots stay, so that a new, empty volume never pushes out the backups of a lost one.
     ///
-    /// - Parameter created: the volume's creation time. Earlier snapshots are another volume's of that name, and stay too.
+    /// - Parameter created: see ``SnapshotTags/created``. Snapshots with another value, or with none, stay too.
     public func keep(
-        _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp? = nil
+        _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp
     ) async throws {
         if rules.isEmpty { return }
         let listing = try await listing()

@@ -7,6 +7,7 @@ public struct SnapshotTags: Hashable, Sendable {
     static let live = "live"
     static let volumePrefix = "volume="
     private static let labelsPrefix = "labels="
+    private static let createdPrefix = "created="
 
     public var volume: String
     /// Keep rules remove only such snapshots.
@@ -15,12 +16,19 @@ public struct SnapshotTags: Hashable, Sendable {
     public var isLive: Bool
     /// The volume's labels, by which a service finds an anonymous volume.
     public var labels: [String: String]
+    /// The volume's creation time, which tells it from others of its name. It is only compared for equality, so a wrong
+    /// clock does not matter.
+    public var created: Timestamp?
 
-    public init(volume: String, isScheduled: Bool = false, isLive: Bool = false, labels: [String: String] = [:]) {
+    public init(
+        volume: String, isScheduled: Bool = false, isLive: Bool = false, labels: [String: String] = [:],
+        created: Timestamp? = nil
+    ) {
         self.volume = volume
         self.isScheduled = isScheduled
         self.isLive = isLive
         self.labels = labels
+        self.created = created
     }
 
     /// Nil for a snapshot of something else.
@@ -34,12 +42,13 @@ public struct SnapshotTags: Hashable, Sendable {
         }
         self.init(
             volume: volume, isScheduled: tags.contains(Self.scheduled), isLive: tags.contains(Self.live),
-            labels: labels ?? [:])
+            labels: labels ?? [:], created: value(Self.createdPrefix).flatMap { Timestamp(rfc3339: $0) })
     }
 
     /// Labels are in base64, because restic splits tags at commas. Oversized ones must not prevent the data's backup.
     var texts: [String] {
         var texts = [Self.volumePrefix + volume] + (isScheduled ? [Self.scheduled] : []) + (isLive ? [Self.live] : [])
+        if let created { texts.append(Self.createdPrefix + created.rfc3339) }
         if !labels.isEmpty, let bytes = try? DockerJSON.encode(labels), bytes.count <= ResticLimits.labelBytes {
             texts.append(Self.labelsPrefix + DockerJSON.base64(bytes))
         }
@@ -53,6 +62,13 @@ public struct ResticSnapshot: Hashable, Sendable {
     public var time: Timestamp
     public var host: String
     public var tags: SnapshotTags
+}
+
+extension [ResticSnapshot] {
+    /// The host's newest snapshot in a sorted list, without those that a wrong clock has dated to the future.
+    public func last(of host: String, until now: Timestamp) -> ResticSnapshot? {
+        last { $0.host == host && $0.time <= now }
+    }
 }
 
 /// The output of `restic snapshots --json`.

@@ -1,19 +1,19 @@
 import ClusterModel
 import Primitives
 
-/// Decides which snapshots a volume's keep rules remove. restic's own rules cannot be limited to a span of time: they
-/// count snapshots from the future as the newest, and those of a former volume as this one's.
+/// Decides which snapshots a volume's keep rules remove. restic's own rules would count snapshots from the future
+/// as the newest.
 struct Retention {
     var rules: [BackupPolicy.KeepRule]
     var volume: String
     var host: String
-    var created: Timestamp?
+    var created: Timestamp
 
     /// - Returns: the ids to remove, with those of discarded snapshots and spent markers.
     func expired(in listing: SnapshotListing, now: Timestamp) -> [String] {
         func isOwn(_ snapshot: ResticSnapshot) -> Bool { snapshot.host == host && snapshot.tags.volume == volume }
         let counted = listing.snapshots.filter {
-            isOwn($0) && $0.tags.isScheduled && $0.time <= now && $0.time >= created ?? $0.time
+            isOwn($0) && $0.tags.isScheduled && $0.time <= now && $0.tags.created == created
         }
         var kept: Set<String> = []
         for rule in rules {

@@ -32,6 +32,8 @@ public actor Worker {
     public nonisolated let volumeOrders: AsyncStream<[VolumeOrder]>
     private let orderFeed: AsyncStream<[VolumeOrder]>.Continuation
     private var toldOrders: [String: VolumeOrder]?
+    /// The orders of the present session; empty until its first complete assignments, and without a session.
+    private(set) var confirmedVolumeOrders: [VolumeOrder] = []
     private var isStopped = false
     /// The machine is shutting down: no new session is opened.
     private(set) var isEnding = false
@@ -125,6 +127,7 @@ public actor Worker {
     func endSession() {
         session?.finish()
         session = nil
+        confirmedVolumeOrders = []
         agent.onSessionEnd(now: Clock.now)
         if !isStopped { setAlarm() }
     }
@@ -155,6 +158,9 @@ public actor Worker {
         act { $0.onAssignments(message, now: $1, wallClock: $2) }
         if message.wantsAnswer { unanswered = message.sequence }
         updateNetworks()
+        if session != nil, message.kind == .incremental || message.isLast {
+            confirmedVolumeOrders = agent.volumeOrders.map { Array($0.values) } ?? []
+        }
         if let orders = agent.volumeOrders, orders != toldOrders {
             toldOrders = orders
             orderFeed.yield(orders.sorted { $0.key < $1.key }.map(\.value))

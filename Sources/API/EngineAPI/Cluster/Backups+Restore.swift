@@ -10,11 +10,12 @@ extension BackupRequests {
     func restore() async throws -> Response {
         let volume = try VolumeReference(query.required("volume"), in: tables)
         let name = query["as"] ?? volume.name
-        try checkName(name)
+        try VolumeName.check(name)
         let (backup, earlier) = try await chooseBackup(of: volume)
         let repository = try repository(at: backup.repository)
         let bytes = try await port.bytes(of: backup.id, in: repository)
         let doubts = try await compare(backup, bytes: bytes, with: earlier)
+        try checkUncontested(backup, after: earlier, of: volume)
         let lost = name == volume.name ? try lostHolder(of: volume) : nil
         let node = try chooseNode(for: volume, named: name, backupHost: backup.host)
         try checkUnused(name, on: node)
@@ -31,17 +32,6 @@ extension BackupRequests {
             let result = try await port.restore(restore, progress: progress)
             if let lost { try await replace(volumeOf: lost, by: restore) }
             return result
-        }
-    }
-
-    /// The node checks the name too, but only after the user has seen the plan.
-    private func checkName(_ name: String) throws(Failure) {
-        guard name.utf8.first?.isLetterOrDigit == true, name.utf8.count <= BackupRequestLimits.volumeNameBytes,
-            name.utf8.allSatisfy({ $0.isLetterOrDigit || "_.-".utf8.contains($0) })
-        else {
-            throw Failure(
-                .invalidArgument,
-                "\"\(name)\" is not a volume name: letters, digits, _, . and -, beginning with a letter or digit")
         }
     }
 
@@ -112,6 +102,27 @@ extension BackupRequests {
         return ["\(foreign.summary) is the last backup of a former node: --at \(foreign.shortID) restores that one"]
     }
 
+    /// Refuses to guess if a node may have gone on backing up a volume that another one had taken over.
+    private func checkUncontested(
+        _ backup: StoredBackup, after earlier: [StoredBackup], of volume: VolumeReference
+    ) throws(Failure) {
+        let owner = volume.presentHolder?.hostname
+        if backup.host == owner { return }
+        let recent = earlier.suffix(BackupRequestLimits.overlapBackups).last { $0.host != backup.host }
+        let overlapping = recent.flatMap { other in
+            earlier.contains { $0.host == backup.host && $0.time <= other.time } ? other : nil
+        }
+        // At a time in the past, the volume may have been on another node.
+        let owners = (query["until"] == nil ? earlier : recent.map { [$0] } ?? []).last { $0.host == owner }
+        guard let rival = owners ?? overlapping else { return }
+        let place = owner.map { ", and \($0) has it now" } ?? ""
+        throw Failure(
+            .failedPrecondition,
+            "both \(backup.host) and \(rival.host) have backed up \(volume.name)\(place), so the later backup may show "
+                + "outdated data: choose \(rival.summary) with --at \(rival.shortID), or \(backup.summary) with --at "
+                + "\(backup.shortID)")
+    }
+
     private func liveNotes(_ backup: StoredBackup, _ earlier: [StoredBackup]) -> [String] {
         guard backup.isLive else { return [] }
         let other = earlier.last { !$0.isLive }.map { "; the last one that shows a single moment is \($0.shortID)" }
@@ -120,13 +131,17 @@ extension BackupRequests {
 
     /// The node that is down and whose volume the restored one replaces.
     private func lostHolder(of volume: VolumeReference) throws -> Node? {
-        guard let holder = volume.holder ?? (volume.holders.count == 1 ? volume.holders[0] : nil) else { return nil }
+        guard let holder = volume.presentHolder else { return nil }
         if holder.status.state == .down {
             if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
             return holder
         }
         guard holder.status.state == .ready else {
-            throw Failure(.unavailable, "\(holder.hostname) is \(holder.status.state): wait until it is ready or down")
+            throw Failure(
+                .unavailable,
+                "\(holder.hostname), which has the volume \(volume.name), is \(holder.status.state): wait until it is ready "
+                    + "or down. If its machine is gone, scale the volume's services to 0, so that they do not start on an "
+                    + "empty one, and run `swarmctl node rm --force \(holder.id)`")
         }
         guard volume.holder != nil else {
             throw Failure(
@@ -190,7 +205,7 @@ extension BackupRequests {
 
     /// An anonymous volume whose service is gone loses its labels, because they would let prune remove it.
     private func labels(of backup: StoredBackup) -> [String: String] {
-        guard backup.labels["com.docker.volume.anonymous"] != nil else { return backup.labels }
+        guard backup.labels[VolumeName.anonymousLabel] != nil else { return backup.labels }
         let service = backup.labels["com.docker.swarm.service.id"].flatMap(ServiceID.init)
         return service.flatMap { tables.services[$0] } == nil ? [:] : backup.labels
     }
@@ -232,6 +247,11 @@ extension BackupRequests {
                 cause: failure)
         }
     }
+}
+
+extension VolumeReference {
+    /// The node that has the volume, also if the text names another one as the place for the restore.
+    fileprivate var presentHolder: Node? { holder ?? (holders.count == 1 ? holders[0] : nil) }
 }
 
 extension StoredBackup {

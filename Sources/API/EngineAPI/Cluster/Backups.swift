@@ -48,8 +48,8 @@ enum BackupRequestLimits {
     static let shortIDCharacters = 8
     /// A backup that is this many times smaller than an earlier one is restored only if the user chooses it.
     static let suspiciousShrinkFactor: UInt64 = 2
-    /// A volume's name is that of a directory.
-    static let volumeNameBytes = 255
+    /// How many backups before the chosen one show whether two nodes take turns. On one schedule, either may be first.
+    static let overlapBackups = 2
 }
 
 /// The handlers of ``BackupRoute``, for one request.

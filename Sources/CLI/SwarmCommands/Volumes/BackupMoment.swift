@@ -20,6 +20,11 @@ enum BackupMoment: Hashable {
         }
         let yesterday = (now + .seconds(offset(now)) - BackupMoment.day).rfc3339.prefix(10)
         let dated = text.hasPrefix("yesterday") ? String(yesterday + text.dropFirst("yesterday".count)) : text
+        let date = String(dated.prefix(10))
+        // The parser takes 31 February for a day in March.
+        if let midnight = Timestamp(rfc3339: date + "T00:00:00Z"), !midnight.rfc3339.hasPrefix(date) {
+            throw CommandFailure("invalid --at \"\(text)\": that month has no day \(date.suffix(2))")
+        }
         if let time = Timestamp(rfc3339: dated) ?? local(dated) ?? local(dated + ":59") ?? local(dated + " 23:59:59") {
             self = .until(time)
         } else if text.hasSuffix(" ago"), let age = BackupMoment.duration(text.dropLast(4).filter { $0 != " " }) {

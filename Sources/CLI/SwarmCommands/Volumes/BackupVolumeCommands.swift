@@ -25,6 +25,10 @@ struct VolumeBackupCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let query = [("volume", volume)] + BackupAnswer.query(repository: to)
+        let interruption = await CommandInterruption {
+            "interrupted, but the node may still complete the backup: `swarmctl volume ls --backups` then lists it"
+        }
+        defer { interruption.end() }
         let result = try await BackupAnswer.follow(
             try await engine.stream("POST", ["swarm", "backups"], query), of: volume)
         let live = result.Live == true ? " (live: files may have changed while they were read)" : ""
@@ -75,6 +79,11 @@ struct VolumeRestoreCommand: EngineCommand {
         for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
         if dryRun { return }
         let chosen = [("volume", volume), ("snapshot", backup.ID), ("repository", backup.Repository)] + renamed
+        let interruption = await CommandInterruption {
+            "interrupted, but \(plan.Node) may still complete the restore. \(plan.Volume) is either restored whole or "
+                + "unchanged: run the command again to be sure"
+        }
+        defer { interruption.end() }
         let result = try await BackupAnswer.follow(try await engine.stream("POST", path, chosen), of: plan.Volume)
         Console.line("Restored \(plan.Volume) on \(plan.Node)")
         if let kept = result.KeptAs.map(BackupAnswer.printable) {

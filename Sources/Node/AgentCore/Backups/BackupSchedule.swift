@@ -25,6 +25,15 @@ public struct BackupSchedule: Sendable {
         case prune(Plan)
     }
 
+    /// The state of a volume whose order no manager confirms. Another node may have taken it over, so its old backups
+    /// all stay.
+    public enum Doubt: Hashable, Sendable {
+        /// A container runs on it. Backups continue, because the data changes and the managers may be lost.
+        case inUse
+        /// Backups wait, because they would pass outdated data off as the newest.
+        case unused
+    }
+
     private struct Entry: Sendable {
         var plan: Plan
         var dueAt: Timestamp?
@@ -61,15 +70,17 @@ public struct BackupSchedule: Sendable {
     }
 
     /// The next job, and the time until it is due. Due backups come first, the longest overdue before the others.
-    public func next(time: Timestamp, now: Instant) -> (job: Job, delay: Duration)? {
+    public func next(time: Timestamp, now: Instant, doubts: [String: Doubt] = [:]) -> (job: Job, delay: Duration)? {
         func wait(_ backoff: Backoff) -> Duration { max(.zero, backoff.retryAt.map { $0 - now } ?? .zero) }
         let sorted = entries.sorted { ($0.value.dueAt ?? time, $0.key) < ($1.value.dueAt ?? time, $1.key) }.map(\.value)
         var jobs: [(job: Job, delay: Duration)] = sorted.compactMap { entry in
-            entry.dueAt.map { (.backUp(entry.plan), max($0 - time, wait(entry.backups))) }
+            if doubts[entry.plan.order.volume] == .unused { return nil }
+            return entry.dueAt.map { (.backUp(entry.plan), max($0 - time, wait(entry.backups))) }
         }
-        jobs += sorted.filter { $0.needsPrune && !$0.plan.policy.keep.isEmpty }.map {
-            (.prune($0.plan), wait($0.prunes))
-        }
+        jobs += sorted.filter { $0.needsPrune && !$0.plan.policy.keep.isEmpty && doubts[$0.plan.order.volume] == nil }
+            .map {
+                (.prune($0.plan), wait($0.prunes))
+            }
         return jobs.min { $0.delay < $1.delay }
     }
 

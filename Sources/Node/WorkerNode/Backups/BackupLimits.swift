@@ -6,8 +6,10 @@ enum BackupLimits {
     static let beforeTimeout = Duration.seconds(3600)
     /// The longest sleep of the schedule, which therefore notices a changed wall clock and a replaced volume.
     static let scheduleInterval = Duration.seconds(30)
-    /// The schedule's interval while an order's volume does not exist yet.
-    static let missingVolumeInterval = Duration.seconds(2)
+    /// The schedule's interval while an order's volume does not exist yet, or the managers have not confirmed an order.
+    static let waitingInterval = Duration.seconds(2)
+    /// How often a restore that may not fit looks at the free space.
+    static let roomInterval = Duration.milliseconds(100)
     /// The kernel takes file times from a clock that lags by up to a timer tick, and some file systems round them.
     static let changeTimeTolerance = Duration.seconds(1)
     /// Progress messages that wait for a slow caller; older ones are dropped.

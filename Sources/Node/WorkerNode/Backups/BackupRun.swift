@@ -43,9 +43,10 @@ struct BackupRun: Sendable {
         // While the directory is open, no other one can get its inode number.
         let data = SharedDescriptor(try File.open(folders.data(name), O_RDONLY | O_DIRECTORY))
         report(BackupProgress("opening the repository"))
-        let parent = try await restic.snapshots(of: name).last { $0.host == hostname }
+        let parent = try await lastSnapshot()
         let skipped = try await runBefore()
-        let tags = SnapshotTags(volume: name, isScheduled: isScheduled, labels: volume.definition.labels)
+        let tags = SnapshotTags(
+            volume: name, isScheduled: isScheduled, labels: volume.definition.labels, created: volume.backupIdentity)
         let saved = try await save(
             Restic.Pass(folder: "\(folders.path)/\(name)", host: hostname, tags: tags, parent: parent?.id))
         let present = try? FileIdentity(try File.open(folders.data(name), File.pathOnly))
@@ -148,7 +149,7 @@ struct BackupRun: Sendable {
         var first = try await read(pass, isLive: true)
         // Changing a tag needs an exclusive lock. If another node is writing, the second pass does without.
         if await !hasChanged(since: first.time), (try? await restic.mark(first.id, isLive: false)) != nil {
-            let marked = try await restic.snapshots(of: name).last { $0.host == hostname }
+            let marked = try await lastSnapshot()
             return Saved(id: marked?.id ?? first.id, time: first.time)
         }
         let secondBegan = Clock.wallTime
@@ -160,7 +161,9 @@ struct BackupRun: Sendable {
             return saved
         } catch let excess as FreezeExcess {
             // restic may have finished between the thaw and its cancellation.
-            let late = try await restic.snapshots(of: name).filter { $0.host == hostname && $0.time >= secondBegan }
+            let late = try await restic.snapshots(of: name).filter {
+                $0.host == hostname && $0.time >= secondBegan && $0.time <= Clock.wallTime
+            }
             for snapshot in late where !snapshot.tags.isLive { await discard(snapshot.id) }
             first.warning = excess.warning
             return first
@@ -187,6 +190,10 @@ struct BackupRun: Sendable {
     }
 
     // MARK: Steps
+
+    private func lastSnapshot() async throws -> ResticSnapshot? {
+        try await restic.snapshots(of: name).last(of: hostname, until: Clock.wallTime)
+    }
 
     private func read(_ pass: Restic.Pass, isLive: Bool = false) async throws -> Saved {
         var pass = pass
@@ -228,6 +235,11 @@ struct BackupRun: Sendable {
             try await restic.forget(snapshot)
         } catch { tasks.log.warning("the needless backup \(snapshot) of \(name) stays: \(error)") }
     }
+}
+
+extension Volume {
+    /// The value for ``SnapshotTags/created``. No new volume lacks a creation time, so none shares the substitute.
+    var backupIdentity: Timestamp { created ?? .zero }
 }
 
 /// Removes a staging folder after `body`. If that fails, swarmd removes it when it next starts.

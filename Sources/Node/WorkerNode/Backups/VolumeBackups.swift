@@ -12,6 +12,8 @@ import Synchronization
 /// Backs up this node's volumes, one at a time, and restores them.
 public final class VolumeBackups: Sendable {
     private let tasks: ContainerTasks
+    private let worker: Worker
+    private let transfers: VolumeTransfers
     private let hostname: String
     private let stateFolder: String
     private let runFolder: String
@@ -28,8 +30,13 @@ public final class VolumeBackups: Sendable {
 
     private var volumes: NodeVolumes { tasks.volumes }
 
-    public init(tasks: ContainerTasks, hostname: String, stateFolder: String, runFolder: String, log: Logger) {
+    public init(
+        tasks: ContainerTasks, worker: Worker, transfers: VolumeTransfers, hostname: String, stateFolder: String,
+        runFolder: String, log: Logger
+    ) {
         self.tasks = tasks
+        self.worker = worker
+        self.transfers = transfers
         self.hostname = hostname
         self.stateFolder = stateFolder
         self.runFolder = runFolder
@@ -72,13 +79,14 @@ public final class VolumeBackups: Sendable {
             let plans = plans(for: orders)
             schedule.follow(plans, time: Clock.wallTime)
             reportStatuses(schedule, ordered: Set(orders.map(\.volume)))
-            let next = schedule.next(time: Clock.wallTime, now: Clock.now)
+            let doubts = await doubts(about: plans)
+            let next = schedule.next(time: Clock.wallTime, now: Clock.now, doubts: doubts)
             if let next, next.delay == .zero {
                 await execute(next.job, &schedule)
                 source.yield()
             } else if !orders.isEmpty {
-                let isComplete = plans.count == Set(orders.map(\.volume)).count
-                let longest = isComplete ? BackupLimits.scheduleInterval : BackupLimits.missingVolumeInterval
+                let isComplete = doubts.isEmpty && plans.count == Set(orders.map(\.volume)).count
+                let longest = isComplete ? BackupLimits.scheduleInterval : BackupLimits.waitingInterval
                 alarm.set(for: Clock.now + min(next?.delay ?? longest, longest)) { source.yield() }
             }
         }
@@ -102,6 +110,23 @@ public final class VolumeBackups: Sendable {
         return Array(plans.values)
     }
 
+    /// Asks the worker, because after a reconnection the orders here are outdated for a moment.
+    private func doubts(about plans: [BackupSchedule.Plan]) async -> [String: BackupSchedule.Doubt] {
+        let confirmed = await worker.confirmedVolumeOrders
+        var doubts: [String: BackupSchedule.Doubt] = [:]
+        for order in plans.map(\.order) where !confirmed.contains(.backup(order)) {
+            doubts[order.volume] = await tasks.freezer.runningContainers(of: [order.volume]).isEmpty ? .unused : .inUse
+        }
+        // An ended task's order outlasts a takeover, and the node has yet to set the volume aside.
+        for case .transfer(let order) in confirmed
+        where order.transfer.source == transfers.node && order.transfer.phase.isHandedOver {
+            for plan in plans where order.transfer.volumes.contains(plan.order.volume) {
+                doubts[plan.order.volume] = .unused
+            }
+        }
+        return doubts
+    }
+
     private func reportStatuses(_ schedule: BackupSchedule, ordered: Set<String>) {
         let names = state.withLock { state in
             defer { state.known = ordered }
@@ -123,8 +148,9 @@ public final class VolumeBackups: Sendable {
                 schedule.onSuccess(job, warning: result.warning)
             case .prune(let plan):
                 try await turns.take("") { [self] in
+                    guard let volume = try volumes.folders.find(plan.order.volume) else { return }
                     try await restic(plan.order.repository).keep(
-                        plan.policy.keep, of: plan.order.volume, host: hostname)
+                        plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity)
                 }
                 schedule.onSuccess(job)
             }
@@ -168,28 +194,29 @@ public final class VolumeBackups: Sendable {
         try VolumeName.check(name)
         let existing = try volumes.folders.find(name)
         if let existing { try checkReplaceable(existing) }
-        let usable = try DiskRoom(at: volumes.folders.path).usableBytes
-        guard order.bytes <= usable else {
-            throw Failure(
-                .resourceExhausted,
-                "the backup needs \(order.bytes >> 20) MiB, but \(hostname) has \(usable >> 20) MiB free for volumes: make "
-                    + "room, or restore on another node")
-        }
         let restic = try restic(order.repository)
+        let room = RestoreRoom(bytes: order.bytes, hostname: hostname) { [path = volumes.folders.path] in
+            try DiskRoom(at: path).usableBytes
+        }
+        try room.check(restoresHoles: try await restic.restoresHoles())
         report(BackupProgress("opening the repository"))
         try await restic.open()
         let staging = try volumes.stagingFolder()
         var result = BackupProgress()
         result.snapshot = order.snapshot
         result.keptAs = try await removing(staging) {
-            try await restic.restore(order.snapshot, into: staging) {
-                report(BackupProgress("restoring", doneBytes: min($0.doneBytes, order.bytes), totalBytes: order.bytes))
+            try await room.watching {
+                try await restic.restore(order.snapshot, into: staging) {
+                    let done = min($0.doneBytes, order.bytes)
+                    report(BackupProgress("restoring", doneBytes: done, totalBytes: order.bytes))
+                }
             }
             try checkDownload(staging, order)
             try Task.checkCancellation()
             return try await volumes.install(staging, as: name, labels: existing?.definition.labels ?? order.labels)
                 ?? ""
         }
+        await transfers.restartSending(of: name)
         log.info("the volume \(name) is restored from \(order.snapshot) in \(order.repository.name)")
         update { $0.known.insert(name) }
         return result

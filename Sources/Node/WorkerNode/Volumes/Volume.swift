@@ -41,10 +41,7 @@ extension Volume {
     var slot: VolumeSlot? { VolumeSlot(labels: definition.labels) }
 }
 
-public enum VolumeName {
-    /// Docker's label for anonymous volumes.
-    public static let anonymousLabel = "com.docker.volume.anonymous"
-
+extension VolumeName {
     /// 64 hexadecimal digits.
     static func random() -> String {
         var source = SystemRandomNumberGenerator()
@@ -52,17 +49,6 @@ public enum VolumeName {
             let digits = String(source.next() as UInt64, radix: 16)
             return String(repeating: "0", count: 16 - digits.count) + digits
         }.joined()
-    }
-
-    /// Validates a name, which is used as a directory name.
-    static func check(_ name: String) throws(Failure) {
-        guard let first = name.utf8.first, first.isLetterOrDigit, name.utf8.count <= VolumeLimits.nameBytes,
-            name.utf8.allSatisfy({ $0.isLetterOrDigit || "_.-".utf8.contains($0) })
-        else {
-            throw Failure(
-                .invalidArgument,
-                "\"\(name)\" is not a volume name: letters, digits, _, . and -, beginning with a letter or digit")
-        }
     }
 }
 

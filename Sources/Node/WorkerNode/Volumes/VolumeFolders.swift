@@ -216,7 +216,7 @@ extension VolumeFolders {
     /// Renames a volume to `NAME-aside-20261225T140320`, and forgets everything but its data and the user's labels.
     func keepAside(_ volume: Volume, now: Timestamp) throws(Failure) -> Volume {
         let stamp = now.rfc3339.prefix(19).filter { $0 != "-" && $0 != ":" }
-        let base = "\(volume.name.prefix(VolumeLimits.nameBytes - 40))-aside-\(stamp)"
+        let base = "\(volume.name.prefix(ModelLimits.volumeNameBytes - 40))-aside-\(stamp)"
         var kept = volume
         kept.name = (1...).lazy.map { $0 == 1 ? base : "\(base)-\($0)" }.first { !File.exists("\(path)/\($0)") } ?? base
         kept.mountpoint = data(kept.name)

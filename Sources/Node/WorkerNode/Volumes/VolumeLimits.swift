@@ -1,6 +1,5 @@
 /// The limits and timeouts of volumes.
 enum VolumeLimits {
-    static let nameBytes = 255
     /// Maximum size of a volume's record, or of a container's claims.
     static let recordBytes = 4 << 20
 

@@ -105,6 +105,15 @@ public actor VolumeTransfers {
         }
     }
 
+    /// Begins a new session for a volume that a restore has replaced, so that no takeover brings its former data back.
+    func restartSending(of name: String) {
+        for (id, former) in sendings where !isStopped && former.order.transfer.volumes.contains(name) {
+            let fresh = sending(former.order)
+            sendings[id] = fresh
+            replaceJob(id, .send) { await self.perform(.send, fresh.order.transfer, fresh) }
+        }
+    }
+
     /// The progress of the move that the volume is part of.
     func progress(of name: String) -> (copied: UInt64, total: UInt64)? {
         let move = sendings.values.first {

@@ -1,0 +1,17 @@
+public import Primitives
+
+public enum VolumeName {
+    /// Docker's label for anonymous volumes.
+    public static let anonymousLabel = "com.docker.volume.anonymous"
+
+    /// Validates a name, which is used as a directory name.
+    public static func check(_ name: String) throws(Failure) {
+        guard let first = name.utf8.first, first.isLetterOrDigit, name.utf8.count <= ModelLimits.volumeNameBytes,
+            name.utf8.allSatisfy({ $0.isLetterOrDigit || "_.-".utf8.contains($0) })
+        else {
+            throw Failure(
+                .invalidArgument,
+                "\"\(name)\" is not a volume name: letters, digits, _, . and -, beginning with a letter or digit")
+        }
+    }
+}
