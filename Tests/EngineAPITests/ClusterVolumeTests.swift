@@ -129,6 +129,7 @@ import Testing
     /// `n2` runs a task whose volume asks for a standby copy, and has none that is complete.
     @Test(arguments: [
         (VolumeTransfer.Phase.switched, 5, ""), (.switched, 90, "it has no standby copy"),
+        (.cancelled, 5, "no other volume of this name (there is one on n3)"),
         (.takenOver, 5, "it has no standby copy"), (.standby, 5, ""), (.standby, 90, "nothing can take over"),
     ])
     func aMissingCopyIsAProblemUnlessItIsAboutToCome(phase: VolumeTransfer.Phase, age: Int, expected: String)
@@ -136,7 +137,8 @@ import Testing
     {
         try await FakeEngine.serve { engine in
             try await engine.cluster.addWorker(2, volumes: [NodeVolume(name: "data", usedAt: .zero)])
-            try await engine.cluster.addWorker(3)
+            let namesakes = phase == .cancelled ? [NodeVolume(name: "data", usedAt: .zero)] : []
+            try await engine.cluster.addWorker(3, volumes: namesakes)
             let (here, other) = (NodeID(value: 2), NodeID(value: 3))
             let service = Service(id: ServiceID(value: 4), spec: spec(mounting: ["swarm.standby": "30s"]))
             var task = ClusterTask(
@@ -150,6 +152,14 @@ import Testing
             try await engine.cluster.changeCluster { $0.transfers = [transfer] }
             let problems = try #require(try await list(engine).Volumes.first).Problems
             #expect(expected.isEmpty ? problems.isEmpty : problems.first?.contains(expected) == true, "\(problems)")
+        }
+    }
+
+    @Test func aDisconnectedNodeIsNotCalledDown() async throws {
+        try await FakeEngine.serve { engine in
+            try await fill(engine)
+            try await engine.cluster.apply([.observeNode(NodeID(value: 2), NodeStatus(state: .disconnected), nil)])
+            #expect(try await list(engine).Transfers.map(\.Fault) == ["node n2 is disconnected"])
         }
     }
 

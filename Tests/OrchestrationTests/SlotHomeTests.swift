@@ -99,7 +99,8 @@ import Testing
         try settle(&world)
         try world.observe(old, .shutdown)
         try settle(&world)
-        #expect(world.active(db).map(\.status.error) == ["its volumes are on node n1, which is drained"])
+        let reason = "its volumes are on node n1, which is drained; `swarmctl volume move` takes them to another node"
+        #expect(world.active(db).map(\.status.error) == [reason])
         try world.update(db) { $0.labels = [:] }
         try settle(&world)
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[1]])

@@ -140,13 +140,60 @@ import Testing
         #expect(test.places(db) == [1] && test.keptAside == ["n1/data"] && test.phases == [.standby])
     }
 
-    @Test mutating func removingTheSourceHandsTheVolumeOverAtOnce() throws {
+    @Test mutating func aRemovedSourceIsReplacedOnlyAfterItsTaskMustHaveStopped() throws {
         let db = try deploy()
+        try test.play(for: 100, step: 100)
         try test.remove(0)
-        try test.play(for: 1)
+        try test.play(for: 39)
+        let waiting = try #require(test.world.active(db).first)
+        #expect(test.phases == [.standby] && waiting.nodeID == nil)
+        #expect(waiting.status.error.hasPrefix("its standby copy on node n2 takes over once"))
+        try test.play(for: 2)
         #expect(test.places(db) == [1] && test.created == ["n1/data"] && standbyNodes == [2])
         try test.play(for: 600, step: 300)
         #expect(test.phases == [.standby])
+    }
+
+    @Test mutating func aSourceThatWasDownLongEnoughIsReplacedAtItsRemoval() throws {
+        let db = try deploy()
+        try test.play(for: 400, step: 400)
+        try test.set(0, isDown: true)
+        try test.play(for: 60, step: 20)
+        try #require(test.places(db) == [nil])
+        try test.remove(0)
+        try test.play(for: 1)
+        #expect(test.places(db) == [1])
+    }
+
+    @Test mutating func aForcedMoveToAnotherNodeNamesTheCopy() throws {
+        try deploy()
+        try test.set(0, isDown: true)
+        let refusal = test.refusal { try $0.move(from: 0, to: 2, isForced: true) }
+        #expect(refusal.contains("the standby copy is on node n2: `swarmctl volume move --force n1/data n2`"))
+    }
+
+    @Test mutating func theTargetOfAnEarlierTakeoverGetsACopyAgain() throws {
+        let db = try deploy()
+        try test.set(0, isDown: true)
+        try test.play(for: 40, step: 20)
+        try test.set(1, .drain)
+        try test.play(for: 11)
+        try #require(test.places(db) == [2] && standbyNodes == [])
+        try test.set(1, .active)
+        try test.play()
+        #expect(standbyNodes == [1])
+    }
+
+    @Test mutating func formerDataOfTheSlotGivesWayOnlyIfNoOtherNodeIsLeft() throws {
+        test = try TransferWorld(nodes: 4)
+        try deploy()
+        try test.report(2) { $0["data"] = NodeVolume(name: "data", usedAt: .zero, usedBy: "db.1") }
+        try test.set(1, .drain)
+        try test.play()
+        #expect(standbyNodes == [3])
+        try test.set(3, .drain)
+        try test.play()
+        #expect(standbyNodes == [2])
     }
 
     /// The takeover's record stays as long as the lost node does.

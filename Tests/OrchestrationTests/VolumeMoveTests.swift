@@ -39,6 +39,18 @@ import Testing
         #expect(test.phases == [] && test.originals() == [2] && test.created == ["n1/data"] && test.keptAside == [])
     }
 
+    @Test(arguments: [true, false]) mutating func aMoveEndsWhenTheConstraintsExcludeItsTarget(isSwitching: Bool) throws
+    {
+        let db = try test.deploy()
+        test.copyLimit = isSwitching ? .caughtUp : .partial
+        try test.move(from: 0, to: 2)
+        try test.play { $0.phases == [.switching] }
+        try test.update(db) { $0.task.placement.constraints = [Constraint(key: .hostname, .notEqual("n3"))] }
+        try test.play(for: 10)
+        #expect(try test.transfer().fault == "node n3 does not satisfy the constraints or platforms of db")
+        #expect(test.phases == [.cancelled] && test.places(db) == [0] && test.created == ["n1/data"])
+    }
+
     @Test mutating func servicesThatShareAVolumeMoveTogetherWithAllTheirVolumes() throws {
         let db = try test.deploy()
         let web = try test.deploy("web", [TransferWorld.mount("data"), TransferWorld.mount("logs")])

@@ -66,6 +66,7 @@ import Testing
         return tasks[0].status.error
     }
 
+    private static let move = "; `swarmctl volume move` takes them to another node"
     private static let wayOut = "; with the label swarm.sticky=false it starts elsewhere, on empty ones"
 
     @Test(arguments: [true, false]) func aTaskWaitsForTheDrainedNodeThatHasItsVolume(isTold: Bool) throws {
@@ -82,7 +83,7 @@ import Testing
         for node in [0, 2] { try drain(&world, node, .active) }
         try end(&world, old)
         try settle(&world)
-        #expect(try wait(of: db, in: world) == "its volumes are on node n2, which is drained" + Self.wayOut)
+        #expect(try wait(of: db, in: world) == "its volumes are on node n2, which is drained" + Self.move + Self.wayOut)
         try drain(&world, 1, .active)
         try settle(&world)
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[1]])
@@ -138,7 +139,7 @@ import Testing
         try drain(&world, 2, .pause)
         let db = try database(&world)
         try settle(&world)
-        #expect(try wait(of: db, in: world) == "its volumes are on node n3, which is paused" + Self.wayOut)
+        #expect(try wait(of: db, in: world) == "its volumes are on node n3, which is paused" + Self.move + Self.wayOut)
         // A user removes the volume on that node, which leaves only the older one.
         try tell(&world, 2)
         try settle(&world)
@@ -270,7 +271,7 @@ import Testing
         #expect(
             outcome.placed.isEmpty
                 && outcome.obstacles.map(\.explanation) == [
-                    "its volumes are on node n1, which is paused" + Self.wayOut
+                    "its volumes are on node n1, which is paused" + Self.move + Self.wayOut
                 ])
     }
 }

@@ -65,9 +65,20 @@ import Testing
         let tasks = [try JSONDecoder().decode(Docker.Task.self, from: Data(text.utf8)), try task(of: "web")]
         let services = try [service("db", "{}"), service("web", "{}")]
         #expect(
-            RemovalNotice.text("n2", tasks, services)
+            RemovalNotice.text("n2", id: "id2", tasks, services)
                 == "starting elsewhere with empty volumes, since theirs stay on n2: db")
-        #expect(RemovalNotice.text("n", tasks, services) == nil)
+        #expect(RemovalNotice.text("n", id: "id", tasks, services) == nil)
+        let volumes = ["2", "3"].map { number in
+            var volume = Docker.ClusterVolume(Name: "data", NodeID: "id" + number, Node: "n" + number)
+            volume.Services = ["db"]
+            return volume
+        }
+        let lost = "volumes that leave the cluster with n2: data"
+        #expect(RemovalNotice.text("n2", id: "id2", [], services, .init(Volumes: volumes)) == lost)
+        #expect(
+            RemovalNotice.text("n2", id: "id2", tasks, services, .init(Volumes: volumes))
+                == lost + "\ndb starts on other data, in a volume of the same name (n3/data), "
+                + "or with an empty one if it may not run there")
     }
 
     @Test func `A single-replica service with a local volume is reported as stopped`() throws {

@@ -94,8 +94,18 @@ import Testing
         let row = ClusterVolumeListing.rows(of: list, now: now)[0]
         #expect(row["Copy"] == "standby on n3, as of 12 seconds ago")
         #expect(row["UsedBy"] == "db.1" && row["LastBackup"] == "none from this node")
-        let notice = RemovalNotice.text("n2", [], [], list, now: now)
+        let notice = RemovalNotice.text("n2", id: "id2", [], [], list, now: now)
         #expect(notice?.hasPrefix("the standby copy on n3 takes over, with the data of ") == true)
+    }
+
+    @Test func onlyARemovalThatIsAcceptedNamesTheLostVolumes() async throws {
+        try await FakeEngine.serve { engine in
+            try await engine.cluster.addWorker(2, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            let refused = try await CommandLineTool.swarmctl.run(["node", "rm", "n2"], on: engine)
+            #expect(refused.stderr.hasPrefix("swarmctl: node n2 is not down"), "\(refused)")
+            let forced = try await CommandLineTool.swarmctl.run(["node", "rm", "--force", "n2"], on: engine)
+            #expect(forced.stderr == "volumes that leave the cluster with n2: data\n", "\(forced)")
+        }
     }
 
     @Test func aTaskOnAStandbyCopyShowsTheTimeOfItsData() throws {

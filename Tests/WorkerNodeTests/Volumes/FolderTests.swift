@@ -1,3 +1,4 @@
+import ClusterMessages
 import ClusterModel
 import LinuxSystem
 import Primitives
@@ -82,6 +83,22 @@ import Testing
         #expect(refused?.message.contains("`swarmctl volume rm --force torn`") == true)
         try await volumes.remove("torn", force: true)
         #expect(try await volumes.list().volumes.map(\.name) == ["whole"])
+    }
+
+    @Test func forceRemovesACopyOnlyIfNoOrderCoversIt() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        let standby = VolumeTransfer(
+            id: TransferID(value: 1), volumes: ["data"], source: NodeID(value: 1), target: NodeID(value: 2),
+            phase: .standby, since: .zero)
+        _ = try await volumes.beginCopy(
+            of: CopyStart.Volume(name: "data", labels: [:], createdAt: .zero, usedBy: ""), for: standby.id)
+        volumes.transfers.withLock { $0 = [(standby, isSource: false)] }
+        let refused = await refusal { try await volumes.remove("data", force: true) }
+        #expect(refused?.message.contains("is a copy of another node's") == true)
+        volumes.transfers.withLock { $0 = [] }
+        try await volumes.remove("data", force: true)
+        #expect(try await volumes.list().volumes.isEmpty)
     }
 
     /// A private copy of a volume's mount would keep the volume mounted after its last user.

@@ -201,10 +201,8 @@ struct NodeRemove: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         for node in nodes {
-            // The notice is optional: a node can be removed even if tasks cannot be listed.
-            let notice = try? await RemovalNotice.text(of: node, engine)
+            await RemovalNotice.show(of: node, isForced: force, engine)
             do {
-                if let notice { Console.error(notice) }
                 try await engine.remove("nodes", [node], force ? [("force", "true")] : [])
             } catch var failure as CommandFailure where failure.message.hasSuffix("is not down and can't be removed") {
                 // The daemon uses Docker's message, which has the node's ID.

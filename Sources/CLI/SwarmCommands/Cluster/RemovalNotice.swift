@@ -1,52 +1,97 @@
+import ClusterModel
 import DockerSchema
 import Primitives
 
-/// Warns about services that wait for a node because their volumes are there. Once it is removed, they start elsewhere
-/// with empty volumes, or on a standby copy.
+/// Says which volumes leave the cluster with a node, and on which data their services continue.
 enum RemovalNotice {
-    /// Returns the warning; nil if no service is affected. Must be called before the node is removed.
-    static func text(of node: String, _ engine: EngineClient) async throws -> String? {
+    /// Prints the warning, if any. Must be called before the node is removed.
+    static func show(of node: String, isForced: Bool, _ engine: EngineClient) async {
+        do {
+            let found = try await engine.get(["nodes", try await engine.nodeName(node)], as: Docker.Node.self)
+            // The daemon refuses to remove these.
+            if found.Spec.Role == "manager" || found.Status.State == "ready" && !isForced { return }
+            if let notice = try await text(of: found, engine) { Console.error(notice) }
+        } catch let failure as CommandFailure where failure.httpStatus == 400 || failure.httpStatus == 404 {
+            // The removal reports an ambiguous or unknown name.
+        } catch {
+            // Not fatal: the node may need removing because the cluster barely responds.
+            Console.error("cannot tell which volumes are lost with \(node): \(error)")
+        }
+    }
+
+    private static func text(of node: Docker.Node, _ engine: EngineClient) async throws -> String? {
         let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
-        let name = try await engine.nodeName(node)
+        let name = node.Description?.Hostname ?? node.ID
         var volumes = Docker.ClusterVolumeList()
         var doubt: String?
         do {
-            volumes = try await engine.clusterVolumes(.stored, try EngineClient.filters([("node", name)]))
+            volumes = try await engine.clusterVolumes(.stored)
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
             // An older daemon has no such list, and no standby copies.
         } catch {
             doubt = "cannot tell whether standby copies take over from \(name): \(error)"
         }
         let services = try await engine.get(["services"], as: [Docker.Service].self)
-        let lines = [doubt, text(name, tasks, services, volumes)].compactMap { $0 }
+        let keepers = try await engine.servicesWithVolumes()
+        let lines = [doubt, text(name, id: node.ID, tasks, services, volumes, keepers)].compactMap { $0 }
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
     }
 
-    /// - Parameter volumes: the node's own.
+    /// - Parameters:
+    ///   - list: the volumes of all nodes.
+    ///   - keepers: IDs of services with anonymous volumes.
     static func text(
-        _ node: String, _ tasks: [Docker.Task], _ services: [Docker.Service],
-        _ volumes: Docker.ClusterVolumeList = .init(),
-        now: Timestamp = LocalTime.now
+        _ node: String, id: String, _ tasks: [Docker.Task], _ services: [Docker.Service],
+        _ list: Docker.ClusterVolumeList = .init(), _ keepers: Set<String> = [], now: Timestamp = LocalTime.now
     ) -> String? {
         var lines: [String] = []
+        var lost = list.Volumes.filter { $0.NodeID == id }
         var covered: Set<String> = []
-        for copy in volumes.Transfers where copy.Phase == .standby {
-            guard let time = copy.DataTime else { continue }
-            covered.formUnion(volumes.Volumes.filter { $0.TransferID == copy.ID }.flatMap(\.Services))
+        for copy in list.Transfers where [.standby, .copying, .switching].contains(copy.Phase) {
+            let copied = lost.filter { $0.TransferID == copy.ID }
+            guard let time = copy.DataTime, !copied.isEmpty else { continue }
+            covered.formUnion(copied.flatMap(\.Services))
+            lost.removeAll(where: copied.contains)
             lines.append(
-                "the standby copy on \(copy.Target) takes over, with the data of \(LocalTime.text(time, now: now)): "
-                    + copy.Volumes.joined(separator: ", "))
+                "the standby copy on \(copy.Target) takes over, with the data of \(LocalTime.text(time, now: now)), "
+                    + "once the tasks on \(node) must have stopped: " + copy.Volumes.joined(separator: ", "))
+        }
+        if !lost.isEmpty {
+            lines.append("volumes that leave the cluster with \(node): \(lost.map(\.Name).joined(separator: ", "))")
         }
         // The daemon's message for a waiting task.
         let start = "its volumes are on node \(node), "
         let waiting = Set(tasks.filter { $0.Status.Err?.hasPrefix(start) == true }.compactMap(\.ServiceID))
-        let names = Set(services.filter { waiting.contains($0.ID) }.map { $0.Spec.Name ?? $0.ID }).subtracting(covered)
-        if !names.isEmpty {
-            lines.append(
-                "starting elsewhere with empty volumes, since theirs stay on \(node): \(names.sorted().joined(separator: ", "))"
-            )
+        let present = Set(tasks.filter { $0.NodeID == id }.compactMap(\.ServiceID))
+        let tied = services.filter {
+            waiting.contains($0.ID) || present.contains($0.ID) && $0.volumeTie(keepers) == .firm
         }
+        let names = Set(tied.map { $0.Spec.Name ?? $0.ID }).subtracting(covered).sorted()
+        lines += fates(of: names, losing: lost, on: node, others: list.Volumes.filter { $0.NodeID != id })
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
+    }
+
+    /// Says on which data the services start. The scheduler prefers any volume of the right name to an empty one.
+    private static func fates(
+        of services: [String], losing lost: [Docker.ClusterVolume], on node: String, others: [Docker.ClusterVolume]
+    ) -> [String] {
+        var lines: [String] = []
+        var emptied: [String] = []
+        for service in services {
+            let names = Set(lost.filter { $0.Services.contains(service) }.map(\.Name))
+            let namesakes = others.filter { names.contains($0.Name) }.map { "\($0.Node)/\($0.Name)" }.sorted()
+            if namesakes.isEmpty {
+                emptied.append(service)
+                continue
+            }
+            lines.append(
+                "\(service) starts on other data, in a volume of the same name (\(namesakes.joined(separator: ", "))), "
+                    + "or with an empty one if it may not run there")
+        }
+        if emptied.isEmpty { return lines }
+        return lines + [
+            "starting elsewhere with empty volumes, since theirs stay on \(node): \(emptied.joined(separator: ", "))"
+        ]
     }
 }

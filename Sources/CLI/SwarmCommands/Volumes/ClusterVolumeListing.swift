@@ -74,7 +74,7 @@ enum ClusterVolumeListing {
 }
 
 extension Docker.VolumeTransfer {
-    /// The bytes that the present pass has yet to read; nil if unknown.
+    /// The bytes that the present pass has yet to send; nil if unknown.
     var bytesLeft: Int64? {
         guard let total = TotalBytes, let copied = CopiedBytes else { return nil }
         return total - min(total, max(0, copied))

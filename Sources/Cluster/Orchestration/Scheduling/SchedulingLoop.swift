@@ -285,11 +285,8 @@ struct SchedulingRound {
     /// that node was removed.
     private mutating func placeAtHome(_ task: ClusterTask) -> Bool {
         guard let index = homes[task.id].flatMap({ indexes[$0] }) else { return false }
-        if let obstacle = obstacle(to: task, index) {
-            let name = loads[index].node.hostname
-            let isAsked = tables.services[task.serviceID]?.spec.isSticky == true
-            let wayOut = isAsked ? "" : "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
-            batch.explain(task, "its volumes are on node \(name), which \(obstacle)\(wayOut)", now: now)
+        if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index)) {
+            batch.explain(task, reason, now: now)
         } else {
             assign(task, to: index)
         }

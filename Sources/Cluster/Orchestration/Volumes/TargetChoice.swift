@@ -50,15 +50,22 @@ struct TargetChoice {
 
     /// The node that the scheduler would choose for the group's tasks, among those that have no volume of its names.
     ///
-    /// - Parameter excluded: nodes that are not considered.
-    mutating func best(for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>) -> NodeID? {
+    /// - Parameters:
+    ///   - excluded: nodes that are not considered.
+    ///   - displacesLeftovers: also consider nodes with former data of these tasks, which they then keep aside.
+    mutating func best(
+        for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>, displacesLeftovers: Bool = false
+    ) -> NodeID? {
         guard let first = group.tasks.first else { return nil }
         let cancelled = Set(tables.transfers.filter { $0.phase == .cancelled }.map(\.id))
         for candidate in scheduling().outlook(for: first).compactMap(\.candidate).sorted() {
             guard candidate.node != source.id, !excluded.contains(candidate.node),
                 let node = tables.nodes[candidate.node],
                 group.volumes.compactMap({ node.volumes.named($0) })
-                    .allSatisfy({ $0.copy.map { cancelled.contains($0.transfer) } ?? false }),
+                    .allSatisfy({ volume in
+                        volume.copy.map { cancelled.contains($0.transfer) }
+                            ?? (displacesLeftovers && isLeftover(volume, of: group, on: node))
+                    }),
                 obstacle(to: group, from: source, on: node) == nil
             else { continue }
             // Count the tasks there, so that the next group goes elsewhere.
@@ -66,6 +73,15 @@ struct TargetChoice {
             return node.id
         }
         return nil
+    }
+
+    /// Whether one of the group's slots was the last to use the volume, and no task or transfer needs it any more.
+    private func isLeftover(_ volume: NodeVolume, of group: VolumeGroup, on node: Node) -> Bool {
+        !volume.isMounted && group.tasks.contains { "\($0.serviceName).\($0.slot)" == volume.usedBy }
+            && !tables.transfers.contains {
+                $0.phase != .cancelled && $0.source == node.id && $0.volumes.contains(volume.name)
+            }
+            && !Residents(of: node, tables).tasks.contains { $0.volumes.contains(volume.name) }
     }
 }
 

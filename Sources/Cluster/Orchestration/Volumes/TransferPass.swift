@@ -156,8 +156,10 @@ struct TransferPass {
     }
 
     /// The targets of other nodes' volumes of the same names. They may not have reported their copies yet.
+    ///
+    /// The record of a takeover does not count: it may outlast the volumes' stay on its target.
     private func nodesBusy(with transfer: VolumeTransfer) -> Set<NodeID> {
-        let others = transfers.filter { $0.phase != .cancelled && $0.source != transfer.source }
+        let others = transfers.filter { $0.phase.isSending && $0.source != transfer.source }
         return Set(others.filter { $0.volumes.contains(where: transfer.volumes.contains) }.map(\.target))
     }
 
@@ -207,8 +209,10 @@ struct TransferPass {
             var target = present.flatMap { tables.nodes[$0.target] }.flatMap { isOfUse($0, for: group) ? $0.id : nil }
             if target != nil, present?.volumes == group.volumes { continue }
             if target == nil, hasRoom {
-                target = choice.best(
-                    for: group, from: node, without: nodesBusy(with: standby).union(related.map(\.target)))
+                let excluded = nodesBusy(with: standby).union(related.map(\.target))
+                target =
+                    choice.best(for: group, from: node, without: excluded)
+                    ?? choice.best(for: group, from: node, without: excluded, displacesLeftovers: true)
             }
             guard let target else {
                 outcome.lacksStandby = true

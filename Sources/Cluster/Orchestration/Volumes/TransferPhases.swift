@@ -8,9 +8,7 @@ extension TransferPass {
         _ transfer: VolumeTransfer, from source: Node?, to target: Node, _ group: VolumeGroup?
     ) -> VolumeTransfer? {
         let dataTime = target.copy(for: transfer)?.dataTime
-        guard let source else {
-            return dataTime.map { transfer.takenOver(withDataOf: $0, at: now) } ?? transfer.cancelled("", at: now)
-        }
+        guard let source else { return lost(transfer, on: target) }
         // The source has lost its volumes. Without an order, the target keeps a complete copy under another name.
         guard let group, transfer.volumes.allSatisfy(group.volumes.contains) else { return nil }
         var next = transfer
@@ -76,6 +74,7 @@ extension TransferPass {
                 ? transfer.cancelled(fault, at: now) : next.with(fault)
         }
         if source.status.state != .ready { return next.with("node \(source.hostname) is down") }
+        if let fault = misfit(of: next, on: target) { return transfer.cancelled(fault, at: now) }
         // A user who follows a move can cancel it, but a drain has to end by itself.
         if transfer.isOfDrain, let fault = source.fault(of: transfer) {
             if transfer.fault.isEmpty { next.since = now }
@@ -92,10 +91,32 @@ extension TransferPass {
         return isUpdating || source.fault(of: transfer) != nil ? next : next.entering(.switching, at: now)
     }
 
-    /// The source was removed during a move. A copy that began as a standby copy is complete.
-    private func lost(_ transfer: VolumeTransfer, on target: Node) -> VolumeTransfer {
-        target.copy(for: transfer)?.dataTime.map { transfer.takenOver(withDataOf: $0, at: now) }
-            ?? transfer.cancelled("its source was removed", at: now)
+    /// The fault that marks a transfer whose `since` is the time at which its source was found removed.
+    private static let fencingFault = "its source was removed, and may still run the tasks"
+
+    /// Hands the volumes of a removed node over to a complete copy, once its tasks must have stopped: `node rm --force`
+    /// also removes nodes that are up.
+    private mutating func lost(_ transfer: VolumeTransfer, on target: Node) -> VolumeTransfer {
+        guard let copy = target.copy(for: transfer), let dataTime = copy.dataTime else {
+            return transfer.cancelled(transfer.phase == .standby ? "" : "its source was removed", at: now)
+        }
+        let isWaiting = transfer.fault == Self.fencingFault
+        // `failover` gives a standby copy a fault only after it has waited for the source's tasks.
+        let isFenced = copy.stage == .final || transfer.phase == .standby && !isWaiting && !transfer.fault.isEmpty
+        let patience = transfer.slots.compactMap { tables.services[$0.service]?.spec }
+            .filter { $0.standbyInterval != nil }.compactMap { $0.disconnect(.replaceAfter) }.max()
+        var next = transfer.with(Self.fencingFault)
+        if !isWaiting { next.since = now }
+        if !isFenced, let patience, !hasPassed(patience, since: next.since) { return next }
+        return transfer.takenOver(withDataOf: dataTime, at: now)
+    }
+
+    /// Why the target no longer suits a service that was updated during the move; nil if it does.
+    private func misfit(of transfer: VolumeTransfer, on target: Node) -> String? {
+        let specs = transfer.slots.compactMap { tables.services[$0.service]?.spec }
+        return specs.first { !target.satisfies($0.task.placement) }.map {
+            "node \(target.hostname) does not satisfy the constraints or platforms of \($0.name)"
+        }
     }
 
     mutating func switching(
@@ -107,6 +128,9 @@ extension TransferPass {
         let needed = tasks.filter(\.isActive).flatMap { tables.volumeNames(of: $0, on: source) }
         if let name = needed.first(where: { source.hasOriginal($0) && !transfer.volumes.contains($0) }) {
             return transfer.cancelled("the tasks began to use the volume \(name) during the move", at: now)
+        }
+        if source.status.state == .ready, let fault = misfit(of: transfer, on: target) {
+            return transfer.cancelled(fault, at: now)
         }
         #if MUTANT_SWITCHED_EARLY
             let isComplete = !tasks.contains { $0.nodeID == source.id && $0.isActive }
@@ -141,6 +165,14 @@ extension TransferPass {
         if let fault = source.fault(of: transfer), hasPassed(OrchestrationLimits.switchFaultTime, since: transfer.since)
         {
             return fault
+        }
+        // Resources and ports may be held for a moment by tasks that are ending.
+        if let waiting = tasks.first(where: { $0.isActive && $0.isUnassigned && !$0.status.error.isEmpty }),
+            hasPassed(OrchestrationLimits.switchFaultTime, since: max(transfer.since, waiting.meta.createdAt)),
+            let obstacle = choice.obstacle(
+                to: VolumeGroup(volumes: transfer.volumes, tasks: [waiting]), from: source, on: target)
+        {
+            return obstacle
         }
         guard hasPassed(OrchestrationLimits.moveTimeout, since: transfer.since) else { return nil }
         let waiting = tasks.first { $0.isActive && $0.isUnassigned }.map { ": \($0.status.error)" } ?? ""

@@ -55,6 +55,23 @@ extension ClusterTables {
         return placeOfVolumes(of: task, among: spec.mode == .replicated(1) ? nil : users ?? VolumeUsers(self))
     }
 
+    /// Why the task cannot be assigned to its home yet; nil if it can.
+    func reasonToWait(_ task: ClusterTask, for home: Node, _ obstacle: PlacementObstacle?) -> String? {
+        let coming = transfer(leading: task).flatMap { $0.phase.isSending ? $0 : nil }
+        if let coming, nodes[coming.source] == nil {
+            return "its standby copy on node \(home.hostname) takes over once the task on the removed node "
+                + "must have stopped"
+        }
+        guard let obstacle else { return nil }
+        if coming != nil { return "its volumes are moving to node \(home.hostname), which \(obstacle)" }
+        var text = "its volumes are on node \(home.hostname), which \(obstacle)"
+        if home.status.state == .ready { text += "; `swarmctl volume move` takes them to another node" }
+        if services[task.serviceID]?.spec.isSticky != true {
+            text += "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
+        }
+        return text
+    }
+
     /// The node that a replica returns to, as long as it fits there.
     func preferredHome(of task: ClusterTask, _ users: VolumeUsers) -> NodeID? {
         guard task.slot > 0 else { return nil }

@@ -27,8 +27,7 @@ public enum VolumeMoves {
                 let dataTime = target.copy(for: standby)?.dataTime
             else {
                 throw refuse(
-                    "node \(source.hostname) is down, and there is no standby copy; `swarmctl volume restore` uses a backup"
-                )
+                    "node \(source.hostname) is down, and \(wayOut(for: volume, of: source, related, tables))")
             }
             guard isForced else {
                 throw refuse(
@@ -99,6 +98,18 @@ public enum VolumeMoves {
             slots: group.slots,
             dataTime: dataTime)
         return try adding(transfer, to: cluster)
+    }
+
+    /// Says how to go on without a down node, for a user who has named a target without a complete copy.
+    private static func wayOut(
+        for volume: String, of source: Node, _ transfers: [VolumeTransfer], _ tables: ClusterTables
+    ) -> String {
+        for transfer in transfers where transfer.phase.isSending {
+            guard let node = tables.nodes[transfer.target], node.copy(for: transfer)?.dataTime != nil else { continue }
+            return "the standby copy is on node \(node.hostname): "
+                + "`swarmctl volume move --force \(source.hostname)/\(volume) \(node.hostname)` uses it"
+        }
+        return "there is no standby copy; `swarmctl volume restore` uses a backup"
     }
 
     private static func subjects(

@@ -65,9 +65,9 @@ extension ClusterTables {
                 volumeNames(of: task, on: target).contains(where: transfer.volumes.contains)
             else { return false }
             if transfer.phase == .switching { return true }
-            // If the source was just removed, the takeover may not be stored yet.
+            // If the source was just removed, the takeover is not stored yet.
             let isDue =
-                transfer.phase == .standby && nodes[transfer.source] == nil
+                transfer.phase.isSending && nodes[transfer.source] == nil
                 && target.copy(for: transfer)?.dataTime != nil
             guard transfer.phase.isHandedOver || isDue, services[task.serviceID]?.spec.localVolumeTie != VolumeTie.none
             else { return false }

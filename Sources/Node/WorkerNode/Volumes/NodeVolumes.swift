@@ -276,7 +276,7 @@ public final class NodeVolumes: Sendable {
                 .conflict,
                 "remove \(name): volume is in use by \(names); stop that first, and remove it if it is a container")
         }
-        if !force { try checkUsable(name) }
+        if !force || isInTransfer(name) { try checkUsable(name) }
         if volume.definition.driver.isEmpty {
             let data = folders.data(name)
             // Unmount first: the data of a mounted file system must not be deleted.

@@ -85,7 +85,9 @@ struct VolumeEntry {
                 problems.append("its move to \(tables.shownName(of: transfer.target)) waits: \(fault)")
             }
         } else if isProtected, transfer?.hasJustMoved(at: now) != true {
-            standbyProblem = "it has no standby copy: that needs another active node on which its task may run"
+            standbyProblem =
+                "it has no standby copy: that needs another active node on which its task may run"
+                + tables.noteOnNamesakes(of: volume.name, on: node)
         }
         if let standbyProblem { problems.append(standbyProblem) }
     }
@@ -121,6 +123,17 @@ extension ClusterTables {
         nodes[id].flatMap { $0.hostname.isEmpty ? nil : $0.hostname } ?? id.description
     }
 
+    /// A message suffix about the active nodes that cannot take a copy, because they have a volume of its name.
+    fileprivate func noteOnNamesakes(of name: String, on source: Node) -> String {
+        let others = nodes.sorted.filter { node in
+            node.id != source.id && node.status.state == .ready && node.spec.availability == .active
+                && node.description?.volumes?.named(name).map { $0.copy == nil } == true
+        }
+        if others.isEmpty { return "" }
+        return ", and which has no other volume of this name (there is one on "
+            + "\(others.map { shownName(of: $0.id) }.joined(separator: ", ")))"
+    }
+
     /// The moment that the target's data shows; nil while the copy is incomplete.
     fileprivate func dataTime(of transfer: VolumeTransfer) -> Timestamp? {
         if let time = transfer.dataTime { return time }
@@ -134,7 +147,7 @@ extension ClusterTables {
         guard transfer.phase != .cancelled, transfer.phase != .finished else { return nil }
         let needed = transfer.phase.isSending ? [transfer.source, transfer.target] : [transfer.target]
         if let lost = needed.first(where: { nodes[$0]?.status.state != .ready }) {
-            return "node \(shownName(of: lost)) is down"
+            return "node \(shownName(of: lost)) is \(nodes[lost]?.absence ?? "down")"
         }
         guard transfer.phase.isSending else { return transfer.slots.lazy.compactMap { fault(of: $0, transfer) }.first }
         let volumes = nodes[transfer.source]?.description?.volumes ?? []

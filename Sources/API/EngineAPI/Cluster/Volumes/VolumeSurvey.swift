@@ -17,6 +17,11 @@ struct VolumeSurvey {
     }
 }
 
+extension Node {
+    /// The word of `node ls` for a node that is not ready.
+    var absence: String { status.state == .disconnected ? "disconnected" : "down" }
+}
+
 extension EngineAPI {
     /// Asks the nodes concurrently. One deadline covers all of them, so that silent nodes do not add up.
     func survey(_ nodes: [Node], measures: Bool) async -> VolumeSurvey {
@@ -24,7 +29,7 @@ extension EngineAPI {
         let deadline =
             ContinuousClock.now + (measures ? EngineLimits.volumeSizeTimeout : EngineLimits.volumeSurveyTimeout)
         @Sendable func ask(_ node: Node) async -> Result<[VolumeReading], any Error> {
-            guard node.status.state == .ready else { return .failure(Failure(.unavailable, "it is down")) }
+            guard node.status.state == .ready else { return .failure(Failure(.unavailable, "it is \(node.absence)")) }
             let left = deadline - ContinuousClock.now
             guard left > .zero else { return .failure(Failure(.deadlineExceeded, "other nodes took all the time")) }
             do { return .success(try await port.survey(node, measures: measures, timeout: left)) } catch {

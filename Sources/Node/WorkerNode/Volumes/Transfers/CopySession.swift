@@ -204,23 +204,39 @@ struct CopySession {
     @discardableResult
     private func send(isLast: Bool = false) async throws -> Bool {
         let isNews = Atomic(false)
-        try await send { [sender, sending] stream in
+        let meter = Mutex(PassMeter())
+        let measure: @Sendable ((inout PassMeter) -> Void) -> Void = { [sending] change in
+            meter.withLock { meter in
+                change(&meter)
+                sending.change { [bytes = meter.copiedBytes] in $0.copiedBytes = bytes }
+            }
+        }
+        try await send { [sender] stream in
             let total = try sender.pass(
                 isFrozen: isLast,
                 progress: { progress in
                     try stream.check()
-                    sending.change { $0.copiedBytes = progress.visitedBytes }
-                }, emit: stream.emit)
+                    measure { $0.noteVisited(progress.visitedBytes) }
+                },
+                emit: { batch in
+                    measure { $0.noteQueued() }
+                    try stream.emit(batch)
+                })
             isNews.store(total.readBytes > 0 || total.sentBytes > 0, ordering: .relaxed)
+        } onSent: {
+            measure { $0.noteSent() }
         }
         return isNews.load(ordering: .relaxed)
     }
 
-    private func send(_ produce: @escaping @Sendable (BlockingStream) throws -> Void) async throws {
+    private func send(_ produce: @escaping @Sendable (BlockingStream) throws -> Void, onSent: () -> Void = {})
+        async throws
+    {
         let start = Clock.now
         var due = start
         try await BlockingStream.run(produce) { batch in
             try await write(.changes(batch))
+            onSent()
             // A first pass may take hours, and must not show an earlier session's fault for so long.
             if state.stage == .partial, Clock.now > start + VolumeLimits.shortPass { sending.report("") }
             // The limit does not prolong the time for which the tasks are stopped.

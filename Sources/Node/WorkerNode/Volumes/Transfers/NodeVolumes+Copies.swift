@@ -15,6 +15,12 @@ extension NodeVolumes {
         return transfers.withLock { $0.first { $0.transfer.id == copy?.transfer }?.transfer.phase }
     }
 
+    /// Whether an order of the managers covers the volume, and its record is readable. Otherwise nothing may ever end
+    /// its copy or its lock, and `volume rm --force` is the way out.
+    func isInTransfer(_ name: String) -> Bool {
+        transfers.withLock { $0.contains { $0.transfer.volumes.contains(name) } } && (try? folders.find(name)) != nil
+    }
+
     /// Throws for a copy, and for a volume that is being handed over.
     func checkUsable(_ name: String) throws(Failure) {
         if catalog.copy(of: name) != nil {
