@@ -306,7 +306,8 @@ let shells: [Target] = [
     tests(
         "WorkerNode",
         [
-            "Primitives", "ClusterModel", "AgentCore", "LinuxSystem", "ContainerRuntime", "ImageStore", "DockerSchema",
+            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ContainerRuntime",
+            "ImageStore", "DockerSchema",
             logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),
