@@ -50,9 +50,11 @@ import Testing
 
     @Test func anOutdatedTaskIsReachedAtItsOnlyPort() throws {
         let route = try route(["port": "81"])
-        #expect(route.port(among: [81: 81, 82: 82]) == 81)
-        #expect(route.port(among: [HTTPRoute.exposedPort: 3000]) == 3000)
-        #expect(route.port(among: [80: 80, 82: 82]) == nil)
+        #expect(route.port(among: [81: 81, 82: 82], besides: [route]) == 81)
+        #expect(route.port(among: [HTTPRoute.exposedPort: 3000], besides: [route]) == 3000)
+        #expect(route.port(among: [80: 80, 82: 82], besides: [route]) == nil)
+        let guarded = try self.route(["port": "9000", "auth": "users"])
+        #expect(route.port(among: [9000: 9000], besides: [route, guarded]) == nil)
     }
 
     @Test func theImageMustExposeExactlyOneTCPPort() throws {

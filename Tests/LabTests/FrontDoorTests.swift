@@ -4,8 +4,9 @@ import Testing
 /// n1 is the entry node, and n2 relays to it. The tasks run on n2.
 @Suite(.serialized, .lab("door", number: 73, managers: 1, workers: 1)) struct FrontDoorTests {
     /// Answers with its task's version, the path and the headers; echoes after an upgrade; streams events on request.
+    /// Version 0 stops listening at SIGTERM and exits later, as a program does that finishes its requests.
     private static let server = """
-        import http.server, os, signal, sys
+        import http.server, os, signal, sys, time
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
             def do_GET(self):
@@ -20,8 +21,13 @@ import Testing
                 text = ("version %s, %s, %d bytes\\n%s" % (os.environ["VERSION"], self.path, size, self.headers)).encode()
                 self.wfile.write(b"HTTP/1.1 200 OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s" % (len(text), text))
             do_POST = do_PUT = do_GET
-        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
-        http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
+        server = http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Handler)
+        def end(*_):
+            server.socket.close()
+            time.sleep(3 if os.environ["VERSION"] == "0" else 0)
+            os._exit(0)
+        signal.signal(signal.SIGTERM, end)
+        server.serve_forever()
         """
 
     private let lab: Lab
@@ -140,7 +146,9 @@ import Testing
         for path in ["/admin", "//admin/", "/%61dmin", "/admin;x"] {
             #expect(status(try get("http://shop.test" + path)) == 401)
         }
-        #expect(status(try get("http://shop.test/x/../admin")) == 400)
+        for path in ["/x/../admin", #"/x;\..\admin"#, "/;x%2fy/admin", "/admin%00"] {
+            #expect(status(try get("http://shop.test" + path)) == 400)
+        }
         #expect(try get("http://shop.test/admin/a", "-u", "ann:secret").contains("version 1, /a,"))
         #expect(status(try get("http://shop.test/", "-d", String(repeating: "x", count: 2000))) == 413)
         #expect(status(try get("http://shop.test/", "-d", "x", "-H", "Transfer-Encoding: chunked")) == 411)
@@ -183,7 +191,7 @@ import Testing
     }
 
     @Test func noRequestIsLostWhenTheOnlyTaskChangesItsPortOrTheDaemonsDie() throws {
-        try deploy("x-http: shop.test")
+        try deploy("x-http: shop.test", version: 0)
         let (stop, log) = (folder + "/stop", folder + "/requests")
         let loop =
             #"while [ ! -e "$1" ]; do curl -s -m 40 -H 'Host: shop.test' "$2" | grep -o '^version .' || echo lost; done; echo end"#
@@ -205,7 +213,7 @@ import Testing
         try awaitAnswers()
         try "".write(toFile: stop, atomically: true, encoding: .utf8)
         try lab.waitUntil("the requests end") { try answers().last == "end" }
-        #expect(Set(try answers()) == ["version 1", "version 2", "end"])
+        #expect(Set(try answers()) == ["version 0", "version 2", "end"])
         #expect(
             try !before.isEmpty && Set(workers().split(separator: "\n")).isSubset(of: before.split(separator: "\n")))
 

@@ -463,7 +463,7 @@ extension ClusterTables {
                 if case .service(let service)? = before { former = service }
                 try refusePortConflicts(of: service, former)
                 try refuseAddressConflicts(of: service, former)
-                if let conflict = httpConflict(of: service.spec, id: service.id) { throw .conflict(conflict) }
+                try refuseHTTPConflicts(of: service, former)
             case (let before, .network(let network)?):
                 var former: Network?
                 if case .network(let network)? = before { former = network }
@@ -478,7 +478,18 @@ extension ClusterTables {
     /// - Parameter id: nil for a new service.
     public func httpConflict(of spec: ServiceSpec, id: ServiceID?) -> String? {
         let others = spec.task.httpPorts.isEmpty ? (spec.portOfFrontDoor == nil ? [] : routedServices) : services.sorted
-        return others.lazy.filter { $0.id != id }.compactMap { spec.httpConflict(with: $0.spec) }.first
+        let claims = spec.httpClaims
+        return others.lazy.filter { $0.id != id }.compactMap { spec.httpConflict(with: $0.spec, claims: claims) }.first
+    }
+
+    private func refuseHTTPConflicts(of service: Service, _ former: Service?) throws(TransactionRefusal) {
+        let spec = service.spec
+        if let old = former?.spec,
+            (old.labels, old.ports, old.task.httpPorts) == (spec.labels, spec.ports, spec.task.httpPorts)
+        {
+            return
+        }
+        if let conflict = httpConflict(of: spec, id: service.id) { throw .conflict(conflict) }
     }
 
     private func refusePortConflicts(of service: Service, _ former: Service?) throws(TransactionRefusal) {

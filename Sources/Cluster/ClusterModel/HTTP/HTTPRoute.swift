@@ -223,9 +223,13 @@ extension HTTPRoute {
     /// The port of a task to which the route leads. An outdated task with a single port gets the requests there, so
     /// that an update can change the port; nil if the task has none for this route.
     ///
-    /// - Parameter ports: the task's ``TaskSpec/httpPorts``, each with the port that it stands for.
-    public func port(among ports: [UInt16: UInt16]) -> UInt16? {
-        ports[port] ?? (ports.count == 1 ? ports.first?.value : nil)
+    /// - Parameters:
+    ///   - ports: the task's ``TaskSpec/httpPorts``, each with the port that it stands for.
+    ///   - routes: all routes of the service. A port that another one names may be behind its login.
+    public func port(among ports: [UInt16: UInt16], besides routes: [HTTPRoute]) -> UInt16? {
+        if let own = ports[port] { return own }
+        guard ports.count == 1, let (named, real) = ports.first else { return nil }
+        return routes.contains { $0.port == named || $0.port == real } && real != port ? nil : real
     }
 }
 
@@ -245,7 +249,9 @@ extension ServiceSpec {
     }
 
     /// Why the two services cannot both be in a cluster; nil if they can.
-    public func httpConflict(with other: ServiceSpec) -> String? {
+    ///
+    /// - Parameter claims: this service's ``httpClaims``, if the caller has them.
+    public func httpConflict(with other: ServiceSpec, claims: [HTTPClaim]? = nil) -> String? {
         if let port = portOfFrontDoor, !other.task.httpPorts.isEmpty {
             return "port '\(port)' is already in use by the front door, which service '\(other.name)' needs: "
                 + "give this service a host name with x-http, or publish another port"
@@ -257,7 +263,7 @@ extension ServiceSpec {
         }
         let taken = other.httpClaims
         if taken.isEmpty { return nil }
-        return httpClaims.lazy.flatMap { claim in
+        return (claims ?? httpClaims).lazy.flatMap { claim in
             taken.compactMap { claim.conflict(with: $0, of: "service '\(other.name)'") }
         }.first
     }

@@ -29,6 +29,14 @@ public struct PasswordFile: Hashable, Sendable {
                 throw Failure(.invalidArgument, "it has more than \(ModelLimits.usersPerLogin) users")
             }
         }
+        // The proxy also computes every hash at each reload. A step of bcrypt's cost doubles the work.
+        let work = users.reduce(0) {
+            $0 + (1 << ($1.hash.hasPrefix("$2") ? Int($1.hash.dropFirst(4).prefix(2)) ?? 5 : 5))
+        }
+        guard work <= ModelLimits.usersPerLogin << 5 else {
+            throw Failure(
+                .invalidArgument, "its hashes are too slow for so many users: write them with `htpasswd -nB -C 5 USER`")
+        }
         if users.isEmpty { throw Failure(.invalidArgument, "it has no user: write one with `htpasswd -nB USER`") }
     }
 
@@ -42,6 +50,7 @@ public struct PasswordFile: Hashable, Sendable {
         let parts = hash.split(separator: "$", omittingEmptySubsequences: false)
         guard parts.count == 4, parts[0].isEmpty else { return false }
         if ["5", "6"].contains(parts[1]) { return true }
-        return ["2a", "2b", "2y"].contains(parts[1]) && (4...ModelLimits.bcryptCost).contains(Int(parts[2]) ?? 0)
+        return ["2a", "2b", "2y"].contains(parts[1]) && parts[2].count == 2
+            && (4...ModelLimits.bcryptCost).contains(Int(parts[2]) ?? 0)
     }
 }

@@ -248,7 +248,8 @@ extension ClusterTask {
                 ports: ports.filter { $0.mode == .ingress },
                 virtualIPs: virtualIPs.filter { $0.network == attachment.network }.map(\.address), ownNames: ownNames,
                 stack: stack, keepsClientAddress: keepsClientAddress, isLost: isLost,
-                httpPorts: httpPorts(in: status.container))
+                // The front door holds requests instead of sending them to a last task that stops.
+                httpPorts: desiredState <= .running ? httpPorts(in: status.container) : [:])
         }
     }
 }

@@ -203,9 +203,9 @@ private struct SlowestNodes {
 }
 
 extension ClusterTables {
-    /// Whether the task should stop but still receives clients, which other tasks will take over.
+    /// Whether the task should stop but still receives clients, which other tasks will take over, or the front door hold.
     fileprivate func isMissed(_ task: ClusterTask) -> Bool {
         task.desiredState > .running && task.status.isServing && !task.networks.isEmpty
-            && hasSuccessors(task.serviceID) && !isLastServing(task)
+            && hasSuccessors(task.serviceID) && (!task.spec.httpPorts.isEmpty || !isLastServing(task))
     }
 }

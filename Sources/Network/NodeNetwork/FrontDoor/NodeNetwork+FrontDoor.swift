@@ -14,8 +14,9 @@ extension NodeNetwork {
         guard let part, part.isActive, let orders = part.httpOrders, let view = part.view else { return }
         let wish = ProxyControl.Wish { () throws(Failure) in
             var plan = try ProxyPlan(orders, view, node: part.membership.node, unreachable: part.unreachableNodes)
+            if plan == nil { return nil }
             // Such a port is forwarded before any socket of the host sees its clients.
-            for local in tasks.values.sorted(by: { $0.task.id < $1.task.id }) where plan != nil {
+            for local in tasks.values.sorted(by: { $0.task.id < $1.task.id }) {
                 for port in local.task.ports where port.protocol == .tcp && FrontDoor.ports.contains(port.publishedPort)
                 {
                     plan?.faults.append("\(local.title) publishes port \(port.publishedPort), and gets its clients")
@@ -23,7 +24,19 @@ extension NodeNetwork {
             }
             return plan
         }
-        if proxy.set(wish, isRepair: isRepair) { await proxy.follow() }
+        guard proxy.set(wish, isRepair: isRepair) else { return }
+        // A proxy that hangs must not hold up names and virtual IPs.
+        let (ends, end) = AsyncStream.makeStream(of: Void.self)
+        Task { [proxy] in
+            await proxy.follow()
+            end.finish()
+        }
+        let timer = Task {
+            try await Task.sleep(for: .seconds(ProxyLimits.followSeconds))
+            end.finish()
+        }
+        for await _ in ends {}
+        timer.cancel()
     }
 
     public nonisolated func writeResponses(to exposition: inout Exposition) async {

@@ -24,6 +24,8 @@ struct ProxyConfiguration: Sendable {
     /// The folder of ``files``, relative to the proxy's working directory.
     private let folder: String
     private var lines: [Line] = []
+    /// Routes share a list, because HAProxy computes each hash when it reads the configuration.
+    private var userLists: [PasswordFile: String] = [:]
     private(set) var files: [String: String] = [:]
 
     /// - Parameter name: the name of the files' folder, which the running proxy also reports as its description.
@@ -101,6 +103,7 @@ struct ProxyConfiguration: Sendable {
             timeout connect \(ProxyLimits.connectSeconds)s
             timeout tunnel \(ProxyLimits.tunnelSilenceSeconds)s
             timeout client \(ProxyLimits.clientSilenceSeconds)s
+            timeout client-fin \(ProxyLimits.closingSeconds)s
             timeout server \(ProxyLimits.taskSilenceSeconds)s
             option clitcpka
             option srvtcpka
@@ -142,13 +145,22 @@ extension ProxyConfiguration {
     private static let byPath = "paths"
 
     /// Waits until the backend has a server. A worker that is being replaced learns of none, so it passes the request on
-    /// to its successor.
+    /// to its successor. A backend's waiting requests share one look at it, which is the expensive part.
     private static let holdScript = """
+        local looks = {}
+        local function has_server(name)
+          local now = core.now()
+          local tick = (now.sec * 1000 + now.usec // 1000) // \(ProxyLimits.holdPollMilliseconds)
+          if not looks[name] or looks[name].tick ~= tick then
+            looks[name] = { tick = tick, has_server = core.backends[name]:get_stats()["act"] > 0 }
+          end
+          return looks[name].has_server
+        end
         core.register_action("hold", { "http-req" }, function(txn)
-          local backend = core.backends[txn.f:so_name()]
+          local name = txn.f:so_name()
           for _ = 1, \(ProxyLimits.holdSeconds * 1000 / ProxyLimits.holdPollMilliseconds) do
-            if backend:get_stats()["act"] > 0 or txn.f:stopping() == 1 then return end
             core.msleep(\(ProxyLimits.holdPollMilliseconds))
+            if has_server(name) or txn.f:stopping() == 1 then return end
           end
           txn:set_var("txn.expired", true)
         end)
@@ -184,7 +196,8 @@ extension ProxyConfiguration {
         return file("certificates.list", list)
     }
 
-    /// Finds the client's address and scheme, and replaces whatever an untrusted client has said about them.
+    /// Finds the client's address and scheme, and replaces whatever an untrusted client has said about them. CGI
+    /// reads `_` in a header's name as `-`.
     private mutating func addClient() {
         add(
             """
@@ -205,7 +218,7 @@ extension ProxyConfiguration {
         add(
             """
             http-request del-header forwarded
-            http-request del-header x-forwarded- -m beg
+            http-request del-header ^x[-_](forwarded[-_]|real[-_]ip) -m reg
             http-request set-header x-forwarded-for %[var(txn.client)]
             http-request set-header x-real-ip %[var(txn.client)]
             http-request set-header x-forwarded-proto %[var(txn.scheme)]
@@ -219,6 +232,11 @@ extension ProxyConfiguration {
         for route in plan.routes.reversed() {
             for host in route.settings.hosts { found[host, default: [:]][route.settings.path] = route.backend }
             for host in route.settings.redirectedHosts { found[host, default: [:]][""] = route.backend + ".redirect" }
+        }
+        // A host that has only some paths leaves the others to its wildcard.
+        for (host, paths) in found where paths[""] == nil {
+            guard let wildcard = try? HostName("*" + host.description.drop { $0 != "." }) else { continue }
+            found[host] = paths.merging(found[wildcard] ?? [:]) { own, _ in own }
         }
         return found
     }
@@ -242,6 +260,7 @@ extension ProxyConfiguration {
         // Route by the path as a task would read it, so that no spelling of it avoids a route's login.
         add(
             """
+            http-request deny deny_status 400 if \(isByPath) { path_reg -i '%00|(;|%3b)[^/]*(%2f|%5c|\\x5c)' }
             http-request set-var(txn.path) 'path,url_dec,regsub(";[^/]*",,g),regsub("[/\\x5c]+",/,g),concat(/)' if \(isByPath)
             http-request deny deny_status 400 if \(isByPath) !{ var(txn.path) -m found }
             http-request deny deny_status 400 if \(isByPath) { var(txn.path) -m sub /./ /../ }
@@ -285,6 +304,7 @@ extension ProxyConfiguration {
         for route in holding { add("bind \(holdAddress(of: route)) name \(route.backend)") }
         add(
             """
+            http-request deny deny_status 503 if { fe_conn gt \(ProxyLimits.heldRequests) }
             http-request lua.hold
             http-request deny deny_status 503 if { var(txn.expired) -m found }
             http-request disable-l7-retry
@@ -299,9 +319,10 @@ extension ProxyConfiguration {
 
     private mutating func addBackends(of route: ProxyPlan.Route) {
         let settings = route.settings
-        if let users = route.users?.users {
+        if let file = route.users, userLists[file] == nil {
+            userLists[file] = route.backend
             section("userlist \(route.backend)")
-            for user in users { add("user \(user.name) password \(user.hash)") }
+            for user in file.users { add("user \(user.name) password \(user.hash)") }
         }
         section("backend \(route.backend)")
         if route.holds {
@@ -310,7 +331,9 @@ extension ProxyConfiguration {
         }
         addGuards(of: route)
         if settings.stripsPath {
-            add("http-request replace-path '^\(settings.path.replacing(".", with: "[.]"))/*(.*)' '/\\1'")
+            let prefix = settings.path.replacing(".", with: "[.]")
+            add("http-request deny deny_status 400 unless { path_reg '^\(prefix)(/|$)' }")
+            add("http-request replace-path '^\(prefix)/*(.*)' '/\\1'")
             add("http-request set-header x-forwarded-prefix \(settings.path)")
         }
         for (action, headers) in [
@@ -338,8 +361,8 @@ extension ProxyConfiguration {
                 http-request deny deny_status 429 if { sc_http_req_rate(0) gt \(rate.requests) }
                 """)
         }
-        if route.users != nil {
-            add("http-request auth realm login unless { http_auth(\(route.backend)) }")
+        if let list = route.users.flatMap({ userLists[$0] }) {
+            add("http-request auth realm login unless { http_auth(\(list)) }")
         } else if route.settings.auth != nil {
             add("http-request deny deny_status 503")
         }

@@ -14,12 +14,16 @@ final class ProxyControl: Sendable {
     private struct Work {
         /// HAProxy's objections to certificates, by their PEM.
         var refusedCertificates: [String: String] = [:]
+        /// The last configuration that HAProxy has refused, which is not checked again.
+        var refusal: (name: String, failure: Failure)?
     }
 
     private let process: ProxyProcess
     private let namespaceFile: String
     private let report: @Sendable (String) -> Void
     private let wish = Mutex<Wish?>(nil)
+    /// The wish that the last ``follow()`` has finished with.
+    private let followed = Mutex<Wish?>(nil)
     private let work = Mutex(Work())
     private let current = Mutex(DoorStatus.off)
 
@@ -36,18 +40,20 @@ final class ProxyControl: Sendable {
     ///
     /// - Returns: whether there is anything to do.
     func set(_ new: Wish, isRepair: Bool) -> Bool {
-        wish.withLock { old in
-            defer { old = new }
-            guard case .success(let before)? = old, case .success(let plan) = new else { return true }
-            return before != plan || isRepair && plan != nil
-        }
+        let previous = wish.withLock { exchange(&$0, with: new) }
+        guard case .success(let plan) = new, case .success(plan)? = previous,
+            case .success(plan)? = followed.withLock({ $0 })
+        else { return true }
+        return isRepair && plan != nil
     }
 
     /// Applies the latest wish. Problems become the ``status``, and the proxy goes on as it was.
     func follow() async {
         try? await OwnThread.run("front-door") { [self] in
             work.withLock { work in
-                let status = followLatest(&work)
+                guard let latest = wish.withLock({ $0 }) else { return }
+                let status = follow(latest, &work)
+                followed.withLock { $0 = latest }
                 let before = current.withLock { exchange(&$0, with: status) }
                 if status.fault != before.fault, !status.fault.isEmpty { report("front door: \(status.fault)") }
             }
@@ -63,16 +69,21 @@ final class ProxyControl: Sendable {
         return plan.routes.map { ($0, counts[$0.backend] ?? [:]) }
     }
 
-    private func followLatest(_ work: inout Work) -> DoorStatus {
+    private func follow(_ wish: Wish, _ work: inout Work) -> DoorStatus {
         do {
-            guard var plan = try wish.withLock({ $0 })?.get() else {
+            guard var plan = try wish.get() else {
                 process.stop()
                 if File.exists(process.folder) { try File.removeTree(process.folder) }
                 return .off
             }
             try apply(&plan, &work)
             return DoorStatus(isServing: true, fault: plan.faults.joined(separator: "; "))
-        } catch { return DoorStatus(isServing: process.runningName != nil, fault: "\(error)") }
+        } catch {
+            let isServing = process.runningName != nil
+            // The old configuration serves on, and must not lead to tasks that stop. New routes have no backend there.
+            if isServing, let plan = try? wish.get() { try? changeServers(to: plan) }
+            return DoorStatus(isServing: isServing, fault: "\(error)")
+        }
     }
 
     private func apply(_ plan: inout ProxyPlan, _ work: inout Work) throws {
@@ -84,33 +95,38 @@ final class ProxyControl: Sendable {
         plan.leaveOut(work.refusedCertificates)
         let name = try ProxyControl.name(of: plan, haproxy)
         let configuration = ProxyConfiguration(plan, name: name)
-        if process.runningName == name {
-            // Write the file first: a proxy that restarts meanwhile reads it.
-            try write(configuration.text(), to: ProxyKeeper.configurationFile)
-            return try changeServers(to: plan)
+        let isRunning = process.runningName == name
+        if !isRunning {
+            if let refusal = work.refusal, refusal.name == name { throw refusal.failure }
+            try File.createFolders("\(process.folder)/\(name)", mode: 0o700)
+            for (file, content) in configuration.files { try write(content, to: "\(name)/\(file)") }
         }
-        try File.createFolders("\(process.folder)/\(name)", mode: 0o700)
-        for (file, content) in configuration.files { try write(content, to: "\(name)/\(file)") }
-        if let objection = try process.objection(of: haproxy, to: configuration.text()) {
+        if !isRunning, let objection = try process.objection(of: haproxy, to: configuration.text()) {
             // One service's certificate must not keep the others from being served.
             let refused = try refusals(of: plan, haproxy)
             try File.removeTree("\(process.folder)/\(name)")
             if refused.isEmpty {
-                throw Failure(.internal, "\(haproxy) (2.6 or newer is needed) refuses its configuration: \(objection)")
+                let text = "\(haproxy) (2.6 or newer is needed) refuses its configuration: \(objection)"
+                work.refusal = (name, Failure(.internal, text))
             }
             work.refusedCertificates.merge(refused) { $1 }
             plan.leaveOut(refused)
             return try apply(&plan, &work)
         }
+        // Write the file first: a proxy that restarts meanwhile reads it.
         try write(configuration.text(), to: ProxyKeeper.configurationFile)
-        try load(name, haproxy)
+        if !isRunning { try load(name, haproxy) }
+        try changeServers(to: plan)
+        for old in try File.names(in: process.folder) where old.hasPrefix(ProxyControl.namePrefix) && old != name {
+            try File.removeTree("\(process.folder)/\(old)")
+        }
     }
 
     private func write(_ text: String, to file: String) throws(Errno) {
         try File.replace("\(process.folder)/\(file)", with: Array(text.utf8), isDurable: false)
     }
 
-    /// Starts or reloads the proxy with the configuration file, and removes the files of earlier configurations.
+    /// Starts or reloads the proxy with the configuration file.
     private func load(_ name: String, _ haproxy: String) throws {
         if !process.isStarted {
             try process.start(haproxy, namespace: try File.open(namespaceFile, O_RDONLY))
@@ -121,9 +137,6 @@ final class ProxyControl: Sendable {
         guard process.wait(until: { process.runningName == name || process.complaint != nil }),
             process.runningName == name
         else { throw Failure(.unavailable, "\(haproxy) does not start: \(process.complaint ?? "it does not answer")") }
-        for old in try File.names(in: process.folder) where old.hasPrefix(ProxyControl.namePrefix) && old != name {
-            try File.removeTree("\(process.folder)/\(old)")
-        }
     }
 
     private func changeServers(to plan: ProxyPlan) throws {

@@ -82,6 +82,8 @@ enum ProxyKeeper {
             // The descriptor is closed afterwards: with it, a worker could keep the namespace alive.
             try Namespaces.network.enter(OwnedDescriptor(adopting: namespace))
             try File.writeValue("/proc/sys/net/ipv4/tcp_retries2", "\(ProxyLimits.retransmissions)")
+            // Each connection to one task or entry node needs a port of its own.
+            try File.writeValue("/proc/sys/net/ipv4/ip_local_port_range", "1024 65535")
         } catch {
             complain("cannot use the node's network namespace: \(error)")
             return 1
@@ -96,6 +98,8 @@ enum ProxyKeeper {
         while true {
             backoff.onStart(at: Clock.now)
             let pid = try? ChildProcess.fork {
+                // Clients decide how much memory the proxy needs, so it does not share the keeper's protection.
+                try? File.writeValue("/proc/self/oom_score_adj", "0")
                 complain(
                     "cannot run it: \(CurrentProcess.execute(words[1], arguments: arguments, environment: environment))"
                 )

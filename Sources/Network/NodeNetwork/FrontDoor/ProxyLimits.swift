@@ -18,11 +18,15 @@ enum ProxyLimits {
     /// Above the 60 s of common load balancers, so that they close an idle connection first.
     static let keepAliveSeconds = 75
     static let clientSilenceSeconds = 300
+    /// The time for a client to close a connection that the other side has closed.
+    static let closingSeconds = 30
     static let taskSilenceSeconds = 3600
     static let tunnelSilenceSeconds = 24 * 3600
     /// How long a request waits for a service without a task, and how often it looks.
     static let holdSeconds = 30
     static let holdPollMilliseconds = 50
+    /// The connections of waiting requests, for all services together.
+    static let heldRequests = 5_000
     /// A connection to a lost node fails after this many retransmissions (12 s) or, if it is idle, keep-alive probes.
     static let retransmissions = 5
     static let probeSeconds = 4
@@ -36,6 +40,8 @@ enum ProxyLimits {
     /// The time for the proxy to answer a command, and to start or reload.
     static let commandSeconds = 5
     static let startSeconds = 20
+    /// The longest time for which the node's other network updates wait for the proxy.
+    static let followSeconds = 3
     static let startPollMilliseconds: UInt32 = 20
     /// Commands in one line, which must fit into the buffer.
     static let commandsPerLine = 100

@@ -99,7 +99,7 @@ struct ProxyPlan: Hashable, Sendable {
             }
             let options = settings.usesHTTP2 ? "proto h2" : ""
             let targets = endpoints.compactMap { endpoint in
-                settings.port(among: endpoint.httpPorts).map {
+                settings.port(among: endpoint.httpPorts, besides: all).map {
                     Server(address: endpoint.address, port: $0, options: options)
                 }
             }

@@ -120,6 +120,8 @@ struct ProxyProcess: Sendable {
             try File.open(haproxy, O_RDONLY), arguments: [haproxy, "-c", "-C", folder, "-f", "/proc/self/fd/0"],
             environment: ProxyConfiguration.socketVariables.map { $0 + "=127.0.0.1:1" },
             descriptors: [input.number, output.number, output.number])
+        let check = try ProcessIdentity(ofProcess: pid)
+        if !wait(until: { !check.isAlive }) { kill(pid, SIGKILL) }
         let end = try ChildProcess.wait(pid)
         if end == .exited(code: 0) { return nil }
         return ProxyProcess.complaint(in: try File.readText(output.path)) ?? "it exits with \(end.exitCode)"
