@@ -67,6 +67,20 @@ import Testing
         #expect(try fixture.pairs().count == (fault == "refuse" ? 1 : 2))
     }
 
+    @Test func aRefusedHandshakeIsNoAnswerAboutVolumes() async throws {
+        let fixture = try Fixture(in: Lane.folder)
+        try fixture.startPlugin()
+        try await eventually("the plugin listens") { File.exists("\(fixture.folder)/plugins/nas.sock") }
+        _ = try await fixture.start().create("data", Self.definition)
+        try fixture.setFault("Plugin.Activate refuse")
+        let volumes = try fixture.start()
+        let failure = await refusal { _ = try await volumes.claim([Self.wish], for: .task("a")) }
+        #expect(failure?.message.contains("Plugin.Activate: the disk is on fire") == true)
+        let list = try await volumes.list()
+        #expect(list.volumes.map(\.definition) == [Self.definition])
+        #expect(list.warnings.count == 1)
+    }
+
     @Test func anUnreachablePluginDoesNotHideOtherVolumes() async throws {
         let fixture = try Fixture(in: Lane.folder)
         try fixture.write("tcp://127.0.0.1:1\n", to: "\(fixture.folder)/files/away.spec")

@@ -26,6 +26,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         call = self.path.rsplit("/", 1)[-1]
         text = self.rfile.read(int(self.headers.get("Content-Length") or 0))
+        # As Go's HTTP server does, which most plugins use.
+        if not self.headers.get("Host"):
+            self.send_error(400, "missing required Host header")
+            return
         request = json.loads(text) if text else {}
         with open(f"{folder}/calls", "a") as calls:
             details = [request.get("Name", ""), request.get("ID", "")[:8], json.dumps(request.get("Opts") or {}, sort_keys=True)]

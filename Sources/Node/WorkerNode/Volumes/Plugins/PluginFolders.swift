@@ -26,6 +26,8 @@ struct PluginAddress: Hashable {
     var url: String
     var certificates: PluginCertificates?
 
+    var isSocket: Bool { text.hasPrefix("unix:") }
+
     /// - Throws: ``Failure`` for a malformed address, or a scheme other than unix, tcp, http and https.
     init(_ text: String, certificates: PluginCertificates? = nil) throws(Failure) {
         self.text = text

@@ -7,7 +7,6 @@ enum PluginCall: String {
     case remove = "VolumeDriver.Remove"
     case mount = "VolumeDriver.Mount"
     case unmount = "VolumeDriver.Unmount"
-    case path = "VolumeDriver.Path"
     case get = "VolumeDriver.Get"
     case list = "VolumeDriver.List"
     case capabilities = "VolumeDriver.Capabilities"

@@ -62,7 +62,8 @@ final class VolumePlugins: Sendable {
     func mount(_ name: String, id: String, in plugin: String) async throws(PluginFault) -> String {
         let answer = try await call(plugin, .mount, PluginRequest(Name: name, ID: id))
         let path = answer.Mountpoint ?? ""
-        guard path.hasPrefix("/"), File.exists(path) else {
+        // Checked on its own thread: the lookup blocks while the plugin's server is away.
+        guard path.hasPrefix("/"), (try? await OwnThread.run("volumes") { File.exists(path) }) == true else {
             throw PluginFault(
                 kind: .unknown,
                 failure: Failure(
@@ -95,7 +96,13 @@ final class VolumePlugins: Sendable {
             address = try folders.address(of: plugin)
         } catch { throw PluginFault(kind: .unreached, failure: error) }
         let limit = min(timeLimit ?? call.timeLimit, longestCall)
-        try await activate(plugin, address, limit)
+        do throws(PluginFault) {
+            try await activate(plugin, address, limit)
+        } catch {
+            // The call itself was not sent. A refused handshake must not pass for "no such volume", or for an unmount
+            // that the plugin has received.
+            throw PluginFault(kind: .unreached, failure: error.failure)
+        }
         do throws(PluginFault) {
             return try await send(call, request, to: plugin, address, limit)
         } catch {
@@ -172,6 +179,8 @@ final class VolumePlugins: Sendable {
             // One connection per call: a pooled one may lead to a plugin that has exited.
             "Connection": "close",
         ]
+        // The client derives no Host from a socket's path, and Go's HTTP server answers 400 without one.
+        if address.isSocket { request.headers.add(name: "Host", value: "localhost") }
         if let content { request.body = .bytes(ByteBuffer(bytes: try DockerJSON.encode(content))) }
         request.tlsConfiguration = try address.certificates?.configuration()
         return request
