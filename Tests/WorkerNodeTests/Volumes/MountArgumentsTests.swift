@@ -1,4 +1,5 @@
 import ClusterModel
+import Glibc
 import LinuxSystem
 import Primitives
 import Testing
@@ -46,6 +47,22 @@ import Testing
         if server != nil { arguments.setAddress("10.0.0.9") }
         #expect(arguments.data == data)
         #expect(arguments.source == device)
+    }
+
+    @Test func twoCommasInACIFSPasswordStayInIt() throws {
+        let share = try arguments("cifs", "//nas/a", "username=u,,password=a,,ro,,,vers=3,")
+        #expect(share.data == ["username=u", "password=a,,ro,,", "vers=3"] && share.flags == [])
+        #expect(share.description == "mount -t cifs -o username=u,password=***,vers=3 //nas/a")
+    }
+
+    @Test(arguments: [
+        ("cifs", "username=u", EACCES, "user name and password"), ("cifs", "credentials=/a", EINVAL, "mount.cifs"),
+        ("cifs", "", EINPROGRESS, "does not answer"), ("cifs", "", ENOENT, "no such share"),
+        ("nfs", "", ENOENT, "does not export"), ("nfs4", "", EACCES, "exports this path"),
+        ("nfs", "", ENODEV, "modprobe nfs"), ("ext4", "", ENOENT, "make it on this node"),
+    ])
+    func aFailedMountNamesItsLikelyCause(type: String, options: String, error: Int32, cause: String) throws {
+        #expect(LocalMounts.advice(Errno(error), try arguments(type, "/a", options)).contains(cause))
     }
 
     @Test func passwordsAreNotShown() throws {

@@ -78,14 +78,33 @@ enum LocalMounts {
         return path.hasPrefix("/") && stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
-    private static func advice(_ error: Errno, _ arguments: MountArguments) -> String {
-        switch error {
+    /// The likely cause of a failed mount, to append to the kernel's answer; empty if none is known.
+    static func advice(_ error: Errno, _ arguments: MountArguments) -> String {
+        if arguments.isNFS || arguments.isCIFS, let cause = shareAdvice(error, arguments) { return ": \(cause)" }
+        return switch error {
         case .noDevice:
             ": the kernel has no file system \(arguments.fileSystem); modprobe \(arguments.fileSystem) loads it"
         case .noSuchFile where arguments.source.hasPrefix("/") && !arguments.source.hasPrefix("//"):
             ": make it on this node first"
         case .invalidArgument: ": the file system takes none of the options, or not all; dmesg may say which"
         default: ""
+        }
+    }
+
+    private static func shareAdvice(_ error: Errno, _ arguments: MountArguments) -> String? {
+        let hasCredentialsFile = arguments.isCIFS && arguments.data.contains { $0.hasPrefix("cred") }
+        return switch error.rawValue {
+        case EACCES where hasCredentialsFile, EINVAL where hasCredentialsFile:
+            "only mount.cifs reads a credentials file; write username= and password= in the options"
+        case EACCES where arguments.isCIFS: "check the user name and password, and that this user may use the share"
+        case EACCES: "check that the server exports this path to this node"
+        case ENOENT where arguments.isCIFS: "the server has no such share or folder"
+        case ENOENT: "the server has no such path, or does not export it to this node"
+        case ECONNREFUSED: "check that the file server runs, and the firewall"
+        // cifs reports a connect timeout as EINPROGRESS.
+        case EINPROGRESS, ETIMEDOUT, EHOSTUNREACH, ENETUNREACH:
+            "the server does not answer; check its address, and the firewall"
+        default: nil
         }
     }
 }

@@ -23,7 +23,7 @@ struct MountArguments: Hashable {
         flags = []
         data = []
         usesLoopDevice = false
-        for option in mount.options.split(separator: ",").map(String.init) {
+        for option in MountArguments.split(mount) {
             if let (flag, isSet) = MountArguments.flags[option] {
                 if isSet { flags.insert(flag) } else { flags.remove(flag) }
             } else if let shared = MountArguments.propagations[option] {
@@ -37,6 +37,26 @@ struct MountArguments: Hashable {
         if let size = mount.sizeBytes { data.append("size=\(size)") }
         if isFile, !flags.contains(.bind) { usesLoopDevice = true }
     }
+
+    /// Splits the options at commas. In a CIFS password, two commas stand for one, and the kernel needs both.
+    private static func split(_ mount: LocalVolumeMount) -> [String] {
+        let isCIFS = cifsTypes.contains(mount.fileSystem)
+        var options: [String] = []
+        var parts = mount.options.split(separator: ",", omittingEmptySubsequences: false)[...]
+        while var option = parts.popFirst().map(String.init) {
+            while isCIFS, option.hasPrefix("pass"), parts.count >= 2, parts.first == "" {
+                parts.removeFirst()
+                option += ",," + parts.removeFirst()
+            }
+            if !option.isEmpty { options.append(option) }
+        }
+        return options
+    }
+
+    private static let cifsTypes = ["cifs", "smb3"]
+
+    var isCIFS: Bool { MountArguments.cifsTypes.contains(fileSystem) }
+    var isNFS: Bool { fileSystem == "nfs" || fileSystem == "nfs4" }
 
     /// Whether an option is meant only for mount(8) or systemd; a file system would reject it.
     private static func isForOthers(_ option: String) -> Bool {
@@ -71,12 +91,11 @@ struct MountArguments: Hashable {
     ///
     /// Taken from `addr=`, as in Docker, or else from the device.
     var server: String? {
-        guard ["nfs", "nfs4", "cifs", "smb3"].contains(fileSystem) else { return nil }
+        guard isNFS || isCIFS else { return nil }
         if let named = data.first(where: MountArguments.isAddress) {
             return named.split(separator: "=", maxSplits: 1).dropFirst().first.map(String.init)
         }
-        let isShare = fileSystem == "cifs" || fileSystem == "smb3"
-        let host = isShare ? source.drop { $0 == "/" || $0 == "\\" }.prefix { $0 != "/" && $0 != "\\" } : nfsHost
+        let host = isCIFS ? source.drop { $0 == "/" || $0 == "\\" }.prefix { $0 != "/" && $0 != "\\" } : nfsHost
         let name = host.filter { $0 != "[" && $0 != "]" }
         return name.isEmpty ? nil : String(name)
     }
