@@ -33,6 +33,8 @@ MOTO := 'moto[s3]==5.2.1' flask==3.1.3 flask-cors==6.0.2
 CGROUP2_DEPS := qemu-system-x86 cpio kmod xz-utils binutils
 # Tools to build the Debian VM that tests the package, and the shells for which the package has completions.
 PACKAGE_DEPS := debootstrap e2fsprogs zsh fish
+# File servers and a volume plugin, which run only in the VM that tests shared storage.
+STORAGE_DEPS := nfs-kernel-server samba rclone fuse3
 # Programs that the benchmarks compare with; their services are never started.
 BENCH_DEPS := etcd-server openssl docker.io runc docker-registry
 BENCH_DEPS += rsync restic postgresql-15
@@ -106,10 +108,11 @@ test-one: ## Run the tests whose names match T. They start the programs of the l
 	@Tests/scripts/test-one.sh '$(value T)'
 
 .PHONY: test-all
-test-all: client-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks.
+test-all: client-deps storage-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks.
 	@Tests/scripts/test.sh all
 	@Tests/scripts/inside.sh deploy/demo.sh $(RELEASE)
 	@Tests/scripts/package.sh
+	@Tests/scripts/storage.sh
 	@Tests/scripts/clone.sh
 	@Tests/scripts/shop.sh $(RELEASE)
 	@for tool in raft-bench control-bench snapshot-bench runtime-bench names-bench overlay-bench; do $(SWIFT_RELEASE) --product $$tool; done
@@ -130,6 +133,14 @@ package-deps: test-deps ## Install what `make test-package` needs.
 .PHONY: test-package
 test-package: package-deps build ## Test the package in a Debian virtual machine (QEMU): install, upgrade, reboot, remove.
 	@Tests/scripts/package.sh
+
+.PHONY: storage-deps
+storage-deps: test-deps ## Install what `make test-storage` needs; starts no service.
+	@Tests/scripts/install.sh "to try shared storage" $(STORAGE_DEPS)
+
+.PHONY: test-storage
+test-storage: storage-deps build ## Run the manual's examples of NFS, CIFS and a volume plugin in a virtual machine (QEMU).
+	@Tests/scripts/storage.sh
 
 .PHONY: simulate
 simulate: ## Simulate SEEDS (1000) faulty clusters from seed FIRST (1) on.
