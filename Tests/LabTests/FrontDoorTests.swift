@@ -11,7 +11,8 @@ import Testing
             protocol_version = "HTTP/1.1"
             def do_GET(self):
                 if self.headers["Upgrade"]:
-                    self.wfile.write(b"HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n\\r\\n")
+                    self.wfile.write(b"HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n"
+                                     b"Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\\r\\n\\r\\n")
                     return self.wfile.write(self.rfile.readline().upper())
                 if self.path == "/events":
                     self.wfile.write(b"HTTP/1.1 200 OK\\r\\nContent-Type: text/event-stream\\r\\n\\r\\ndata: first\\n\\n")
@@ -153,7 +154,7 @@ import Testing
         #expect(status(try get("http://shop.test/", "-d", String(repeating: "x", count: 2000))) == 413)
         #expect(status(try get("http://shop.test/", "-d", "x", "-H", "Transfer-Encoding: chunked")) == 411)
         #expect(try (1...3).map { _ in status(try get("http://rate.test/")) } == [200, 200, 429])
-        #expect(try lab.api("n1", "/metrics").contains(#"code="4xx",host="rate.test""#))
+        #expect(try lab.api("n1", "/metrics").contains(#"{host="rate.test",service_name="shop_web",code="4xx"} 1"#))
 
         let head = "POST / HTTP/1.1\r\nHost: shop.test\r\n"
         for rest in ["Content-Length: 1\r\nContent-Length: 2", "Transfer-Encoding: chunked, x", "Host: old.test"] {
@@ -177,8 +178,9 @@ import Testing
         let keys = try lab.exec("n2", ["grep", "-rl", "PRIVATE KEY", "/run/swarm/network/http"])
         #expect(keys.status == 1, "a relay has no keys: \(keys)")
 
+        // The key and its answer are the example of RFC 6455.
         let upgrade =
-            "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: a2V5\r\n\r\n"
+            "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
         #expect(try raw(upgrade, "echo\n").contains("ECHO"))
         #expect(try get("http://shop.test/events", "-N", "--max-time", "1").contains("data: first"))
         _ = try Command.run(["truncate", "-s", "50M", folder + "/large"])

@@ -54,8 +54,8 @@ extension MountTree {
         try checked(clinux_is_mount_root(place.number)) == 1
     }
 
-    /// Lazily unmounts the topmost mount at a path. It is released once unused, so a dead file server cannot block
-    /// this.
+    /// Lazily unmounts the topmost mount at a path. It is released once unused. If that is at once, as for the last
+    /// mount of an NFS share, the call waits for the share's server.
     public static func detach(_ target: String) throws(Errno) {
         try checked(umount2(target, Int32(MNT_DETACH) | Int32(UMOUNT_NOFOLLOW)))
     }

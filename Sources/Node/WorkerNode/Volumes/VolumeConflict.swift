@@ -60,8 +60,9 @@ enum VolumeConflict {
         options.isEmpty
             ? "none"
             : options.sorted { $0.key < $1.key }.map { key, value in
-                let shown = value.split(separator: ",").map {
-                    $0.hasPrefix("pass") ? "\($0.prefix { $0 != "=" })=***" : String($0)
+                // Two commas are an escaped one in a password of CIFS.
+                let shown = value.replacing(",,", with: "\0").split(separator: ",").map {
+                    $0.hasPrefix("pass") ? "\($0.prefix { $0 != "=" })=***" : String($0).replacing("\0", with: ",,")
                 }
                 return "\(key)=\(shown.joined(separator: ","))"
             }.joined(separator: " ")
