@@ -116,7 +116,7 @@ import Testing
             let tables = try await engine.cluster.tables()
             var node = try #require(tables.nodes[NodeID(value: 4)])
             node.status.state = .disconnected
-            try await engine.cluster.apply([.update(.node(node), bySpec: false)])
+            try await engine.cluster.apply([.observeNode(node.id, node.status, nil)])
             let output = try await plan("n2/data", on: engine)
             #expect(output.status == 1 && output.stderr.contains("swarmctl node rm --force \(node.id)"), "\(output)")
         }

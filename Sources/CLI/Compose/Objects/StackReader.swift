@@ -44,12 +44,7 @@ struct StackReader {
         for section in try root.members() {
             switch section.key {
             case "version", "name", "services": break
-            // Other values than text are the user's, such as a map with an anchor.
-            case "x-http" where section.element.text != nil:
-                translatesTraefik = section.element.text == "traefik"
-                if !translatesTraefik {
-                    diagnostics.warn("x-http is ignored: beside services, its only value is traefik", at: section.place)
-                }
+            case "x-http" where section.element.text == "traefik": translatesTraefik = true
             case "networks": networks = try readNetworks(section)
             case "volumes": try readVolumes(section)
             case "secrets": try readPayloads(section, kind: .secret)

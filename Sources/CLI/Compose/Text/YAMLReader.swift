@@ -181,8 +181,9 @@ extension YAMLReader {
                 continue
             }
             let inner = path.isEmpty ? name.string : "\(path).\(name.string)"
-            // Top-level `x-` sections are read only through aliases.
-            if depth == 0, name.string.hasPrefix("x-") { continue }
+            // Top-level `x-` sections are read only through aliases, except for one setting.
+            let isSetting = name.string == "x-http" && value.scalar?.string == "traefik"
+            if depth == 0, name.string.hasPrefix("x-"), !isSetting { continue }
             let child = try element(value, path: inner, depth: depth + 1, replaces: replaces)
             entries.append(Element.Entry(key: name.string, keyPlace: place(key.mark), value: child))
         }
