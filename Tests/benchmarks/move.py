@@ -2,7 +2,8 @@
 """move.py PROGRAMS: measures a volume's move and backup while its task writes, compared with rsync and restic.
 
 A lab of one manager and two workers, on a disk (FOLDER, /var/tmp), has a volume of GIGABYTES (2). `swarmctl volume move`
-is compared with `rsync -aHAXS` to an rsync daemon on the other node, and `swarmctl volume backup` with `restic backup`.
+is compared with `rsync -aHAXS` to an rsync daemon on the other node, and `swarmctl volume backup` with `restic backup`,
+unless BACKUPS is 0.
 KILLS (0) further moves go back and forth. In each, swarmd of the source, the target or the manager is killed at a moment
 that SEED (1) determines, and started again. Exits with 1 if:
 
@@ -28,11 +29,12 @@ from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, require, r
 
 GIGABYTES = setting("GIGABYTES", 2.0, 0.05)
 KILLS = setting("KILLS", 0, 1)
+BACKUPS = setting("BACKUPS", 1, 1)
 SEED = setting("SEED", 1, 1)
 VOLUME, SERVICE = "data", "writer"
 OTHER = {"n2": "n3", "n3": "n2"}
 # The volume, its copy or a repository, a backup's local copy or the reference, and one to spare.
-COPIES_ON_DISK = 4
+COPIES_ON_DISK = 4 if BACKUPS or KILLS else 3
 COPY_SECONDS = STEP_SECONDS + GIGABYTES * 200
 SMALL_FILES_PER_GIGABYTE = 10_000
 PHASES = ["copying", "switching", "switched", "finished"]
@@ -346,17 +348,19 @@ def main():
         task = Task(lab, source)
         diary.say(f"{size / 1e6:.0f} MB in {count} files; rsync")
         rsync = measure_rsync(task, source)
-        diary.say("restic backup")
-        restic = measure_restic(task, source)
-        diary.say("volume backup")
-        backup, frozen = measure_backup(task, source)
+        restic = backup = frozen = 0
+        if BACKUPS:
+            diary.say("restic backup")
+            restic = measure_restic(task, source)
+            diary.say("volume backup")
+            backup, frozen = measure_backup(task, source)
         diary.say("volume move")
         move, away = measure_move(task, source, reference)
         table([("", "seconds", "MB/s", "the task's longest pause")] + [
             (name, f"{seconds:.1f}", f"{size / 1e6 / seconds:.0f}", f"{pause:.2f} s" if pause else "")
             for name, seconds, pause in [
                 ("swarmctl volume move", move, away), ("rsync -aHAXS to a daemon, and sync", rsync, None),
-                ("swarmctl volume backup", backup, frozen), ("restic backup", restic, None)]])
+                ("swarmctl volume backup", backup, frozen), ("restic backup", restic, None)] if seconds])
         lengths = {"copying": move - away, "switching": away, "switched": KEPT_SECONDS + 1}
         kills = move_with_kills(task, OTHER[source], reference, lengths, diary)
     print(json.dumps({
