@@ -25,7 +25,7 @@ extension StackDeployment {
                 conflicts.append(
                     "the front door takes port \(port) for this service's host name: do not publish it as well")
             }
-            conflicts += (others + specs[..<index]).compactMap(spec.httpConflict)
+            conflicts += (others + specs[..<index]).compactMap { spec.httpConflict(with: $0) }
             if let conflict = conflicts.first { return "service \(spec.name): \(conflict)" }
         }
         return nil
