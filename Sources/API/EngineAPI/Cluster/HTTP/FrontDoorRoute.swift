@@ -40,8 +40,11 @@ extension Docker.HTTPStatus {
         Settings = Docker.HTTPSettings(door)
         for service in tables.routedServices {
             let tasks = tables.tasks(of: service.id).filter { $0.status.isServing && $0.desiredState == .running }
-            for route in service.spec.httpRoutes {
-                let ports = tasks.compactMap { route.port(among: $0.httpPorts(in: $0.status.container)) }
+            let routes = service.spec.httpRoutes
+            for route in routes {
+                let ports = tasks.compactMap {
+                    route.port(among: $0.httpPorts(in: $0.status.container), besides: routes)
+                }
                 let own = OwnCertificate(of: route, in: tables)
                 for (index, claim) in route.claims.enumerated() {
                     var host = Docker.HTTPHost(
