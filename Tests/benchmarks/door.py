@@ -56,8 +56,8 @@ def on_node(lab, *command):
 def deploy(lab, work):
     """Starts the task behind the front door, and returns its address."""
     subprocess.run(
-        f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout - >{work}/own.pem",
-        shell=True, check=True, capture_output=True)
+        f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout - "
+        f"-addext subjectAltName=DNS:localhost >{work}/own.pem", shell=True, check=True, capture_output=True)
     with open(f"{work}/task.conf", "w") as file:
         file.write(TASK % TEMPORARY)
 
@@ -65,18 +65,20 @@ def deploy(lab, work):
         with tarfile.open(archive, "a") as image:
             add_libraries(image)
             image.add(f"{work}/task.conf", "task.conf")
+            image.add("/etc/group", "etc/group")
     lab.import_image(extend)
     lab.on("n1", "secret", "create", "own", f"{work}/own.pem")
     labels = {"": "127.0.0.1", ".port": 80, ".2": "localhost", ".2.port": 80, ".2.certificate": "own"}
-    lab.on("n1", "service", "create", "--name", "web", "--no-resolve-image", "--mount", "type=bind,src=/usr,dst=/usr,ro",
+    lab.on("n1", "service", "create", "--name", "web", "--detach", "--no-resolve-image", "--mount", "type=bind,src=/usr,dst=/usr,ro",
            *[f"--label=swarm.http{key}={value}" for key, value in labels.items()],
            "box:1", "/usr/sbin/nginx", "-e", "stderr", "-c", "/task.conf")
+    await_answer(lab, 80)
     return lab.api("n1").call("GET", "/tasks")[0]["NetworksAttachments"][0]["Addresses"][0].split("/")[0]
 
 
 def await_answer(lab, port):
     deadline = time.monotonic() + START_SECONDS
-    while subprocess.run(on_node(lab, "curl", "-sf", f"http://127.0.0.1:{port}/"), capture_output=True).stdout != b"ok":
+    while subprocess.run(on_node(lab, "curl", "-sf", "-m", "5", f"http://127.0.0.1:{port}/"), capture_output=True).stdout != b"ok":
         if time.monotonic() > deadline:
             sys.exit(f"door.py: port {port} does not answer after {START_SECONDS} s")
         time.sleep(0.1)
