@@ -90,7 +90,7 @@ extension Docker.HTTPHost {
 
 extension Docker.HTTPCertificate {
     var words: String {
-        if let NotAfter { return "certificate until \(NotAfter.prefix(10))" }
+        if let end = NotAfter { return "certificate until \(end.prefix(10))" }
         return switch Kind {
         case .acme: "waiting for its certificate"
         case .secret, .off: "no certificate"
