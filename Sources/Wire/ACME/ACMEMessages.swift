@@ -52,7 +52,7 @@ public struct ACMEProblem: Decodable, Sendable, CustomStringConvertible {
 
 /// An answer of the authority that is not a success.
 public struct ACMERefusal: Error, Sendable, CustomStringConvertible {
-    /// What was asked for, such as "the order".
+    /// The subject of the request, such as "the order".
     var subject: String
     var status: UInt
     var problem: ACMEProblem?

@@ -1,7 +1,7 @@
 import ClusterModel
 import DockerSchema
 
-/// What users are told about the front door.
+/// Messages for users about the front door.
 struct DoorReport {
     var status: Docker.HTTPStatus
 
@@ -12,7 +12,7 @@ struct DoorReport {
         return report
     }
 
-    /// What the cluster's first route, and its first order from the default authority, will cause.
+    /// Notices of what the first route, and the first order from the default authority, will cause.
     func notices(before claims: [HTTPClaim]) -> [String] {
         var notices: [String] = []
         if !claims.isEmpty, status.Routes.isEmpty {

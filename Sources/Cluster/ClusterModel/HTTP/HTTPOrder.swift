@@ -115,7 +115,7 @@ extension CertificateOrder: StructMessage {
 public struct DoorStatus: Hashable, Sendable {
     /// Whether the node answers at ports 80 and 443.
     public var isServing: Bool
-    /// What is wrong, for users; empty if nothing is. A serving node may still lack a certificate or its latest change.
+    /// The problem, for users; empty without one. A serving node may still lack a certificate or its latest change.
     public var fault: String
 
     public init(isServing: Bool, fault: String = "") {

@@ -2,7 +2,7 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// What the leader does about ACME certificates now.
+/// The leader's next steps for ACME certificates.
 public struct CertificatePlan: Hashable, Sendable {
     /// Whether the account's key has to be made first. Nothing is ordered until it is stored.
     public private(set) var needsAccount = false

@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// What a node's proxy has to do, according to the managers' orders and the tasks' endpoints.
+/// The work of a node's proxy, according to the managers' orders and the tasks' endpoints.
 struct ProxyPlan: Hashable, Sendable {
     struct Route: Hashable, Sendable {
         var service: String
