@@ -84,6 +84,8 @@ import Testing
         Checked("HostCertificate", HostCertificate.self), Checked("HTTPOrder", HTTPOrder.self),
         Checked("DoorOrder", DoorOrder.self), Checked("SiteOrder", SiteOrder.self),
         Checked("CertificateOrder", CertificateOrder.self), Checked("DoorStatus", DoorStatus.self),
+        Checked("DoorTraffic", DoorTraffic.self), Checked("ServiceTraffic", ServiceTraffic.self),
+        Checked("RequestCounts", RequestCounts.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {

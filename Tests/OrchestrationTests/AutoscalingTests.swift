@@ -151,7 +151,7 @@ import Testing
         #expect(refusal { $0.labels["swarm.autoscale.cpus"] = "1" }.contains("swarm.autoscale.cpus is not known"))
         #expect(refusal { $0.labels["swarm.autoscale.max"] = nil }.contains("max is missing"))
         #expect(refusal { $0.labels["swarm.autoscale.min"] = "11" }.contains("10 is below min, which is 11"))
-        #expect(refusal { $0.labels["swarm.autoscale.cpu"] = nil }.contains("neither cpu nor memory is there"))
+        #expect(refusal { $0.labels["swarm.autoscale.cpu"] = nil }.contains("cpu, memory or requests is missing"))
         #expect(refusal { $0.labels["swarm.autoscale.cpu"] = "91%" }.contains("above 90% of the tasks' limit"))
         #expect(refusal { $0.labels["swarm.autoscale.memory"] = "80" }.contains("neither a percentage"))
         #expect(refusal { $0.labels["swarm.autoscale.down-after"] = "2h" }.contains("at most 1h"))
@@ -216,7 +216,7 @@ import Testing
         let used = [AutoscaleRecommendation.Use(nanoCPUs: 100_000_000, memoryBytes: 300 << 20)]
         let wish = try #require(AutoscaleRecommendation(rule, current: 1, used: used))
         #expect(wish.replicas == 3 && wish.reason == "its tasks use 300 MiB each, the target is 100 MiB")
-        #expect(AutoscaleRecommendation(rule, current: 1, used: []) == nil)
+        #expect(AutoscaleRecommendation(rule, current: 1, used: [])?.replicas == 1)
     }
 
     @Test(arguments: 0..<100 as Range<UInt64>) func scalingStepsAreBoundedAndConverge(seed: UInt64) {

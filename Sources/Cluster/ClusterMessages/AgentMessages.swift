@@ -46,8 +46,13 @@ public struct AgentHeartbeat: StructMessage {
     public var volumes: [NodeVolume]?
     /// Nil if unchanged, too.
     public var frontDoor: DoorStatus?
+    /// Only from entry nodes, while some service is measured.
+    public var traffic: DoorTraffic?
 
-    public init(usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, frontDoor: DoorStatus? = nil) {
+    public init(
+        usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, frontDoor: DoorStatus? = nil, traffic: DoorTraffic? = nil
+    ) {
+        self.traffic = traffic
         self.usage = usage
         self.frontDoor = frontDoor
         self.volumes = volumes
@@ -61,6 +66,7 @@ public struct AgentHeartbeat: StructMessage {
         try coder.field(2, "volumes", &list)
         volumes = list?.elements
         try coder.field(3, "front_door", &frontDoor)
+        try coder.field(4, "traffic", &traffic)
     }
 }
 

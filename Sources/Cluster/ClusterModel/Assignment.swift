@@ -228,12 +228,14 @@ public struct NetworkEndpoint: Hashable, Sendable {
     public var isLost: Bool
     /// ``ClusterTask/httpPorts(in:)``.
     public var httpPorts: [UInt16: UInt16]
+    /// ``ClusterTask/isCanary``.
+    public var isCanary: Bool
 
     public init(
         network: NetworkID, task: TaskID, node: NodeID, address: IPv4Address, serviceName: String, taskName: String,
         aliases: [String], isServing: Bool, ports: [PortConfig], virtualIPs: [IPv4Address] = [],
         ownNames: [String] = [], stack: String = "", keepsClientAddress: Bool = false, isLost: Bool = false,
-        httpPorts: [UInt16: UInt16] = [:]
+        httpPorts: [UInt16: UInt16] = [:], isCanary: Bool = false
     ) {
         self.network = network
         self.task = task
@@ -250,6 +252,7 @@ public struct NetworkEndpoint: Hashable, Sendable {
         self.keepsClientAddress = keepsClientAddress
         self.isLost = isLost
         self.httpPorts = httpPorts
+        self.isCanary = isCanary
     }
 }
 
@@ -274,6 +277,7 @@ extension NetworkEndpoint: StructMessage {
         try coder.field(13, "keeps_client_address", &keepsClientAddress)
         try coder.field(14, "is_lost", &isLost)
         try coder.map(15, "http_ports", &httpPorts)
+        try coder.field(16, "is_canary", &isCanary)
     }
 }
 

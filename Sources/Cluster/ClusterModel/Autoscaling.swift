@@ -1,6 +1,6 @@
 public import Primitives
 
-/// Derives a service's replica count from the resource usage of its tasks.
+/// Derives a service's replica count from the resource usage of its tasks, or from its requests.
 ///
 /// Configured with service labels, which every client passes through unchanged.
 public struct AutoscaleRule: Hashable, Sendable {
@@ -9,6 +9,7 @@ public struct AutoscaleRule: Hashable, Sendable {
         case maximum = "max"
         case cpu
         case memory
+        case requests
         case downAfter = "down-after"
 
         /// The full label name. Literals avoid building a string, because the label is looked up for every task of a
@@ -19,6 +20,7 @@ public struct AutoscaleRule: Hashable, Sendable {
             case .maximum: "swarm.autoscale.max"
             case .cpu: "swarm.autoscale.cpu"
             case .memory: "swarm.autoscale.memory"
+            case .requests: "swarm.autoscale.requests"
             case .downAfter: "swarm.autoscale.down-after"
             }
         }
@@ -39,6 +41,8 @@ public struct AutoscaleRule: Hashable, Sendable {
     /// Target average usage per task; nil ignores the metric.
     public var nanoCPUs: Int64?
     public var memoryBytes: Int64?
+    /// Target requests a second per task, through the front door.
+    public var requests: Int64?
     /// Replicas are removed only after there have been too many for this long.
     public var downAfter: Duration
 
@@ -61,10 +65,16 @@ public struct AutoscaleRule: Hashable, Sendable {
         replicas = least...most
         nanoCPUs = try Metric.cpu.target(texts[.cpu], task)
         memoryBytes = try Metric.memory.target(texts[.memory], task)
-        guard nanoCPUs != nil || memoryBytes != nil else {
+        if let text = texts[.requests] {
+            guard let rate = UInt32(text.hasSuffix("/s") ? text.dropLast(2) : text[...]), rate > 0 else {
+                throw Fault(label: .requests, text: "\"\(text)\" is not a rate for each task, such as 100/s")
+            }
+            requests = Int64(rate)
+        }
+        guard nanoCPUs != nil || memoryBytes != nil || requests != nil else {
             throw Fault(
                 label: nil,
-                text: "neither cpu nor memory is there: what its tasks are to use, as 70% of their limit")
+                text: "cpu, memory or requests is missing: the target for each task, such as cpu 70% of its limit")
         }
         downAfter = ModelLimits.autoscaleDownAfter
         if let text = texts[.downAfter] {

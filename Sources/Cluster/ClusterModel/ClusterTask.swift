@@ -29,6 +29,7 @@ public struct ClusterTask: Sendable {
         public var isOfJob: Bool
         public var handsOnVolumes: Bool
         public var dataTime: Timestamp?
+        public var isCanary: Bool
     }
 
     @usableFromInline final class Box: Sendable {
@@ -161,6 +162,11 @@ public struct ClusterTask: Sendable {
         get { box.fields.dataTime }
         set { change { $0.dataTime = newValue } }
     }
+    /// Whether the task runs beside the old one of its slot, and gets only the share of its ``CanaryRule``.
+    @inlinable public var isCanary: Bool {
+        get { box.fields.isCanary }
+        set { change { $0.isCanary = newValue } }
+    }
 
     /// - Parameter sharedSpec: a spec shared with other tasks. If given, `spec` is not evaluated.
     public init(
@@ -171,7 +177,7 @@ public struct ClusterTask: Sendable {
         status: TaskStatus = TaskStatus(state: .new), notBefore: Timestamp? = nil,
         genericResources: [GenericResource] = [], preferredNode: NodeID? = nil, awaitsSuccessor: Bool = false,
         stopsAfter: Duration? = nil, reportsUsage: Bool = false, logins: [RegistryLogin] = [], isOfJob: Bool = false,
-        handsOnVolumes: Bool = false, dataTime: Timestamp? = nil
+        handsOnVolumes: Bool = false, dataTime: Timestamp? = nil, isCanary: Bool = false
     ) {
         box = Box(
             Fields(
@@ -181,7 +187,7 @@ public struct ClusterTask: Sendable {
                 status: status, notBefore: notBefore, genericResources: genericResources,
                 preferredNode: preferredNode, awaitsSuccessor: awaitsSuccessor, stopsAfter: stopsAfter,
                 reportsUsage: reportsUsage, logins: logins, isOfJob: isOfJob,
-                handsOnVolumes: handsOnVolumes, dataTime: dataTime))
+                handsOnVolumes: handsOnVolumes, dataTime: dataTime, isCanary: isCanary))
     }
 
     @inlinable public var spec: TaskSpec {
@@ -244,6 +250,8 @@ extension ClusterTask.Fields: StructMessage {
         try coder.list(111, "logins", &logins)
         try coder.field(112, "hands_on_volumes", &handsOnVolumes)
         try coder.field(113, "data_time", &dataTime)
+        try coder.field(114, "is_canary", &isCanary)
+        coder.uses(.frontDoor, if: isCanary)
         coder.uses(.volumeTransfer, if: dataTime != nil)
         coder.uses(.genericResource, if: !genericResources.isEmpty)
         coder.uses(.rebalance, if: awaitsSuccessor || preferredNode != nil)

@@ -50,6 +50,12 @@ public enum ModelLimits {
     /// Maximum size of a secret that a route names, and of an error page, which must fit into the proxy's buffer.
     public static let routeSecretBytes = 32 << 10
     public static let pageBytes = 16 << 10
+    /// The times after which a service may sleep, or a canary be promoted.
+    static let trafficTimes = Duration.seconds(1)...Duration.seconds(720 * 3600)
+    /// The defaults of a ``CanaryRule``.
+    static let canaryTime = Duration.seconds(300)
+    static let canaryErrors = 0.01
+    static let canaryLatency = 2.0
     static let usersPerLogin = 100
     /// Takes about 60 ms for each request.
     static let bcryptCost = 10

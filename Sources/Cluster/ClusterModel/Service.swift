@@ -23,12 +23,14 @@ public struct Service: Hashable, Sendable {
     public var job: JobStatus?
     /// The latest autoscaling change; nil if the replica count is the one that the user set.
     public var autoscale: AutoscaleStatus?
+    /// Set while it has no tasks for lack of requests; see ``Sleep``.
+    public var asleepSince: Timestamp?
 
     public init(
         id: ServiceID, meta: Meta = Meta(), spec: ServiceSpec, taskVersion: UInt64 = 0,
         previousSpec: ServiceSpec? = nil, update: UpdateStatus? = nil, ports: [PortConfig] = [],
         virtualIPs: [VirtualIP] = [], rebalance: Rebalance? = nil, homes: [UInt64: NodeID] = [:],
-        job: JobStatus? = nil, autoscale: AutoscaleStatus? = nil
+        job: JobStatus? = nil, autoscale: AutoscaleStatus? = nil, asleepSince: Timestamp? = nil
     ) {
         self.id = id
         self.meta = meta
@@ -42,6 +44,7 @@ public struct Service: Hashable, Sendable {
         self.homes = homes
         self.job = job
         self.autoscale = autoscale
+        self.asleepSince = asleepSince
     }
 }
 
@@ -61,6 +64,8 @@ extension Service: StructMessage {
         try coder.map(51, "homes", &homes)
         try coder.field(70, "job", &job)
         try coder.field(110, "autoscale", &autoscale)
+        try coder.field(111, "asleep_since", &asleepSince)
+        coder.uses(.frontDoor, if: isAsleep || update?.isCanary == true)
         coder.uses(.virtualIP, if: !virtualIPs.isEmpty)
         coder.uses(.stableName, if: Set(virtualIPs.map(\.network)).count < virtualIPs.count)
         coder.uses(.rebalance, if: rebalance != nil)
@@ -309,12 +314,17 @@ public struct UpdateStatus: Hashable, Sendable {
     public var startedAt: Timestamp
     public var completedAt: Timestamp?
     public var message: String
+    /// Whether the new version has yet to pass its ``CanaryRule``.
+    public var isCanary: Bool
 
-    public init(state: UpdateState, startedAt: Timestamp, completedAt: Timestamp? = nil, message: String) {
+    public init(
+        state: UpdateState, startedAt: Timestamp, completedAt: Timestamp? = nil, message: String, isCanary: Bool = false
+    ) {
         self.state = state
         self.startedAt = startedAt
         self.completedAt = completedAt
         self.message = message
+        self.isCanary = isCanary
     }
 }
 
@@ -326,6 +336,7 @@ extension UpdateStatus: StructMessage {
         try coder.field(2, "started_at", &startedAt)
         try coder.field(3, "completed_at", &completedAt)
         try coder.field(4, "message", &message)
+        try coder.field(5, "is_canary", &isCanary)
     }
 }
 

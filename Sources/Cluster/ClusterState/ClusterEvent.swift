@@ -99,6 +99,7 @@ public struct ClusterEvent: Hashable, Sendable {
             compare("image", old.spec.task.container.image, new.spec.task.container.image)
             compare("replicas", old.spec.mode.replicas, new.spec.mode.replicas)
             if let change = new.autoscale, change != old.autoscale { found["autoscale"] = change.message }
+            compare("asleep", "\(old.isAsleep)", "\(new.isAsleep)")
             compare("updatestate", old.update?.state.name ?? "", new.update?.state.name ?? "")
         case (.node(let old), .node(let new)):
             compare("availability", "\(old.spec.availability)", "\(new.spec.availability)")

@@ -11,9 +11,10 @@ public import Primitives
 /// | --- | --- |
 /// | for jobs: the fields of Replicas, Restarts and Updates; `Service.job`; a scheduled run's `taskVersion` | Jobs |
 /// | `Service.autoscale`; `replicas` in the spec of autoscaled services | Autoscaling |
+/// | `Service.asleepSince` | Sleep |
 /// | a new task in a slot without an active one; `desiredState` of surplus slots; `Service.homes` | Replicas |
 /// | the successor of a task that ended; `desiredState` from `ready` to `running` | Restarts |
-/// | the successor of an outdated task; `Service.update`; `spec` in an automatic rollback | Updates |
+/// | the successor of an outdated task; `isCanary`; `Service.update`; `spec` in an automatic rollback | Updates |
 /// | `desiredState` shutdown of tasks whose node is lost, drained or unfit; `status` orphaned | Nodes |
 /// | the successor of a task that still serves on a drained node | Nodes |
 /// | `Cluster.transfers`; the successor and the shutdown of a task whose volumes move | Volumes |
@@ -36,6 +37,11 @@ public protocol ControlLoop: Sendable {
     ) -> LoopOutput
 }
 
+/// A loop that acts on the front door's requests. They are never stored, so a new leader knows of none.
+protocol TrafficLoop: ControlLoop {
+    mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp)
+}
+
 /// The result of a loop's run. Its transactions are independent: a refused one does not block the others.
 public struct LoopOutput: Hashable, Sendable {
     public var transactions: [Transaction]
@@ -50,7 +56,8 @@ public struct LoopOutput: Hashable, Sendable {
 
 /// The loops that a leader runs.
 public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
-    case volumes, nodes, autoscaling, replicas, jobs, restarts, updates, rebalance, allocation, scheduling, reaping
+    case volumes, nodes, autoscaling, sleep, replicas, jobs, restarts, updates, rebalance, allocation, scheduling,
+        reaping
 
     /// A fresh loop for a term of leadership.
     ///
@@ -62,6 +69,7 @@ public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
         case .volumes: VolumesLoop()
         case .nodes: NodesLoop()
         case .autoscaling: AutoscalingLoop()
+        case .sleep: SleepLoop()
         case .replicas: ReplicasLoop()
         case .jobs: JobsLoop(zones: zones)
         case .restarts: RestartsLoop()

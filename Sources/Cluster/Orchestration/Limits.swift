@@ -85,6 +85,18 @@ public enum OrchestrationLimits {
     static let autoscaleStep: UInt64 = 4
     /// How long a node's usage report stays valid, or three heartbeat periods if that is longer.
     static let usageReportLifetime = Duration.seconds(60)
+    /// How long an entry node's traffic report counts, and the most reports that are kept of one node.
+    static let trafficWindow = Duration.seconds(15)
+    static let trafficReports = 200
+    /// A canary is taken back for no fewer errors, and only if they exceed its allowance by this many standard
+    /// deviations.
+    static let canaryErrors: UInt64 = 3
+    static let canaryDeviations = 3.0
+    /// Response times are compared only with this many requests on both sides, and only if they differ by this much.
+    static let canaryRequests: UInt64 = 20
+    static let canaryMilliseconds = 50.0
+    /// How often the figures in the status of a canary's update are rewritten.
+    static let canaryStatusInterval = Duration.seconds(10)
     /// A task's usage counts only after it has run this long.
     static let warmUp = Duration.seconds(30)
     /// The first VXLAN network identifier allocated, as in Docker.

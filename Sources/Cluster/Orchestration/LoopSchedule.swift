@@ -76,6 +76,16 @@ public struct LoopSchedule: Sendable {
         }
     }
 
+    /// Passes an entry node's report to the loops that act on requests, and makes them due.
+    public mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp) {
+        for index in entries.indices {
+            guard var loop = entries[index].loop as? any TrafficLoop else { continue }
+            loop.take(traffic, of: node, at: now)
+            entries[index].loop = loop
+            entries[index].wakeAt = now
+        }
+    }
+
     /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func onChanges(_ changes: [StateChange]?) {
         for index in entries.indices {

@@ -17,7 +17,7 @@ enum TaskFactory {
             serviceVersion: service.taskVersion, spec: spec.value, sharedSpec: spec,
             endpointMode: service.spec.endpointMode,
             desiredState: desired, status: status(of: service.spec.task, ports: service.spec.ports, now: now),
-            notBefore: notBefore, isOfJob: service.spec.mode.isJob)
+            notBefore: notBefore, isOfJob: service.spec.mode.isJob, isCanary: service.isTestingCanary)
     }
 
     /// A task that needs no addresses or ports starts as pending and skips `AllocationLoop`.

@@ -29,6 +29,9 @@ extension RandomObjects {
     public mutating func httpOrder() -> HTTPOrder {
         if flag() { return .door(DoorOrder(settings: frontDoor(), isEntry: flag(), entries: list { $0.id() })) }
         if flag() { return .certificate(CertificateOrder(host: text(), pem: text())) }
-        return .site(SiteOrder(name: text(), labels: pairs(), secrets: pairs(), isStopped: flag()))
+        return .site(
+            SiteOrder(
+                name: text(), labels: pairs(), secrets: pairs(), isStopped: flag(), isMeasured: flag(), isAsleep: flag()
+            ))
     }
 }

@@ -139,7 +139,7 @@ public struct RandomObjects: Sendable {
             },
             autoscale: maybe {
                 AutoscaleStatus(asked: $0.number(), changedAt: $0.timestamp(), message: $0.text())
-            })
+            }, asleepSince: maybe { $0.timestamp() })
     }
 
     public mutating func serviceSpec() -> ServiceSpec {
@@ -167,7 +167,7 @@ public struct RandomObjects: Sendable {
             desiredState: pick(), status: taskStatus(), notBefore: maybe { $0.timestamp() },
             genericResources: list { $0.genericResource() }, preferredNode: maybe { $0.id() }, awaitsSuccessor: flag(),
             stopsAfter: maybe { $0.duration() }, reportsUsage: flag(), logins: list { $0.registryLogin() },
-            isOfJob: flag(), handsOnVolumes: flag(), dataTime: maybe { $0.timestamp() })
+            isOfJob: flag(), handsOnVolumes: flag(), dataTime: maybe { $0.timestamp() }, isCanary: flag())
     }
 
     public mutating func taskStatus() -> TaskStatus {
@@ -252,7 +252,7 @@ extension RandomObjects {
                     aliases: texts(), isServing: flag(), ports: list { $0.port() },
                     virtualIPs: list { $0.address() },
                     ownNames: texts(), stack: text(), keepsClientAddress: flag(), isLost: flag(),
-                    httpPorts: Dictionary(list { ($0.number(), $0.number()) }) { first, _ in first }))
+                    httpPorts: Dictionary(list { ($0.number(), $0.number()) }) { first, _ in first }, isCanary: flag()))
         case 5:
             .service(
                 ServiceEndpoint(

@@ -137,7 +137,8 @@ extension RandomObjects {
 
     public mutating func updateStatus() -> UpdateStatus {
         UpdateStatus(
-            state: pick(), startedAt: timestamp(), completedAt: maybe { $0.timestamp() }, message: text())
+            state: pick(), startedAt: timestamp(), completedAt: maybe { $0.timestamp() }, message: text(),
+            isCanary: flag())
     }
 
     public mutating func port() -> PortConfig {

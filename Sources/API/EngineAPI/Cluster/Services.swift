@@ -259,7 +259,7 @@ extension EngineAPI {
             guard task.desiredState <= .running, !task.awaitsPredecessor else { continue }
             if runsOnce, task.status.state == .complete { finished += 1 } else { wanted += 1 }
         }
-        if case .replicated(let count) = service.spec.mode {
+        if case .replicated(let count) = service.wantedMode {
             wanted = expectsFinished ? count : count - min(count, finished)
         }
         return Docker.ServiceStatus(RunningTasks: running, DesiredTasks: wanted, CompletedTasks: completed)

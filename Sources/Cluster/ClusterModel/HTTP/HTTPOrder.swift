@@ -65,18 +65,27 @@ extension DoorOrder: StructMessage {
 public struct SiteOrder: Hashable, Sendable {
     /// The service's name.
     public var name: String
-    /// Its labels for ``HTTPRoute``.
+    /// Its labels for ``HTTPRoute`` and ``CanaryRule``.
     public var labels: [String: String]
     /// The secrets that the routes name, by name.
     public var secrets: [String: String]
     /// Whether it has no replicas, so that requests need not wait for a task.
     public var isStopped: Bool
+    /// Whether the leader wants its ``ServiceTraffic``.
+    public var isMeasured: Bool
+    /// Whether it sleeps, so that the leader must learn of a request at once.
+    public var isAsleep: Bool
 
-    public init(name: String, labels: [String: String], secrets: [String: String] = [:], isStopped: Bool = false) {
+    public init(
+        name: String, labels: [String: String], secrets: [String: String] = [:], isStopped: Bool = false,
+        isMeasured: Bool = false, isAsleep: Bool = false
+    ) {
         self.name = name
         self.labels = labels
         self.secrets = secrets
         self.isStopped = isStopped
+        self.isMeasured = isMeasured
+        self.isAsleep = isAsleep
     }
 }
 
@@ -88,6 +97,8 @@ extension SiteOrder: StructMessage {
         try coder.map(2, "labels", &labels)
         try coder.map(3, "secrets", &secrets)
         try coder.field(4, "is_stopped", &isStopped)
+        try coder.field(5, "is_measured", &isMeasured)
+        try coder.field(6, "is_asleep", &isAsleep)
     }
 }
 

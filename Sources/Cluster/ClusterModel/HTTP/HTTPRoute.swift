@@ -27,6 +27,10 @@ public struct HTTPRoute: Hashable, Sendable {
         public var name: String
         /// Empty removes the header.
         public var value: String
+
+        static func isName(_ text: some StringProtocol) -> Bool {
+            !text.isEmpty && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
+        }
     }
 
     /// The most requests of one client in a period.
@@ -182,8 +186,8 @@ extension HTTPRoute {
         for line in TextList.read(text) ?? [text] {
             let name = line.prefix { $0 != ":" }
             let value = line.dropFirst(name.count + 1).stripped
-            let isToken = !name.isEmpty && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
-            guard isToken, name.count < line.count, value.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f }) else {
+            guard Header.isName(name), name.count < line.count, value.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f })
+            else {
                 throw refusal("\(line.debugDescription) is not a header, such as X-Frame-Options: DENY")
             }
             if ["connection", "content-length", "te", "transfer-encoding", "upgrade"].contains(name.lowercased()) {
@@ -234,14 +238,16 @@ extension HTTPRoute {
 }
 
 extension ServiceSpec {
+    public var hasRoutes: Bool { !task.httpPorts.isEmpty }
+
     /// Ignores errors, because stored specs have been validated. Labels that an earlier version stored without knowing
     /// them have no effect until the service is updated.
-    public var httpRoutes: [HTTPRoute] { task.httpPorts.isEmpty ? [] : (try? HTTPRoute.all(in: labels)) ?? [] }
+    public var httpRoutes: [HTTPRoute] { hasRoutes ? (try? HTTPRoute.all(in: labels)) ?? [] : [] }
 
     public var httpClaims: [HTTPClaim] { httpRoutes.flatMap(\.claims) }
 
     /// Whether its tasks are in the ingress network.
-    public var needsIngress: Bool { !task.httpPorts.isEmpty || ports.contains { $0.mode == .ingress } }
+    public var needsIngress: Bool { hasRoutes || ports.contains { $0.mode == .ingress } }
 
     /// A published port that the front door needs too; nil if there is none.
     public var portOfFrontDoor: UInt16? {
@@ -252,11 +258,11 @@ extension ServiceSpec {
     ///
     /// - Parameter claims: this service's ``httpClaims``, if the caller has them.
     public func httpConflict(with other: ServiceSpec, claims: [HTTPClaim]? = nil) -> String? {
-        if let port = portOfFrontDoor, !other.task.httpPorts.isEmpty {
+        if let port = portOfFrontDoor, other.hasRoutes {
             return "port '\(port)' is already in use by the front door, which service '\(other.name)' needs: "
                 + "give this service a host name with x-http, or publish another port"
         }
-        if task.httpPorts.isEmpty { return nil }
+        guard hasRoutes else { return nil }
         if let port = other.portOfFrontDoor {
             return
                 "the front door needs port '\(port)', which service '\(other.name)' publishes: remove that port first"

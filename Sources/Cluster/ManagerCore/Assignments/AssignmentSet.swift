@@ -215,6 +215,7 @@ extension ClusterTask {
             $0.meta = Meta()
             $0.preferredNode = nil
             $0.awaitsSuccessor = false
+            $0.isCanary = false
             if !$0.status.state.isTerminal { $0.status = TaskStatus(state: .assigned) }
             change(&$0)
         }
@@ -249,7 +250,7 @@ extension ClusterTask {
                 virtualIPs: virtualIPs.filter { $0.network == attachment.network }.map(\.address), ownNames: ownNames,
                 stack: stack, keepsClientAddress: keepsClientAddress, isLost: isLost,
                 // The front door holds requests instead of sending them to a last task that stops.
-                httpPorts: desiredState <= .running ? httpPorts(in: status.container) : [:])
+                httpPorts: desiredState <= .running ? httpPorts(in: status.container) : [:], isCanary: isCanary)
         }
     }
 }

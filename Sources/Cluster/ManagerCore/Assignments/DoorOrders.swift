@@ -19,7 +19,7 @@ struct DoorOrders: Hashable, Sendable {
             guard let pem = tables.certificate(of: host)?.pem, !pem.isEmpty else { continue }
             content.append(.certificate(CertificateOrder(host: host.description, pem: pem)))
         }
-        content += services.map { .site(SiteOrder($0.spec, tables)) }
+        content += services.map { .site(SiteOrder($0, tables)) }
         var acme = ACMESettings()
         (acme.directory, acme.thumbprint) = (settings.acme.directory, settings.acme.thumbprint)
         settings.acme = acme
@@ -37,12 +37,13 @@ struct DoorOrders: Hashable, Sendable {
     }
 
     func isAffected(by change: StateChange) -> Bool {
-        func isRouted(_ service: Service) -> Bool { !service.spec.task.httpPorts.isEmpty }
         switch (change.before, change.after) {
         case (nil, nil): return true
         case (.service(let before), .service(let after)):
-            return (isRouted(before) || isRouted(after)) && before.spec != after.spec
-        case (.service(let service), _), (_, .service(let service)): return isRouted(service)
+            return (before.spec.hasRoutes || after.spec.hasRoutes)
+                && (before.spec != after.spec || before.isAsleep != after.isAsleep
+                    || before.isTestingCanary != after.isTestingCanary)
+        case (.service(let service), _), (_, .service(let service)): return service.spec.hasRoutes
         case _ where relay == nil: return false
         case (.node(let before), .node(let after)):
             return before.spec != after.spec || entries.contains(after.id) && before.servesHTTP != after.servesHTTP
@@ -54,7 +55,8 @@ struct DoorOrders: Hashable, Sendable {
 }
 
 extension SiteOrder {
-    fileprivate init(_ spec: ServiceSpec, _ tables: ClusterTables) {
+    fileprivate init(_ service: Service, _ tables: ClusterTables) {
+        let spec = service.spec
         var secrets: [String: String] = [:]
         for name in spec.httpRoutes.flatMap(\.secrets) {
             // A secret that was removed and created again has not been validated.
@@ -64,7 +66,10 @@ extension SiteOrder {
             secrets[name] = String(decoding: data, as: UTF8.self)
         }
         self.init(
-            name: spec.name, labels: spec.labels.filter { HTTPRoute.isLabel($0.key) }, secrets: secrets,
-            isStopped: spec.mode == .replicated(0))
+            name: spec.name, labels: spec.labels.filter { HTTPRoute.isLabel($0.key) || CanaryRule.isLabel($0.key) },
+            secrets: secrets,
+            isStopped: spec.mode == .replicated(0),
+            isMeasured: service.isTestingCanary || spec.sleepsAfter != nil || spec.autoscaling?.requests != nil,
+            isAsleep: service.isAsleep)
     }
 }

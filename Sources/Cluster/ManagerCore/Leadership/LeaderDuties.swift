@@ -150,6 +150,14 @@ public struct LeaderDuties: Sendable {
         if !used.isEmpty, let node = dispatcher.node(of: id) { usage[node] = used }
     }
 
+    /// Passes an entry node's report to the control loops. Begin a pass afterwards: requests may be waiting.
+    public mutating func onTraffic(
+        _ id: SessionID, _ traffic: DoorTraffic, _ tables: ClusterTables, wallClock: Timestamp
+    ) {
+        guard let node = dispatcher.node(of: id), tables.entryNodes.contains(where: { $0.id == node }) else { return }
+        schedule.take(traffic, of: node, at: wallClock)
+    }
+
     /// Records that a node's volumes were changed or used.
     public mutating func onVolumes(_ id: SessionID, _ volumes: [NodeVolume], _ tables: ClusterTables) -> [Directive] {
         guard let node = dispatcher.node(of: id), let volumes = withheld.readable(volumes, of: node, tables) else {

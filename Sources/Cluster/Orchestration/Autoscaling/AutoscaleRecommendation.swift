@@ -20,10 +20,18 @@ struct AutoscaleRecommendation: Hashable, Sendable {
     /// - Parameters:
     ///   - current: the service's replicas.
     ///   - used: the usage of the slots that have reported it.
-    /// - Returns: nil if no usage is known.
-    init?(_ rule: AutoscaleRule, current: UInt64, used: [Use]) {
-        guard !used.isEmpty else { return nil }
+    ///   - requests: the service's requests a second, and whether all entry nodes have reported theirs.
+    /// - Returns: nil if the rule has no target.
+    init?(_ rule: AutoscaleRule, current: UInt64, used: [Use], requests: (rate: Double, isComplete: Bool)? = nil) {
         var wishes: [AutoscaleRecommendation] = []
+        if let target = rule.requests, let (rate, isComplete) = requests {
+            let replicas = Self.replicas(for: rate / Double(target), current, unknown: isComplete ? 0 : Double(current))
+            let each = Int64(min(rate / Double(current), 1e9).rounded())
+            wishes.append(
+                AutoscaleRecommendation(
+                    replicas: replicas, reason: "its tasks get \(each) requests a second each, the target is \(target)")
+            )
+        }
         if let target = rule.nanoCPUs {
             wishes.append(AutoscaleRecommendation(target, used.map(\.nanoCPUs), current, Self.processors))
         }
@@ -42,15 +50,13 @@ struct AutoscaleRecommendation: Hashable, Sendable {
         // Tasks without a report have just started, or their node is unreachable. They count as idle when scaling up
         // and as busy when scaling down.
         let unknown = Double(current) - Double(min(current, UInt64(used.count)))
-        let (upper, lower) = (1 + AutoscaleRule.tolerance, 1 - AutoscaleRule.tolerance)
-        if needed > Double(current) * upper {
-            replicas = Self.whole(needed)
-        } else if needed + unknown < Double(current) * lower {
-            replicas = Self.whole(needed + unknown)
-        } else {
-            replicas = current
-        }
-        reason = "its tasks use \(text(sum / Double(used.count))) each, the target is \(text(Double(target)))"
+        replicas = Self.replicas(for: needed, current, unknown: unknown)
+        reason = "its tasks use \(text(sum / Double(max(1, used.count)))) each, the target is \(text(Double(target)))"
+    }
+
+    private static func replicas(for needed: Double, _ current: UInt64, unknown: Double) -> UInt64 {
+        if needed > Double(current) * (1 + AutoscaleRule.tolerance) { return whole(needed) }
+        return needed + unknown < Double(current) * (1 - AutoscaleRule.tolerance) ? whole(needed + unknown) : current
     }
 
     private static func whole(_ tasks: Double) -> UInt64 {

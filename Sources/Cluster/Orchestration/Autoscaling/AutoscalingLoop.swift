@@ -2,12 +2,12 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Adjusts the replicas of autoscaled services to their tasks' resource usage.
+/// Adjusts the replicas of autoscaled services to their tasks' resource usage and their requests.
 ///
 /// This is the only writer of `Service.autoscale` and, apart from users, of such a service's replica count. Usage is
 /// reported to the leader and never stored, so a new leader has no history: it treats the current replica count as the
 /// last recommendation.
-public struct AutoscalingLoop: ControlLoop {
+public struct AutoscalingLoop: TrafficLoop {
     private struct Report: Sendable {
         var at: Timestamp
         var usage: [TaskID: TaskUsage]
@@ -24,6 +24,7 @@ public struct AutoscalingLoop: ControlLoop {
     private var agenda = ServiceAgenda()
     /// Each node's latest report.
     private var reports: [NodeID: Report] = [:]
+    private var traffic = RecentTraffic()
     private var watches: [ServiceID: Watch] = [:]
 
     public init() {}
@@ -35,6 +36,10 @@ public struct AutoscalingLoop: ControlLoop {
         }
     }
 
+    mutating func take(_ report: DoorTraffic, of node: NodeID, at now: Timestamp) {
+        traffic.take(report, of: node, at: now)
+    }
+
     public mutating func run(
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
@@ -43,9 +48,9 @@ public struct AutoscalingLoop: ControlLoop {
         }
         var batch = ChangeBatch()
         for id in agenda.take(tables, changes, now: now) {
-            // Zero replicas means that a user stopped the service, and there is no usage to measure.
+            // Zero replicas means that the service is stopped or sleeps, and there is no usage to measure.
             guard let service = tables.services[id], let rule = service.spec.autoscaling,
-                case .replicated(let current) = service.spec.mode, current > 0
+                case .replicated(let current) = service.wantedMode, current > 0
             else {
                 watches[id] = nil
                 continue
@@ -55,7 +60,13 @@ public struct AutoscalingLoop: ControlLoop {
                 continue
             }
             var watch = watches[id] ?? Watch()
-            let next = watch.next(rule, current, now: now) { used(by: service, tables, now: now) }
+            let next = watch.next(rule, current, now: now) {
+                let requests = rule.requests.map { _ in
+                    (traffic.rate(of: service.spec.name, at: now), traffic.isComplete(tables, at: now))
+                }
+                return AutoscaleRecommendation(
+                    rule, current: current, used: used(by: service, tables, now: now), requests: requests)
+            }
             watches[id] = watch
             agenda.wake(id, at: watch.nextLook > now ? watch.nextLook : now + OrchestrationLimits.autoscaleInterval)
             guard let next, StoredFeature.refusal(of: [.autoscaling], in: tables) == nil else { continue }
@@ -87,7 +98,7 @@ public struct AutoscalingLoop: ControlLoop {
 extension AutoscalingLoop.Watch {
     /// - Returns: the new replica count and the reason; nil if it stays the same.
     fileprivate mutating func next(
-        _ rule: AutoscaleRule, _ current: UInt64, now: Timestamp, used: () -> [AutoscaleRecommendation.Use]
+        _ rule: AutoscaleRule, _ current: UInt64, now: Timestamp, recommend: () -> AutoscaleRecommendation?
     ) -> AutoscaleRecommendation? {
         // On a new leader or after a user's change, the current count is treated as a recommendation.
         if ![replicas, proposed].contains(current) { window.note(current, at: now) }
@@ -101,7 +112,7 @@ extension AutoscalingLoop.Watch {
         // A next check more than one interval ahead means that the clock was set back.
         guard nextLook <= now || nextLook > now + OrchestrationLimits.autoscaleInterval else { return nil }
         nextLook = now + OrchestrationLimits.autoscaleInterval
-        let wish = AutoscaleRecommendation(rule, current: current, used: used())
+        let wish = recommend()
         let wished = rule.clamped(wish?.replicas ?? current)
         window.note(wished, at: now)
         let highest = window.highest(of: rule.downAfter, until: now) ?? current

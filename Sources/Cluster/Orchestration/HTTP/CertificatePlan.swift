@@ -43,11 +43,10 @@ public struct CertificatePlan: Hashable, Sendable {
 
     /// Whether the plan may differ after the change.
     public static func isAffected(by change: StateChange) -> Bool {
-        func isRouted(_ service: Service) -> Bool { !service.spec.task.httpPorts.isEmpty }
         return switch (change.before, change.after) {
         case (.service(let before), .service(let after)):
-            (isRouted(before) || isRouted(after)) && before.spec != after.spec
-        case (.service(let service), _), (_, .service(let service)): isRouted(service)
+            (before.spec.hasRoutes || after.spec.hasRoutes) && before.spec != after.spec
+        case (.service(let service), _), (_, .service(let service)): service.spec.hasRoutes
         case (nil, nil), (_, .cluster), (.certificate, _), (_, .certificate): true
         default: false
         }

@@ -75,6 +75,11 @@ private struct Pass {
         noteHomes()
         let active = SlotTable(tables.activeTasks(of: service.id))
         let keys = active.keys
+        if service.isAsleep {
+            // The slots stay, with their volumes and logs.
+            for task in keys.flatMap({ active[$0] }) { batch.add(.update(task.desiring(.shutdown))) }
+            return
+        }
         switch service.spec.mode {
         case .replicated(let replicas):
             let wanted = Int(min(replicas, OrchestrationLimits.replicasPerService))

@@ -43,7 +43,8 @@ public struct RestartsLoop: ControlLoop {
         let node = task.nodeID.flatMap { tables.nodes[$0] }
         let isOutdated = service.isOutdated(task, on: node)
         // Tasks that are leaving their node do not count as successors: they wait for this task's outcome.
-        let active = slot.filter { $0.isActive && $0.id != task.id }
+        // Neither do canaries.
+        let active = slot.filter { $0.isActive && $0.id != task.id && (task.isCanary || !$0.isCanary) }
         // Nor does a prepared task that is not `ready` yet: an outdated task is restarted until its successor is.
         let others = active.filter { other in
             !tables.isLeaving(other) && !(isOutdated && other.awaitsPredecessor && other.status.state != .ready)

@@ -14,15 +14,25 @@ public enum ServiceUpdates {
     ///
     /// A new task spec supersedes an update in progress and starts over. The same spec again, or a new update
     /// configuration, resumes a paused update. Scaling during an update preserves the update and its rollback target.
+    /// Every update wakes a sleeping service.
     public static func updated(_ service: Service, to spec: ServiceSpec, now: Timestamp) -> Service {
         if spec.mode.isJob { return updatedJob(service, to: spec, now: now) }
         var result = service
-        result.spec = spec
+        (result.spec, result.asleepSince) = (spec, nil)
         if spec.mode != service.spec.mode || !spec.isAutoscaled { result.autoscale = nil }
         if taskVersionChanges(service.spec, spec) {
             result.taskVersion = nextTaskVersion(service)
             result.update = nil
-            result.previousSpec = service.spec
+            // A version that has not passed as a canary is nothing to roll back to.
+            if service.isTestingCanary {
+                result.previousSpec?.mode = spec.mode
+            } else {
+                result.previousSpec = service.spec
+            }
+            if spec.canary != nil, service.spec.hasRoutes, service.wantedMode != .replicated(0) {
+                result.update = UpdateStatus(
+                    state: .updating, startedAt: now, message: "canary: starting", isCanary: true)
+            }
             return result
         }
         let isUnfinished =
@@ -80,11 +90,25 @@ public enum ServiceUpdates {
         }
         let spec = spec.keepingReplicas(of: service.spec)
         var result = service
-        result.spec = spec
+        (result.spec, result.asleepSince) = (spec, nil)
         if spec.mode != service.spec.mode || !spec.isAutoscaled { result.autoscale = nil }
         result.previousSpec = service.spec
         if taskVersionChanges(service.spec, spec) { result.taskVersion = nextTaskVersion(service) }
         result.update = UpdateStatus(state: .rollbackStarted, startedAt: now, message: message)
+        return result
+    }
+
+    /// The service whose update goes on beyond its canary, to be proposed as `.update(_, bySpec: false)`.
+    ///
+    /// - Throws: ``Failure`` if it has none.
+    public static func promoted(_ service: Service) throws(Failure) -> Service {
+        guard service.isTestingCanary else {
+            let state = service.update.map { ": \($0.message)" } ?? ""
+            throw Failure(.failedPrecondition, "service \(service.spec.name) has no canary to promote\(state)")
+        }
+        var result = service
+        result.update?.isCanary = false
+        result.update?.message = "update in progress: the canary was promoted on request"
         return result
     }
 

@@ -23,6 +23,7 @@ extension ServiceValidation {
             )
         }
         try checkBounds(spec, rule, tables)
+        if rule.requests != nil, !spec.hasRoutes { throw needsRoute(AutoscaleRule.Label.requests.name) }
         // If only the bounds changed, the autoscaler moves the replica count into them.
         if count > 0, !rule.replicas.contains(count), count != former?.replicas {
             throw refuse(

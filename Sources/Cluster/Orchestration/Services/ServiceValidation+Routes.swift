@@ -30,6 +30,42 @@ extension ServiceValidation {
         for route in routes { try checkSecrets(of: route, tables) }
     }
 
+    /// Labels that an older version stored on a service without routes are accepted, since they have no effect there.
+    static func checkTrafficRules(_ spec: ServiceSpec, _ existing: Service?) throws(Failure) {
+        let own = spec.labels.filter { CanaryRule.isLabel($0.key) || $0.key == Sleep.label }
+        guard let first = own.keys.min() else { return }
+        guard spec.hasRoutes else {
+            if let former = existing?.spec, !former.hasRoutes, own.allSatisfy({ former.labels[$0.key] == $0.value }) {
+                return
+            }
+            throw needsRoute(first)
+        }
+        if try Sleep.idleTime(in: own) != nil {
+            if spec.mode.kind != .replicated { throw refuse("only a replicated service can sleep") }
+            if let port = spec.ports.first {
+                throw refuse(
+                    "a service that sleeps cannot publish a port, because clients of port \(port.targetPort) would not wake it"
+                )
+            }
+        }
+        guard try CanaryRule(labels: own) != nil else { return }
+        if spec.ports.contains(where: { $0.mode == .host && $0.publishedPort != 0 }) {
+            throw refuse("a canary runs beside the old task, so the service cannot publish a port in host mode")
+        }
+        let hasVolume = spec.task.container.mounts.contains { $0.folderName != nil }
+        if spec.volumeTie == .firm || spec.mode == .global && spec.handsOnVolumes && hasVolume {
+            throw refuse(
+                "a canary runs beside the old task, and both would write to its volume: "
+                    + "remove the canary, or set the label \(SlotHomes.label)=false if tasks can start with an empty volume"
+            )
+        }
+    }
+
+    static func needsRoute(_ label: String) -> Failure {
+        refuse(
+            "the label \(label) acts on the front door's requests: give the service a host name with x-http or --http")
+    }
+
     private static func checkSecrets(of route: HTTPRoute, _ tables: ClusterTables) throws(Failure) {
         for name in route.secrets {
             guard let secret = tables.secret(named: name) else {

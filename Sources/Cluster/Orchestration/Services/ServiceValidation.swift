@@ -29,6 +29,7 @@ public enum ServiceValidation {
         try checkContainerLabels(spec, existing?.spec)
         try checkPorts(spec, existing, tables)
         try checkRoutes(spec, existing, tables)
+        try checkTrafficRules(spec, existing)
         try checkClientAddress(spec, existing?.spec)
         try checkReferences(spec, tables)
         try checkNetworks(spec, existing, tables)

@@ -2,22 +2,24 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// The last working version of a service whose update is paused. The new version failed in one slot and would fail in
-/// the others too.
+/// The last working version of a service whose update is paused or tests a canary. The new version has failed, or has
+/// not proved itself.
 struct FormerVersion {
     private let service: Service
     private let tables: ClusterTables
     /// Tasks of an older version that serve, in no particular order.
     private let serving: [ClusterTask]
 
-    /// - Returns: nil if no update is paused, or if the previous version is the one that failed, as after an automatic
+    /// - Returns: nil for other services, or if the previous version is the one that failed, as after an automatic
     ///   rollback.
     init?(of service: Service, _ tables: ClusterTables) {
-        guard service.isUpdatePaused, !(service.isRollingBack && service.previousSpec == nil) else { return nil }
+        guard service.isUpdatePaused || service.isTestingCanary, !(service.isRollingBack && service.previousSpec == nil)
+        else { return nil }
         self.service = service
         self.tables = tables
         serving = tables.activeTasks(of: service.id).filter { task in
-            task.status.isServing && service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] })
+            task.status.isServing && !task.isCanary
+                && service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] })
         }
     }
 
@@ -25,7 +27,8 @@ struct FormerVersion {
     ///
     /// This is the slot's own last task or, if it has none, a task that serves in another slot.
     func task(forEmptySlot tasks: [ClusterTask]) -> ClusterTask? {
-        let last = tasks.filter { $0.desiredState != .remove && $0.status.state != .rejected }.max(by: isOlder)
+        let last = tasks.filter { $0.desiredState != .remove && $0.status.state != .rejected && !$0.isCanary }.max(
+            by: isOlder)
         guard let last else { return serving.max(by: isOlder) }
         return isOutdated(last) ? current(last) : nil
     }
@@ -33,7 +36,7 @@ struct FormerVersion {
     /// The task to recreate in a slot where the new version failed; nil if none is known to work, or the slot's work is
     /// done.
     func task(replacingFailed slot: SlotKey, _ tasks: [ClusterTask], random: inout SeededRandom) -> ClusterTask? {
-        let former = tasks.filter { $0.desiredState != .remove && isOutdated($0) }.sorted(by: isOlder)
+        let former = tasks.filter { $0.desiredState != .remove && !$0.isCanary && isOutdated($0) }.sorted(by: isOlder)
         if let last = former.last, last.status.state == .complete, last.spec.restart.condition != .any { return nil }
         // A task that was told to stop was running until then.
         let worked = former.last { $0.status.state == .running || $0.status.state == .shutdown }
@@ -62,7 +65,7 @@ struct FormerVersion {
             })
         else { return nil }
         var former = service
-        former.spec = previous
+        (former.spec, former.update) = (previous, nil)
         former.taskVersion -= 1
         var task = TaskFactory.task(of: former, slot: slot, now: .zero, random: &random)
         task.ports = ports

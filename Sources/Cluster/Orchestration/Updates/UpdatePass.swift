@@ -19,7 +19,9 @@ struct UpdatePass {
     private var config: UpdateConfig { service.updateConfig }
     private var parallelism: Int { config.parallelism == 0 ? .max : Int(clamping: config.parallelism) }
 
-    mutating func run(_ random: inout SeededRandom) {
+    /// - Parameter trial: nil unless the service tests a canary.
+    mutating func run(_ trial: inout CanaryTrial?, _ random: inout SeededRandom) {
+        if retireCanaries() { return }
         dropSuperseded()
         guard service.isRollingOut else {
             if service.isUpdatePaused { keepFormerVersion(&random) } else { relievePredecessors() }
@@ -32,7 +34,12 @@ struct UpdatePass {
         if let update = service.update, update.startedAt > now {
             // `startedAt` comes from a clock ahead of this one. Reset it, or no task and no failure would count as part
             // of this update.
-            return write(update.state, update.message, startedAt: now)
+            return write(update.state, update.message, startedAt: now, isCanary: update.isCanary)
+        }
+        if var current = trial {
+            testCanary(&current, &random)
+            trial = current
+            return
         }
         if let failed = progress.failures.first, isTooMuch(progress.failures.count), stop(because: failed) { return }
         relievePredecessors()
@@ -52,23 +59,32 @@ struct UpdatePass {
     private mutating func stop(because slot: UpdateProgress.Slot) -> Bool {
         guard let failure = slot.failure else { return false }
         let reason =
-            "due to failure or early termination of task \(failure.task.id)"
-            + (failure.why.isEmpty ? "" : ": \(failure.why)")
+            UpdatePass.reason(failure.task, failure.why)
             + (slot.isBeingPrepared && failure.task.status.state.isTerminal ? "; the old task runs on" : "")
         if service.isRollingBack {
             write(.rollbackPaused, "rollback paused \(reason)")
         } else if config.failureAction == .rollback {
-            do throws(Failure) {
-                let restored = try ServiceUpdates.rolledBack(
-                    service, in: tables, now: now, message: "update rolled back \(reason)")
-                batch.add(.update(.service(restored), bySpec: true))
-            } catch {
-                write(.paused, "update paused \(reason); no rollback: \(error.message)")
-            }
+            rollBack(reason)
         } else {
             write(.paused, "update paused \(reason)")
         }
         return true
+    }
+
+    static func reason(_ task: ClusterTask, _ why: String) -> String {
+        "due to failure or early termination of task \(task.id)" + (why.isEmpty ? "" : ": \(why)")
+    }
+
+    mutating func rollBack(_ reason: String) {
+        do throws(Failure) {
+            let restored = try ServiceUpdates.rolledBack(
+                service, in: tables, now: now, message: "update rolled back \(reason)")
+            batch.add(.update(.service(restored), bySpec: true))
+        } catch {
+            write(.paused, "update paused \(reason); no rollback: \(error.message)")
+            // Canaries would become ordinary tasks, and take their full share.
+            for task in progress.slots.flatMap(\.current) where task.isCanary { batch.add(.update(task.dropped)) }
+        }
     }
 
     // MARK: Replacing
@@ -258,7 +274,7 @@ struct UpdatePass {
     ///
     /// The old task is written unchanged so that its version is checked: if another loop had just replaced it, there
     /// would be one task too many. A slot has a second old task only if one is about to leave a drained node.
-    private mutating func add(
+    mutating func add(
         to slot: UpdateProgress.Slot, desiring state: TaskState, _ random: inout SeededRandom
     ) {
         let task = TaskFactory.task(of: service, slot: slot.key, desired: state, now: now, random: &random)
@@ -315,12 +331,13 @@ struct UpdatePass {
         slot.current.contains { $0.serviceVersion == service.taskVersion }
     }
 
-    private mutating func write(
-        _ state: UpdateState, _ message: String, startedAt: Timestamp? = nil, completedAt: Timestamp? = nil
+    mutating func write(
+        _ state: UpdateState, _ message: String, startedAt: Timestamp? = nil, completedAt: Timestamp? = nil,
+        isCanary: Bool = false
     ) {
         let status = UpdateStatus(
             state: state, startedAt: startedAt ?? service.update?.startedAt ?? now, completedAt: completedAt,
-            message: message)
+            message: message, isCanary: isCanary)
         var updated = service
         updated.update = status
         // The state distinguishes rollbacks from updates, so a new message must not change it.
@@ -332,5 +349,5 @@ struct UpdatePass {
 extension ClusterTask {
     /// The task, told to stop. A task that still awaits its predecessor is removed instead, so that it is never used as
     /// a fallback.
-    fileprivate var dropped: ClusterTask { desiring(awaitsPredecessor ? .remove : .shutdown) }
+    var dropped: ClusterTask { desiring(awaitsPredecessor ? .remove : .shutdown) }
 }

@@ -4,18 +4,26 @@ public import Primitives
 
 /// Rolls out a new spec to a service's tasks, and rolls it back on failure if so configured.
 ///
-/// This is the only writer of `Service.update` (except that the API clears it for a new spec and resumes a paused
-/// update), of `Service.spec` in an automatic rollback, and of successors of outdated tasks. Progress is derived from
-/// the tasks and the stored status on every run, so a new leader continues from there.
-public struct UpdatesLoop: ControlLoop {
+/// This is the only writer of `Service.update` (except that the API clears it for a new spec, resumes a paused update,
+/// and begins or promotes a canary), of `Service.spec` in an automatic rollback, and of successors of outdated tasks.
+/// Progress is derived from the tasks and the stored status on every run, so a new leader continues from there.
+public struct UpdatesLoop: TrafficLoop {
     private var agenda = ServiceAgenda()
     private var memories: [ServiceID: UpdateMemory] = [:]
+    /// The canaries under test, with the name under which entry nodes report their service.
+    private var trials: [ServiceID: (name: String, trial: CanaryTrial)] = [:]
     /// Services with no update and no outdated tasks. They need no work until they change.
     private var settled: Set<ServiceID> = []
     /// The settled services whose tasks all have the current version, so that node changes do not affect them.
     private var uniform: Set<ServiceID> = []
 
     public init() {}
+
+    mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp) {
+        for (id, (name, _)) in trials {
+            if let own = traffic.services.first(where: { $0.name == name }) { trials[id]?.trial.take(own) }
+        }
+    }
 
     public mutating func run(
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
@@ -31,7 +39,7 @@ public struct UpdatesLoop: ControlLoop {
             settled.remove(id)
             uniform.remove(id)
             guard let service = tables.services[id], !service.spec.mode.isJob else {
-                memories[id] = nil
+                (memories[id], trials[id]) = (nil, nil)
                 continue
             }
             if batch.isFull {
@@ -42,7 +50,10 @@ public struct UpdatesLoop: ControlLoop {
             var progress = UpdateProgress(service, tables, now: now, memory: memories[id])
             memories[id] = service.isRollingOut || !progress.memory.isEmpty ? progress.memory : nil
             var pass = UpdatePass(service: service, tables: tables, progress: progress, now: now, batch: batch)
-            pass.run(&random)
+            var trial = service.isTestingCanary ? CanaryTrial(version: service.taskVersion) : nil
+            if let known = trials[id]?.trial, known.version == trial?.version { trial = known }
+            pass.run(&trial, &random)
+            trials[id] = trial.map { (service.spec.name, $0) }
             batch = pass.batch
             progress = pass.progress
             if batch.count != before { agenda.repeatNextRun(id) }

@@ -151,6 +151,11 @@ actor Leader {
 
     func doorStatus(_ id: SessionID, _ status: DoorStatus) { perform(duties.onDoorStatus(id, status, replica.tables)) }
 
+    func traffic(_ id: SessionID, _ traffic: DoorTraffic) {
+        duties.onTraffic(id, traffic, replica.tables, wallClock: Clock.wallTime)
+        mailbox.knock()
+    }
+
     /// Records that the node now routes clients according to all messages up to `sequence`.
     func answer(_ id: SessionID, sequence: UInt64) { perform(duties.onAnswer(id, sequence: sequence)) }
 

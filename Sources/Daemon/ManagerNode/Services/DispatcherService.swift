@@ -120,6 +120,7 @@ private final class AgentSession: Sendable {
             await leader.heartbeat(id, heartbeat.usage)
             if let volumes = heartbeat.volumes { await leader.volumes(id, volumes) }
             if let status = heartbeat.frontDoor { await leader.doorStatus(id, status) }
+            if let traffic = heartbeat.traffic { await leader.traffic(id, traffic) }
             // A full buffer drops this answer. That is harmless: the queued messages also show that the leader is
             // alive.
             toAgent.yield(.heartbeatAnswer)

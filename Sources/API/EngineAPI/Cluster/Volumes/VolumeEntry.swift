@@ -208,7 +208,7 @@ extension Docker.VolumeTransfer {
         Fault = tables.fault(of: transfer)
         Tasks = transfer.slots.compactMap { slot in
             guard let service = tables.services[slot.service] else { return nil }
-            if case .replicated(0) = service.spec.mode { return nil }
+            if case .replicated(0) = service.wantedMode { return nil }
             return Task(
                 Name: "\(service.spec.name).\(slot.number)",
                 RunsOnTarget: tables.tasks(in: slot).contains { $0.runs(on: transfer.target) })

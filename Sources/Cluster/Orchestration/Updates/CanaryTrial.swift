@@ -1,0 +1,56 @@
+import ClusterModel
+import Primitives
+
+/// What a leader has seen of one version's canary tasks and of the old tasks beside them. A new leader begins again.
+struct CanaryTrial: Hashable, Sendable {
+    enum Verdict: Hashable, Sendable {
+        case undecided
+        case promote
+        case takeBack(String)
+    }
+
+    /// The `taskVersion` on trial.
+    let version: UInt64
+    /// When the first canary task served. Requests count from then on.
+    var since: Timestamp?
+    /// When the update's status last got the ``figures``.
+    var shownAt = Timestamp.zero
+    private var stable = RequestCounts.blank
+    private var canary = RequestCounts.blank
+
+    init(version: UInt64) { self.version = version }
+
+    mutating func take(_ traffic: ServiceTraffic) {
+        guard since != nil else { return }
+        stable.add(traffic.stable)
+        canary.add(traffic.canary)
+    }
+
+    /// Errors end the trial at once. Response times count only at its end, since new tasks are slow at first.
+    func verdict(_ rule: CanaryRule, now: Timestamp) -> Verdict {
+        let allowed = min(1, stable.errorShare + rule.maxErrors)
+        let expected = allowed * Double(canary.requests)
+        let chance = OrchestrationLimits.canaryDeviations * (expected * (1 - allowed)).squareRoot()
+        if canary.errors >= OrchestrationLimits.canaryErrors, Double(canary.errors) > expected + chance {
+            return .takeBack("the canary's errors (\(figures))")
+        }
+        guard let since, let time = rule.promoteAfter, since + time <= now else { return .undecided }
+        let isSlow =
+            min(stable.requests, canary.requests) >= OrchestrationLimits.canaryRequests
+            && canary.latency
+                > max(stable.latency * rule.maxLatency, stable.latency + OrchestrationLimits.canaryMilliseconds)
+        return isSlow ? .takeBack("the canary's slow answers (\(figures))") : .promote
+    }
+
+    var figures: String { "new: \(canary.summary); old: \(stable.summary)" }
+}
+
+extension RequestCounts {
+    fileprivate var errorShare: Double { Double(errors) / Double(max(1, requests)) }
+    /// The mean, in milliseconds.
+    fileprivate var latency: Double { Double(milliseconds) / Double(max(1, requests)) }
+
+    fileprivate var summary: String {
+        requests == 0 ? "no request" : "\(errors) of \(requests) failed, \(milliseconds / requests) ms"
+    }
+}
