@@ -35,8 +35,10 @@ import Testing
     @Test func aVirtualIPBalancesRequestsAndSurvivesAnUpdate() throws {
         let lab = try lab()
         let client = try client()
+        // Without a probe or a published port, nothing tells the node that a new task does not listen yet.
         try create(
-            "web", "--mode", "global", "--init", "--update-monitor", "1s", "box:1", "sh", "-c", NetworkChecks.server)
+            "web", "--mode", "global", "--init", "--update-monitor", "1s", "--readiness-tcp", "80", "box:1", "sh", "-c",
+            #"[ -z "$VERSION" ] || sleep 0.3; "# + NetworkChecks.server)
         let address = try virtualIP(of: "web")
         try lab.waitUntil("the name leads there") {
             try lab.addresses(of: "web", node: "n2", inside: client) == [address]
@@ -61,7 +63,8 @@ import Testing
         try lab.waitUntil("the load has ended", seconds: 40) {
             try String(contentsOfFile: report, encoding: .utf8).contains("requests ")
         }
-        #expect(try String(contentsOfFile: report, encoding: .utf8).hasSuffix("lost 0\n"), "see \(report)")
+        let load = try String(contentsOfFile: report, encoding: .utf8)
+        #expect(load.hasSuffix("lost 0\n"), "\(load)")
         #expect(try virtualIP(of: "web") == address)
 
         // Back to DNS round robin: the name resolves to the tasks, and the virtual IP is removed.

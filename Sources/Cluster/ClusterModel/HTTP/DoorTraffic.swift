@@ -67,10 +67,11 @@ public struct RequestCounts: Hashable, Sendable {
         self.milliseconds = milliseconds
     }
 
+    /// Wraps around, because a node's report must not cause a trap.
     public mutating func add(_ other: RequestCounts) {
-        requests = requests.saturatingAdd(other.requests)
-        errors = errors.saturatingAdd(other.errors)
-        milliseconds = milliseconds.saturatingAdd(other.milliseconds)
+        requests &+= other.requests
+        errors &+= other.errors
+        milliseconds &+= other.milliseconds
     }
 }
 
