@@ -65,7 +65,7 @@ import Testing
             "shared",
             [
                 "--network", "both", "--endpoint-mode", "vip", "--mode", "global", "--init", "--update-monitor", "1s",
-                "box:1", "sh", "-c", NetworkChecks.server,
+                "--readiness-tcp", "80", "box:1", "sh", "-c", NetworkChecks.server,
             ])
         // As in Docker, the API reports one address per network.
         let format = "{{range .Endpoint.VirtualIPs}}{{.Addr}} {{end}}"
@@ -95,7 +95,8 @@ import Testing
         try lab.waitUntil("the load has ended", seconds: 40) {
             try String(contentsOfFile: report, encoding: .utf8).contains("requests ")
         }
-        #expect(try String(contentsOfFile: report, encoding: .utf8).hasSuffix("lost 0\n"), "see \(report)")
+        let load = try String(contentsOfFile: report, encoding: .utf8)
+        #expect(load.hasSuffix("lost 0\n"), "\(load)")
         try lab.on("n1", "service", "rm", "shared")
         try lab.on("n2", "rm", "--force", "client")
     }

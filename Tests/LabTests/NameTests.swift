@@ -111,6 +111,7 @@ import Testing
             init: true
             command: ["sh", "-c", "\(NetworkChecks.server)"]
             environment: {VERSION: "${VERSION}"}
+            x-readiness: {tcp: 80}
             deploy: {replicas: 2, update_config: {monitor: 500ms}}
           client:
             image: box:1
