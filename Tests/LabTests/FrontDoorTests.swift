@@ -5,6 +5,7 @@ import Testing
 @Suite(.serialized, .lab("door", number: 73, managers: 1, workers: 1)) struct FrontDoorTests {
     /// Answers with its task's version, the path and the headers; echoes after an upgrade; streams events on request.
     /// Version 0 stops listening at SIGTERM and exits later, as a program does that finishes its requests.
+    /// Version 5 answers with the status 500.
     private static let server = """
         import http.server, os, signal, sys, time
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -20,7 +21,8 @@ import Testing
                 left = size = int(self.headers["Content-Length"] or 0)
                 while left: left -= len(self.rfile.read(min(left, 1 << 20)))
                 text = ("version %s, %s, %d bytes\\n%s" % (os.environ["VERSION"], self.path, size, self.headers)).encode()
-                self.wfile.write(b"HTTP/1.1 200 OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s" % (len(text), text))
+                status = 500 if os.environ["VERSION"] == "5" else 200
+                self.wfile.write(b"HTTP/1.1 %d OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s" % (status, len(text), text))
             do_POST = do_PUT = do_GET
         server = http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Handler)
         def end(*_):

@@ -43,7 +43,7 @@ import Testing
         try door.pass(seconds: 2, traffic(errors: (0, 5)))
         #expect(door.world.active(door.web).map(\.id) == old)
         #expect(try door.service.spec.task.container.image == "v1")
-        #expect(try door.service.update?.message.contains("the canary's errors (new: 10 of 20 failed") == true)
+        #expect(try door.service.update?.message.contains("taken back due to its errors (new: 10 of 20 failed") == true)
     }
 
     @Test func errorsThatTheOldTasksHaveTooDoNotCount() throws {

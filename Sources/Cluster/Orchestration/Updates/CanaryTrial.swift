@@ -32,14 +32,14 @@ struct CanaryTrial: Hashable, Sendable {
         let expected = allowed * Double(canary.requests)
         let chance = OrchestrationLimits.canaryDeviations * (expected * (1 - allowed)).squareRoot()
         if canary.errors >= OrchestrationLimits.canaryErrors, Double(canary.errors) > expected + chance {
-            return .takeBack("the canary's errors (\(figures))")
+            return .takeBack("its errors (\(figures))")
         }
         guard let since, let time = rule.promoteAfter, since + time <= now else { return .undecided }
         let isSlow =
             min(stable.requests, canary.requests) >= OrchestrationLimits.canaryRequests
             && canary.latency
                 > max(stable.latency * rule.maxLatency, stable.latency + OrchestrationLimits.canaryMilliseconds)
-        return isSlow ? .takeBack("the canary's slow answers (\(figures))") : .promote
+        return isSlow ? .takeBack("its slow answers (\(figures))") : .promote
     }
 
     var figures: String { "new: \(canary.summary); old: \(stable.summary)" }

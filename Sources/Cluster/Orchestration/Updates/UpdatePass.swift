@@ -77,8 +77,8 @@ struct UpdatePass {
 
     mutating func rollBack(_ reason: String) {
         do throws(Failure) {
-            let restored = try ServiceUpdates.rolledBack(
-                service, in: tables, now: now, message: "update rolled back \(reason)")
+            let event = service.isTestingCanary ? UpdatePass.takenBack : "update rolled back"
+            let restored = try ServiceUpdates.rolledBack(service, in: tables, now: now, message: "\(event) \(reason)")
             batch.add(.update(.service(restored), bySpec: true))
         } catch {
             write(.paused, "update paused \(reason); no rollback: \(error.message)")
@@ -320,7 +320,9 @@ struct UpdatePass {
         let isLeft = progress.slots.contains { !$0.outdated.isEmpty && !($0.isBeingPrepared && $0.failure != nil) }
         guard !isLeft, progress.slots.allSatisfy({ $0.settledAt != nil || !isOfThisUpdate($0) }) else { return }
         if service.isRollingBack {
-            write(.rollbackCompleted, "rollback completed", completedAt: now)
+            // A canary's rollback completes at once, and no task shows its reason.
+            let reason = service.update.flatMap { $0.message.hasPrefix(UpdatePass.takenBack) ? ": " + $0.message : nil }
+            write(.rollbackCompleted, "rollback completed" + (reason ?? ""), completedAt: now)
         } else {
             write(.completed, "update completed", completedAt: now)
         }
