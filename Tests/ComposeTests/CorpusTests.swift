@@ -60,6 +60,33 @@ import Testing
         }
     }
 
+    /// The files without hosts have a guard that routes lack, Traefik's dashboard, or no `traefik.enable`.
+    @Test(
+        .enabled(if: folder != nil, "there is no corpus of compose files"),
+        arguments: [
+            ("010", ""), ("012", ""),
+            ("014", "alertmanager.d.example grafana.d.example prometheus.d.example unsee.d.example"),
+            ("020", "whoami.example.com"), ("024", ""), ("060", "d.example"), ("062", "d.example"), ("070", ""),
+            ("072", "s.example m.example/minio"), ("076", "sonarr.specterrealm.com"), ("080", ""), ("102", ""),
+        ])
+    func settingsForOtherProxiesBecomeRoutes(number: String, claims: String) throws {
+        let folder = try #require(Self.folder)
+        let names = try FileManager.default.contentsOfDirectory(atPath: folder.path)
+        let name = try #require(names.first { $0.hasPrefix(number + "-") })
+        let variables = [
+            "HASHED_PASSWORD": "$5$salt$hash", "STORAGE_DOMAIN": "s.example", "MONITORING_DOMAIN": "m.example",
+        ]
+        let loader = ComposeLoader(
+            stack: "corpus", environment: Self.environment.merging(variables) { $1 }, folder: "/srv"
+        ) { _ in Array("KEY=value\n".utf8) }
+        let plan = try loader.load([
+            ComposeFile(name: name, bytes: [UInt8](try Data(contentsOf: folder.appendingPathComponent(name)))),
+            ComposeFile(name: "proxy.yml", bytes: Array("x-http: \(number == "010" ? "nginx-proxy" : "traefik")".utf8)),
+        ])
+        #expect(plan.services.flatMap(\.spec.httpClaims).map(\.description).joined(separator: " ") == claims)
+        if claims.isEmpty { #expect(plan.warnings.contains { $0.message.contains("is not published") }) }
+    }
+
     /// The variables that the files require with `${NAME?…}`.
     private static let environment = [
         "HOME": "/root", "USERNAME": "u", "HASHED_PASSWORD": "p", "DOMAIN": "d.example", "EMAIL": "e",

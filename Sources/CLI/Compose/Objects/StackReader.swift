@@ -20,8 +20,6 @@ struct StackReader {
     private var policies: [VolumePolicy] = []
     /// The links of the services read so far.
     var links: [ServiceLink] = []
-    /// Whether the files say `x-http: traefik`.
-    private(set) var translatesTraefik = false
 
     init(loader: ComposeLoader, project: Project, stack: String, isPartial: Bool) {
         self.loader = loader
@@ -43,8 +41,7 @@ struct StackReader {
     mutating func read(_ root: Field) throws(ComposeError) -> StackPlan {
         for section in try root.members() {
             switch section.key {
-            case "version", "name", "services": break
-            case "x-http" where section.element.text == "traefik": translatesTraefik = true
+            case "version", "name", "services", "x-http": break
             case "networks": networks = try readNetworks(section)
             case "volumes": try readVolumes(section)
             case "secrets": try readPayloads(section, kind: .secret)
@@ -68,6 +65,7 @@ struct StackReader {
             diagnostics = reader.stack.diagnostics
             links = reader.stack.links
         }
+        for login in translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
         services.sort { $0.key < $1.key }
         dropImpossibleDependencies(of: &services)
         applyLinks(to: &services)

@@ -32,21 +32,8 @@ extension ServiceReader {
                 throw http.error("has \(routes.count) routes, more than the limit of \(ModelLimits.routesPerService)")
             }
             for (index, route) in routes.enumerated() { try readRoute(route, number: index + 1) }
-        } else if stack.translatesTraefik, !spec.labels.keys.contains(where: HTTPRoute.isLabel) {
-            translateTraefik()
         }
         spec.deriveHTTPPorts()
-    }
-
-    private mutating func translateTraefik() {
-        do throws(Failure) {
-            spec.labels.merge(try TraefikLabels.translate(spec.task.container.labels.merging(spec.labels) { $1 })) {
-                $1
-            }
-        } catch {
-            stack.diagnostics.warn(
-                "\(service.path) is not published: \(error.message); write x-http for it", at: service.keyPlace)
-        }
     }
 
     private mutating func readRoute(_ route: Field, number: Int) throws(ComposeError) {

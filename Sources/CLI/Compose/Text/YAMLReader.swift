@@ -182,7 +182,7 @@ extension YAMLReader {
             }
             let inner = path.isEmpty ? name.string : "\(path).\(name.string)"
             // Top-level `x-` sections are read only through aliases, except for one setting.
-            let isSetting = name.string == "x-http" && value.scalar?.string == "traefik"
+            let isSetting = name.string == "x-http" && ReplacedProxy(rawValue: value.scalar?.string ?? "") != nil
             if depth == 0, name.string.hasPrefix("x-"), !isSetting { continue }
             let child = try element(value, path: inner, depth: depth + 1, replaces: replaces)
             entries.append(Element.Entry(key: name.string, keyPlace: place(key.mark), value: child))

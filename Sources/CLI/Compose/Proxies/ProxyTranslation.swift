@@ -1,0 +1,61 @@
+import ClusterModel
+import Primitives
+
+/// A proxy whose settings become routes, if the top-level `x-http` names it.
+enum ReplacedProxy: String {
+    case traefik
+    case nginxProxy = "nginx-proxy"
+}
+
+/// A service's settings for a ``ReplacedProxy``.
+protocol ProxySettings {
+    /// The hosts that they name, in lower case, even if ``translate()`` refuses them.
+    var hosts: [String] { get }
+
+    /// - Throws: ``Failure``, naming what is not understood.
+    func translate() throws(Failure) -> ProxyTranslation
+}
+
+/// The routes that ``ProxySettings`` stand for.
+struct ProxyTranslation {
+    struct Route: Hashable {
+        var settings: [HTTPRoute.Key: String] = [:]
+        /// The content of the login's password file.
+        var users: [UInt8]?
+    }
+
+    private(set) var routes: [(hosts: [String], route: Route)] = []
+    /// Warnings about settings that are dropped. None of them may restrict access.
+    var notes: [String] = []
+
+    static func refusal(_ text: String) -> Failure { Failure(.invalidArgument, text) }
+
+    /// Splits at commas and white space.
+    static func list(_ text: String?) -> [String] {
+        (text ?? "").split { $0 == "," || $0.isWhitespace }.map(String.init)
+    }
+
+    /// Hosts with equal settings share a route.
+    mutating func add(_ route: Route, host: String) {
+        guard let index = routes.firstIndex(where: { $0.route == route }) else { return routes.append(([host], route)) }
+        if !routes[index].hosts.contains(host) { routes[index].hosts.append(host) }
+    }
+
+    /// The labels of ``HTTPRoute``.
+    ///
+    /// - Parameter secret: gives the name of the secret with a password file.
+    /// - Throws: ``Failure`` if the managers would refuse them.
+    func labels(secret: ([UInt8]) -> String) throws(Failure) -> [String: String] {
+        var labels: [String: String] = [:]
+        for (number, (hosts, route)) in zip(1..., routes) {
+            labels[HTTPRoute.label(nil, ofRoute: number)] = hosts.joined(separator: ",")
+            for (key, text) in route.settings { labels[HTTPRoute.label(key, ofRoute: number)] = text }
+            labels[HTTPRoute.label(.auth, ofRoute: number)] = route.users.map(secret)
+        }
+        var seen: Set<String> = []
+        for claim in try HTTPRoute.all(in: labels).flatMap(\.claims) where !seen.insert(claim.description).inserted {
+            throw Self.refusal("\(claim) has two routes with different settings")
+        }
+        return labels
+    }
+}

@@ -1,0 +1,82 @@
+import ClusterModel
+import DockerSchema
+import Primitives
+
+/// Gives routes to the services that have settings for a ``ReplacedProxy`` and no routes of their own.
+///
+/// A service is translated completely or not at all: without the route that guards `/admin`, the one for `/` would
+/// serve it. For the same reason, services that share a host are only published together.
+extension StackReader {
+    private struct Candidate {
+        /// The position among the stack's services.
+        var index: Int
+        var field: Field
+        /// The hosts that its settings name, even if they are refused.
+        var hosts: Set<String>
+        var translation = ProxyTranslation()
+        var labels: [String: String] = [:]
+        var refusal: String?
+    }
+
+    /// - Returns: the secrets that the routes' logins need.
+    mutating func translateProxySettings(of services: inout [ServicePlan], in root: Field) -> [PayloadPlan] {
+        guard let proxy = ReplacedProxy(rawValue: root["x-http"]?.element.text ?? ""), let section = root["services"]
+        else { return [] }
+        let candidates = candidates(proxy, services, section)
+        let byHost = Dictionary(grouping: candidates.flatMap { one in one.hosts.map { ($0, one) } }, by: \.0)
+        var logins: [String: PayloadPlan] = [:]
+        for candidate in candidates {
+            let (path, place) = (candidate.field.path, candidate.field.keyPlace)
+            let ofHosts = candidate.hosts.sorted().lazy.compactMap { Self.refusal(of: $0, byHost[$0]?.map(\.1) ?? []) }
+            if let refusal = candidate.refusal ?? ofHosts.first {
+                diagnostics.warn("\(path) is not published: \(refusal); write x-http for it", at: place)
+                continue
+            }
+            for note in candidate.translation.notes { diagnostics.warn("\(path): \(note)", at: place) }
+            for users in candidate.translation.routes.compactMap(\.route.users) {
+                let source = PayloadPlan.Source.created(labels: labels(), data: users, isVersioned: true)
+                logins[secretName(users)] = PayloadPlan(name: secretName(users), source: source, place: place)
+            }
+            services[candidate.index].spec.labels.merge(candidate.labels) { $1 }
+            services[candidate.index].spec.deriveHTTPPorts()
+        }
+        return logins.values.filter { login in !secrets.values.contains { $0.name == login.name } }
+    }
+
+    private func secretName(_ users: [UInt8]) -> String { "\(stack)_login-\(ContentVersion.of(users))" }
+
+    private func candidates(_ proxy: ReplacedProxy, _ services: [ServicePlan], _ section: Field) -> [Candidate] {
+        let ruleFile = services.lazy.compactMap(NginxProxySettings.ruleFile).first
+        var candidates: [Candidate] = []
+        for (index, service) in services.enumerated() {
+            guard let field = section[service.key], field.written("x-http") == nil,
+                !service.spec.labels.keys.contains(where: HTTPRoute.isLabel)
+            else { continue }
+            let labels = service.spec.task.container.labels.merging(service.spec.labels) { $1 }
+            let settings: (any ProxySettings)? =
+                switch proxy {
+                case .traefik: TraefikLabels(labels)
+                case .nginxProxy:
+                    NginxProxySettings(service.spec.task.container.environment, labels, ruleFile: ruleFile)
+                }
+            guard let settings else { continue }
+            var candidate = Candidate(index: index, field: field, hosts: Set(settings.hosts))
+            do throws(Failure) {
+                candidate.translation = try settings.translate()
+                candidate.labels = try candidate.translation.labels(secret: secretName)
+            } catch { candidate.refusal = error.message }
+            candidates.append(candidate)
+        }
+        return candidates
+    }
+
+    /// Why none of the services that name a host can be published; nil if they can.
+    private static func refusal(of host: String, _ sharers: [Candidate]) -> String? {
+        if let refused = sharers.first(where: { $0.refusal != nil }) {
+            return "it would get the requests for \(host) that belong to \(refused.field.path), which is not published"
+        }
+        // Traefik chooses among paths differently: `/admin` also matches `/admin.php`, and the longest rule wins.
+        let routes = sharers.flatMap(\.translation.routes).filter { $0.hosts.contains(host) }
+        return Set(routes.map(\.route.users)).count > 1 ? "a login guards only a part of \(host)" : nil
+    }
+}

@@ -1,0 +1,210 @@
+import ClusterModel
+import Primitives
+
+/// The labels of Traefik 2 and 3 on one service.
+struct TraefikLabels: ProxySettings {
+    private struct Match: Hashable {
+        var host: String?
+        var path: String?
+    }
+
+    private var isEnabled = false
+    /// Settings by the name of their router, service or middleware. Keys are in lower case, as Traefik ignores case.
+    private var routers: [String: [String: String]] = [:]
+    private var services: [String: [String: String]] = [:]
+    private var middlewares: [String: [String: String]] = [:]
+    private var unknownLabels: [String] = []
+
+    private static let plainEntrypoints: Set<String> = ["web", "http"]
+    private static let secureEntrypoints: Set<String> = ["websecure", "web-secure", "https"]
+    /// They only tell Traefik how to reach the tasks.
+    private static let needless: Set<String> = [
+        "enable", "docker.network", "swarm.network", "docker.lbswarm", "swarm.lbswarm",
+    ]
+    /// The options of `loadbalancer` that are dropped, each with the consequence.
+    private static let droppedBalancing = [
+        "healthcheck": "write x-readiness to keep requests from tasks that are not ready",
+        "sticky": "a client's requests go to any task",
+        "responseforwarding": "responses are passed on at once",
+    ]
+
+    /// - Returns: nil for a service that Traefik would not serve.
+    init?(_ labels: [String: String]) {
+        var own: [String: String] = [:]
+        for (name, value) in labels.sorted(by: { $0.key < $1.key }) where name.lowercased().hasPrefix("traefik.") {
+            own[String(name.lowercased().dropFirst("traefik.".count))] = value
+        }
+        if own.isEmpty || own["enable"]?.lowercased() == "false" { return nil }
+        isEnabled = own["enable"]?.lowercased() == "true"
+        for (name, value) in own where !Self.needless.contains(name) {
+            let parts = name.split(separator: ".", maxSplits: 3).map(String.init)
+            switch parts.count == 4 && parts[0] == "http" ? parts[1] : "" {
+            case "routers": routers[parts[2], default: [:]][parts[3]] = value
+            case "services": services[parts[2], default: [:]][parts[3]] = value
+            case "middlewares": middlewares[parts[2], default: [:]][parts[3]] = value
+            // By convention, the label with which several Traefiks divide the services. Only the public one is replaced.
+            case _ where name == "constraint-label" && value == "traefik-public": break
+            default: unknownLabels.append(name)
+            }
+        }
+    }
+
+    /// Every quoted text of the rules that is a host name, because a rule that is refused cannot be parsed.
+    var hosts: [String] {
+        routers.values.flatMap { ($0["rule"] ?? "").split { "`\"".contains($0) } }
+            .compactMap { try? HostName(String($0).filter { !$0.isWhitespace }).description }
+    }
+
+    func translate() throws(Failure) -> ProxyTranslation {
+        guard isEnabled else { throw Self.refusal("traefik.enable is not true") }
+        if let name = unknownLabels.min() { throw Self.refusal("traefik.\(name) is not understood") }
+        var translation = ProxyTranslation()
+        for (name, router) in routers.sorted(by: { $0.key < $1.key }) where !isReplacedByRedirect(router) {
+            try check(router, named: name, &translation.notes)
+            let target = try target(of: router, named: name, &translation.notes)
+            var chain = TraefikMiddlewares()
+            for middleware in Self.list(router["middlewares"]) {
+                guard let settings = middlewares[Self.localName(middleware)] else {
+                    throw Self.refusal(
+                        "the middleware \(middleware) of the router \(name) is not defined in this service")
+                }
+                try chain.append(settings, named: middleware, &translation.notes)
+            }
+            for match in try matches(of: router, named: name) {
+                var route = try chain.route(at: match.path == "/" ? nil : match.path)
+                route.settings.merge(target) { $1 }
+                translation.add(route, host: match.host ?? "")
+            }
+        }
+        if translation.routes.isEmpty { throw Self.refusal("it has no router that leads to it") }
+        return translation
+    }
+
+    private static func refusal(_ text: String) -> Failure { ProxyTranslation.refusal(text) }
+
+    private static func list(_ text: String?) -> [String] { ProxyTranslation.list(text?.lowercased()) }
+
+    /// Removes the suffix of the providers that read labels. Others, such as `@file`, stay and so match no label.
+    private static func localName(_ name: String) -> String {
+        name.hasSuffix("@docker") || name.hasSuffix("@swarm") ? String(name.prefix { $0 != "@" }) : name
+    }
+
+    private func matches(of router: [String: String], named name: String) throws(Failure) -> [Match] {
+        var rule = Rule(rest: (router["rule"] ?? "").filter { !$0.isWhitespace }[...])
+        guard rule.rest.count <= ComposeLimits.traefikRuleCharacters, let matches = rule.alternatives(),
+            rule.rest.isEmpty, matches.allSatisfy({ $0.host != nil })
+        else {
+            throw Self.refusal("the rule of the router \(name) is not understood: only Host, with PathPrefix, is")
+        }
+        return matches
+    }
+
+    /// Whether the router takes only plain HTTP, and either redirects it or has a twin for HTTPS. The front door
+    /// redirects those requests.
+    private func isReplacedByRedirect(_ router: [String: String]) -> Bool {
+        func isOnly(_ router: [String: String], at entrypoints: Set<String>) -> Bool {
+            let own = Self.list(router["entrypoints"])
+            return !own.isEmpty && own.allSatisfy(entrypoints.contains)
+        }
+        guard isOnly(router, at: Self.plainEntrypoints) else { return false }
+        let chain = Self.list(router["middlewares"]).compactMap { middlewares[Self.localName($0)] }
+        return chain.contains { $0["redirectscheme.scheme"] == "https" }
+            || routers.values.contains { $0["rule"] == router["rule"] && isOnly($0, at: Self.secureEntrypoints) }
+    }
+
+    private func check(_ router: [String: String], named name: String, _ notes: inout [String]) throws(Failure) {
+        let known = ["rule", "entrypoints", "middlewares", "service", "tls", "tls.certresolver"]
+        for key in router.keys.sorted() where !known.contains(key) {
+            guard key.hasPrefix("tls.domains[") else {
+                throw Self.refusal("\(key) of the router \(name) is not understood")
+            }
+            notes.append("tls.domains of the router \(name) is ignored: each host gets its own certificate")
+        }
+        for entrypoint in Self.list(router["entrypoints"])
+        where !Self.plainEntrypoints.union(Self.secureEntrypoints).contains(entrypoint) {
+            throw Self.refusal("the entrypoint \(entrypoint) of the router \(name) may not be public")
+        }
+    }
+
+    /// The port and protocol of the tasks.
+    private func target(
+        of router: [String: String], named name: String, _ notes: inout [String]
+    ) throws(Failure) -> [HTTPRoute.Key: String] {
+        if router["service"] == nil, services.isEmpty { return [:] }
+        let only = services.count == 1 ? services.keys.first : nil
+        guard
+            let service = (router["service"].map { Self.localName($0.lowercased()) } ?? only).flatMap({ services[$0] })
+        else { throw Self.refusal("the router \(name) does not lead to one port of this service") }
+        var target: [HTTPRoute.Key: String] = [:]
+        for (key, value) in service.sorted(by: { $0.key < $1.key }) {
+            switch (key, value.lowercased()) {
+            case ("loadbalancer.server.port", _): target[.port] = value
+            case ("loadbalancer.server.scheme", "h2c"): target[.protocol] = "h2c"
+            case ("loadbalancer.server.scheme", "http"), ("loadbalancer.passhostheader", "true"): break
+            default:
+                let parts = key.split(separator: ".").map(String.init)
+                guard parts.count > 1, parts[0] == "loadbalancer", let effect = Self.droppedBalancing[parts[1]] else {
+                    throw Self.refusal("\(key)=\(value) is not understood")
+                }
+                notes.append("loadbalancer.\(parts[1]) is ignored: \(effect)")
+            }
+        }
+        return target
+    }
+
+    /// Parses a rule without white space. Its methods return nil for what they do not understand.
+    private struct Rule {
+        var rest: Substring
+        var depth = 0
+
+        mutating func alternatives() -> [Match]? {
+            var all: [Match] = []
+            repeat {
+                guard let matches = conjunction() else { return nil }
+                all += matches
+            } while take("||")
+            return all
+        }
+
+        private mutating func conjunction() -> [Match]? {
+            var all = [Match()]
+            repeat {
+                guard let matches = term() else { return nil }
+                let pairs = all.flatMap { one in matches.map { (one, $0) } }
+                guard pairs.allSatisfy({ ($0.host == nil || $1.host == nil) && ($0.path == nil || $1.path == nil) })
+                else {
+                    return nil
+                }
+                all = pairs.map { Match(host: $0.host ?? $1.host, path: $0.path ?? $1.path) }
+            } while take("&&")
+            return all
+        }
+
+        private mutating func term() -> [Match]? {
+            if take("(") {
+                depth += 1
+                defer { depth -= 1 }
+                guard depth <= ComposeLimits.traefikRuleDepth, let matches = alternatives(), take(")") else {
+                    return nil
+                }
+                return matches
+            }
+            let isHost = take("Host(")
+            guard isHost || take("PathPrefix(") else { return nil }
+            var matches: [Match] = []
+            repeat {
+                guard let quote = rest.popFirst(), "`\"".contains(quote) else { return nil }
+                let text = String(rest.prefix { $0 != quote })
+                guard take(text + String(quote)) else { return nil }
+                matches.append(isHost ? Match(host: text.lowercased()) : Match(path: text))
+            } while take(",")
+            return take(")") ? matches : nil
+        }
+
+        private mutating func take(_ text: String) -> Bool {
+            guard rest.hasPrefix(text) else { return false }
+            rest = rest.dropFirst(text.count)
+            return true
+        }
+    }
+}
