@@ -17,12 +17,13 @@ import X509
 
     /// A client whose POST requests `answer` handles.
     private func client(
-        newAccount: String = "https://ca.test/account", answer: @escaping (Data) throws -> ACMEClient.Answer
+        newAccount: String = "https://ca.test/account", sleep: @escaping (Duration) -> Void = { _ in },
+        answer: @escaping (Data) throws -> ACMEClient.Answer
     ) throws -> ACMEClient {
         var settings = ACMESettings()
         (settings.directory, settings.accountKey) = ("https://ca.test/dir", ACMEKey().bytes)
         let directory = try Data(json: ["newNonce": "https://ca.test/n", "newAccount": newAccount, "newOrder": ""])
-        return try ACMEClient(settings) { _, body in
+        return try ACMEClient(settings, sleep: sleep) { _, body in
             try body.map(answer) ?? ACMEClient.Answer(status: 200, headers: ["Replay-Nonce": "first"], body: directory)
         }
     }
@@ -30,6 +31,20 @@ import X509
     private func problem(_ kind: String, _ status: UInt, _ headers: HTTPHeaders) throws -> ACMEClient.Answer {
         let body = try Data(json: ["type": "urn:ietf:params:acme:error:" + kind, "detail": "no\u{1b}way"])
         return ACMEClient.Answer(status: status, headers: headers, body: body)
+    }
+
+    private func order(_ status: String) throws -> ACMEClient.Answer {
+        let body = try Data(json: ["status": status, "authorizations": [String](), "finalize": ""])
+        return ACMEClient.Answer(status: 200, body: body)
+    }
+
+    /// A registered client that gets `answers` in turn.
+    private func client(answers: [ACMEClient.Answer], sleep: @escaping (Duration) -> Void) async throws -> ACMEClient {
+        let account = ACMEClient.Answer(status: 201, headers: ["Location": "https://ca.test/1"], body: Data("{}".utf8))
+        var rest = ([account] + answers)[...]
+        let registered = try client(sleep: sleep) { _ in rest.popFirst() ?? ACMEClient.Answer(status: 500) }
+        try await registered.register()
+        return registered
     }
 
     /// The key and thumbprint of RFC 9449, sections 4.1 and 6.1.
@@ -70,6 +85,41 @@ import X509
         #expect(refusal?.retryAfter == .seconds(3600) && refusal?.isFinal == false)
         #expect(refusal?.description == "the authority refused the account: no way (rateLimited)")
         #expect(ACMERefusal.delay("Thu, 01 Jan 1970 00:02:00 GMT", now: .zero) == .seconds(120))
+    }
+
+    @Test func aBusyOrLaggingAuthorityIsAskedAgain() async throws {
+        let answers = [
+            try problem("accountDoesNotExist", 400, [:]), try problem("malformed", 404, [:]),
+            try problem("rateLimited", 503, ["Retry-After": "7"]),
+            try problem("rateLimited", 429, ["Retry-After": "1"]),
+            try order("ready"),
+        ]
+        var delays: [Int64] = []
+        let client = try await client(answers: answers) { delays.append($0.components.seconds) }
+        let status = try await client.order(at: "https://ca.test/order").status
+        #expect(status == .ready && delays == [1, 2, 7, 8])
+    }
+
+    @Test func anOrderThatStaysMissingIsGivenUp() async throws {
+        var count = 0
+        let answers = Array(repeating: try problem("malformed", 404, [:]), count: 9)
+        let client = try await client(answers: answers) { _ in count += 1 }
+        let refusal = await #expect(throws: ACMERefusal.self) { try await client.order(at: "https://ca.test/order") }
+        #expect(refusal?.isFinal == true && count == ACMELimits.transientDelays.count)
+    }
+
+    @Test func aLongOrUnknownWaitIsLeftToTheNextAttempt() async throws {
+        for answer in [try problem("rateLimited", 503, ["Retry-After": "31"]), try problem("rateLimited", 429, [:])] {
+            let client = try await client(answers: [answer, try order("ready")]) { _ in }
+            await #expect(throws: ACMERefusal.self) { try await client.order(at: "https://ca.test/order") }
+        }
+    }
+
+    @Test func aStaleStatusDoesNotEndFinalization() async throws {
+        let answers = try ["processing", "pending", "ready", "valid"].map { try order($0) }
+        let client = try await client(answers: answers) { _ in }
+        let status = try await client.outcome(ofOrder: "https://ca.test/order").status
+        #expect(status == .valid)
     }
 
     @Test func nothingIsSentWithoutTLS() async throws {

@@ -35,13 +35,17 @@ public final class ACMEClient {
     public let key: ACMEKey
     private let settings: ACMESettings
     private let transport: Transport
+    private let sleep: (Duration) async throws -> Void
     private var directory = Directory()
     private var account: String?
     private var nonce: String?
 
-    init(_ settings: ACMESettings, transport: @escaping Transport) throws {
+    init(_ settings: ACMESettings, sleep: @escaping (Duration) async throws -> Void, transport: @escaping Transport)
+        throws
+    {
         key = try ACMEKey(bytes: settings.accountKey)
         self.settings = settings
+        self.sleep = sleep
         self.transport = transport
     }
 
@@ -55,13 +59,17 @@ public final class ACMEClient {
             tls.trustRoots = .file(try TrustedAuthorities.file(roots) { (try $0.toDERBytes(), $0.notValidAfter) })
         }
         return try await HTTPClient.using(tls: tls, proxy: proxy) { http in
-            try await body(ACMEClient(settings) { try await ACMEClient.send($1, to: $0, http) })
+            let client = try ACMEClient(
+                settings, sleep: { try await Task.sleep(for: $0) },
+                transport: { try await ACMEClient.send($1, to: $0, http) })
+            return try await body(client)
         }
     }
 
     /// Finds the key's account or creates it, which agrees to the authority's terms of service.
     public func register() async throws {
-        directory = try decode(try await exchange(settings.directoryURL, nil, "its directory"), "its directory")
+        let listing = try await retrying { try await exchange(settings.directoryURL, nil, "its directory") }
+        directory = try decode(listing, "its directory")
         let contact = settings.email.isEmpty ? [] : ["mailto:" + settings.email]
         let answer = try await post(
             directory.newAccount, ["termsOfServiceAgreed": true, "contact": contact], "the account")
@@ -82,6 +90,11 @@ public final class ACMEClient {
     /// Fetches an order, until it has none of the statuses `passing`.
     public func order(at url: String, after passing: Set<ACMEStatus> = []) async throws -> ACMEOrder {
         try await poll(url, "the order") { !passing.contains($0.status) }
+    }
+
+    /// Fetches a finalized order, until it is valid or has failed. A lagging replica may still report it as pending.
+    public func outcome(ofOrder url: String) async throws -> ACMEOrder {
+        try await order(at: url, after: [.pending, .ready, .processing])
     }
 
     /// Fetches an authorization, until it has none of the statuses `passing`.
@@ -130,7 +143,7 @@ public final class ACMEClient {
                 let problem = ACMEProblem(detail: "it has not decided yet")
                 throw ACMERefusal(subject: subject, status: answer.status, problem: problem, retryAfter: delay)
             }
-            try await Task.sleep(for: delay)
+            try await sleep(delay)
             pause = min(pause * 2, ACMELimits.longestPoll)
         }
     }
@@ -138,14 +151,24 @@ public final class ACMEClient {
     /// - Parameter payload: nil for POST-as-GET.
     private func post(_ url: String, _ payload: [String: Any]?, _ subject: String) async throws -> Answer {
         let content = try payload.map(Data.init(json:)) ?? Data()
-        var retries = ACMELimits.nonceRetries
-        while true {
+        return try await retrying {
             if nonce == nil { _ = try await exchange(directory.newNonce, nil, "a nonce") }
             guard let fresh = nonce.take() else { throw Failure(.unknown, "the authority sent no nonce") }
+            return try await exchange(url, key.signed(content, url: url, nonce: fresh, account: account), subject)
+        }
+    }
+
+    /// Repeats a request at once after a refused nonce, and with a delay after a transient refusal.
+    private func retrying(_ request: () async throws -> Answer) async throws -> Answer {
+        var (nonceRetries, delays) = (ACMELimits.nonceRetries, ACMELimits.transientDelays[...])
+        while true {
             do {
-                return try await exchange(url, key.signed(content, url: url, nonce: fresh, account: account), subject)
-            } catch let refusal as ACMERefusal where refusal.problem?.kind == "badNonce" && retries > 0 {
-                retries -= 1
+                return try await request()
+            } catch let refusal as ACMERefusal where refusal.problem?.kind == "badNonce" && nonceRetries > 0 {
+                nonceRetries -= 1
+            } catch let refusal as ACMERefusal where refusal.isTransient {
+                guard let delay = delays.popFirst() else { throw refusal }
+                try await sleep(max(delay, refusal.retryAfter ?? .zero))
             }
         }
     }

@@ -64,6 +64,14 @@ public struct ACMERefusal: Error, Sendable, CustomStringConvertible {
             && !["badNonce", "rateLimited", "orderNotReady"].contains(problem?.kind)
     }
 
+    /// Whether the same request may succeed within seconds. Let's Encrypt sheds load with 503 or 429, and reads from
+    /// replicas that may not have a new account, order, authorization or certificate yet.
+    var isTransient: Bool {
+        if let retryAfter, retryAfter > ACMELimits.longestTransientDelay { return false }
+        return [404, 503].contains(status) || status == 429 && retryAfter != nil
+            || problem?.kind == "accountDoesNotExist"
+    }
+
     public var description: String {
         "the authority refused \(subject): " + (problem?.description ?? "HTTP status \(status)")
     }

@@ -9,6 +9,10 @@ enum ACMELimits {
     static let quotedCharacters = 400
     /// Repetitions of a request whose nonce was refused.
     static let nonceRetries = 20
+    /// The delays before the repetitions of a request after a transient refusal.
+    static let transientDelays: [Duration] = [.seconds(1), .seconds(2), .seconds(4), .seconds(8)]
+    /// A longer `Retry-After` ends the attempt, so that other hosts get their turn.
+    static let longestTransientDelay = Duration.seconds(30)
     /// The first delay between two looks at an authorization or order. It doubles.
     static let firstPoll = Duration.milliseconds(250)
     static let longestPoll = Duration.seconds(5)

@@ -107,7 +107,7 @@ final class CertificateAttempt {
             }
             try await client.finalize(order, host: host, key: ACMEKey(bytes: record.orderKey))
         }
-        order = try await client.order(at: record.orderURL, after: [.ready, .processing])
+        order = try await client.outcome(ofOrder: record.orderURL)
         guard order.status == .valid else {
             throw abandon("the authority gave up the order: \(order.error?.description ?? order.status.rawValue)")
         }
