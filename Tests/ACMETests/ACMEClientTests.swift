@@ -122,6 +122,12 @@ import X509
         #expect(status == .valid)
     }
 
+    @Test func theLinkForAPausedHostIsQuotedWhole() {
+        let detail =
+            String(repeating: "word ", count: 40) + "https://ca.test/?jwt=" + String(repeating: "x", count: 300)
+        #expect(ACMEProblem(detail: detail).description == detail)
+    }
+
     @Test func nothingIsSentWithoutTLS() async throws {
         let client = try client(newAccount: "http://ca.test/account") { _ in
             Issue.record("a request was sent")

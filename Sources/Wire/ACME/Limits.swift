@@ -5,8 +5,8 @@ enum ACMELimits {
     /// An answer of the authority, such as a chain.
     static let answerBytes = 64 << 10
     static let urlBytes = 2 << 10
-    /// Text of the authority in a message.
-    static let quotedCharacters = 400
+    /// Text of the authority in a message. Let's Encrypt's link for resuming a paused host must fit.
+    static let quotedCharacters = 1000
     /// Repetitions of a request whose nonce was refused.
     static let nonceRetries = 20
     /// The delays before the repetitions of a request after a transient refusal.
