@@ -86,6 +86,31 @@ extension World {
         #expect(record.retryAt == now + .seconds(86_400))
     }
 
+    @Test func attemptsComeCloserBeforeACertificateExpires() {
+        var (record, now, minutes) = (HostCertificate.blank, Timestamp.zero, [Int64]())
+        record.notAfter = .zero + .seconds(725 * 60)
+        for _ in 0..<13 {
+            minutes.append((now - .zero).components.seconds / 60)
+            record.beginAttempt(with: ACMESettings(), at: now)
+            record.failAttempt("refused", retryAfter: nil, at: now)
+            now = record.retryAt
+        }
+        #expect(minutes == [0, 1, 5, 21, 85, 341, 533, 629, 677, 701, 717, 733, 1213])
+        record.failAttempt("limited", retryAfter: .seconds(86_400), at: .zero)
+        #expect(record.retryAt == .zero + .seconds(86_400))
+    }
+
+    @Test func aStuckOrderIsReplaced() {
+        var (record, dropped) = (HostCertificate.blank, [Int]())
+        for number in 1...9 {
+            record.beginAttempt(with: ACMESettings(), at: .zero)
+            (record.orderURL, record.orderKey) = ("https://ca.test/1", [1])
+            record.failAttempt("undecided", retryAfter: nil, at: .zero)
+            if record.orderURL.isEmpty, record.orderKey.isEmpty { dropped.append(number) }
+        }
+        #expect(dropped == [4, 8])
+    }
+
     @Test func anInterruptedAttemptBacksOffAndKeepsItsOrder() {
         var (record, settings) = (HostCertificate.blank, ACMESettings())
         record.beginAttempt(with: settings, at: .zero)

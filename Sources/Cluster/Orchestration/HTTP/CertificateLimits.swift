@@ -6,6 +6,11 @@ public enum CertificateLimits {
     /// Encrypt allows five failed authorizations.
     public static let firstRetry = Duration.seconds(60)
     public static let longestRetry = Duration.seconds(8 * 3600)
+    /// The delay is at most half of the time until the certificate expires, but is not shortened below this. Let's
+    /// Encrypt allows another failed authorization every 12 minutes.
+    static let retryBeforeExpiry = Duration.seconds(16 * 60)
+    /// Every so many attempts, a failure drops the order: it may be stuck in `processing`, or have an unusable chain.
+    static let attemptsPerOrder: UInt64 = 4
     /// The delay before an attempt that never ended is resumed. It doubles.
     public static let firstResume = Duration.seconds(3)
     /// The longest `Retry-After` that is honoured; Let's Encrypt's longest window is a week.
@@ -18,7 +23,7 @@ public enum CertificateLimits {
     /// The most orders in ``orderWindow``; Let's Encrypt allows 300.
     public static let ordersPerWindow = 250
     public static let orderWindow = Duration.seconds(3 * 3600)
-    /// The most attempts that ``firstRetry`` lets one host make in ``orderWindow``.
+    /// The most attempts that ``firstRetry`` lets one host make in ``orderWindow``, except shortly before expiry.
     static let attemptsPerWindow: UInt64 = 5
     /// Certificates that last at most this long are renewed after half of their lifetime.
     public static let shortLifetime = Duration.seconds(10 * 86_400)

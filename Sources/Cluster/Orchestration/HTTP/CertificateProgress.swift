@@ -14,7 +14,9 @@ extension HostCertificate {
 
     /// - Parameter retryAfter: how long the authority asked to be left alone.
     public mutating func failAttempt(_ reason: String, retryAfter: Duration?, at now: Timestamp) {
-        let delay = CertificateLimits.firstRetry.grown(by: 4, attempts, upTo: CertificateLimits.longestRetry)
+        var delay = CertificateLimits.firstRetry.grown(by: 4, attempts, upTo: CertificateLimits.longestRetry)
+        if now < notAfter { delay = min(delay, max((notAfter - now) / 2, CertificateLimits.retryBeforeExpiry)) }
+        if attempts.isMultiple(of: CertificateLimits.attemptsPerOrder) { dropOrder() }
         fault = reason
         retryAt = now + max(delay, min(retryAfter ?? .zero, CertificateLimits.longestRetryAfter))
     }
