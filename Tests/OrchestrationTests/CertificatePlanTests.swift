@@ -111,6 +111,19 @@ extension World {
         #expect(dropped == [4, 8])
     }
 
+    @Test func dnsIsUsedAfterTheAuthorityHasFailedByHTTP() {
+        var (record, settings) = (HostCertificate.blank, ACMESettings())
+        record.failAttempt(record.validationFault(usesDNS: false) + "no address", retryAfter: nil, at: .zero)
+        #expect(!record.fallsBackToDNS(with: settings))
+        settings.dnsHook = "/hook"
+        record.beginAttempt(with: settings, at: .zero)
+        #expect(record.fallsBackToDNS(with: settings))
+        for fault in [record.validationFault(usesDNS: true) + "no record", "busy"] {
+            record.failAttempt(fault, retryAfter: nil, at: .zero)
+            #expect(!record.fallsBackToDNS(with: settings))
+        }
+    }
+
     @Test func anInterruptedAttemptBacksOffAndKeepsItsOrder() {
         var (record, settings) = (HostCertificate.blank, ACMESettings())
         record.beginAttempt(with: settings, at: .zero)

@@ -33,6 +33,17 @@ extension HostCertificate {
 
     public mutating func dropOrder() { (orderURL, orderKey) = ("", []) }
 
+    /// The beginning of the fault after the authority has rejected a challenge.
+    public func validationFault(usesDNS: Bool) -> String {
+        "the authority could not validate \(host) by \(usesDNS ? "DNS" : "HTTP"): "
+    }
+
+    /// Whether the next attempt uses DNS-01 because HTTP-01 failed in the last one. An internal host passes the leader's
+    /// check, although the authority cannot reach it.
+    public func fallsBackToDNS(with settings: ACMESettings) -> Bool {
+        settings.updatesDNS && fault.hasPrefix(validationFault(usesDNS: false))
+    }
+
     /// Whether the authority has accepted the host, and may have issued the certificate.
     public func isFinalizing(with settings: ACMESettings) -> Bool {
         !orderKey.isEmpty && orderDirectory == settings.directoryURL

@@ -135,7 +135,7 @@ final class CertificateAttempt {
         if authorization.status == .valid { return }
         let problem = authorization.challenges.compactMap(\.error).first
         throw abandon(
-            "the authority could not validate \(host): \(problem?.description ?? authorization.status.rawValue)"
+            record.validationFault(usesDNS: usesDNS) + (problem?.description ?? authorization.status.rawValue)
                 + (lagging.map { "; the name server \($0) did not get the TXT record in time" } ?? ""))
     }
 

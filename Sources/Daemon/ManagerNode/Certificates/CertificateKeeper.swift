@@ -131,8 +131,9 @@ actor CertificateKeeper {
             bell.ring()
         }
         do {
-            var usesDNS = host.isWildcard
-            if !usesDNS, !settings.skipsCheck, !store.record(of: host).isFinalizing(with: settings),
+            let record = store.record(of: host)
+            var usesDNS = host.isWildcard || record.fallsBackToDNS(with: settings)
+            if !usesDNS, !settings.skipsCheck, !record.isFinalizing(with: settings),
                 let fault = await ChallengeProbe.fault(of: host, thumbprint: settings.thumbprint)
             {
                 checks[host, default: HostChecks()].fail(at: Clock.wallTime)
