@@ -54,6 +54,30 @@ import Testing
         #expect(response.targets(.soa, of: "lab.test") == ["ns.lab.test"])
     }
 
+    /// Answers like a server with the zones `lab.test` and `proofs.test`.
+    private func answer(for name: String) throws -> ZoneResponse {
+        func record(_ owner: String, _ kind: ZoneMessage.Kind, _ target: String) throws -> ZoneResponse {
+            let (label, data) = (try ZoneMessage.encoded(owner), try ZoneMessage.encoded(target))
+            let fields = ZoneMessage.shorts(kind.rawValue, 1, 0, 0, UInt64(data.count))
+            return try ZoneResponse(ZoneMessage.shorts(7, 0x8400, 0, 1, 0, 0) + label + fields + data)
+        }
+        if name == "_acme-challenge.own.lab.test" { return try record(name, .cname, "own.proofs.test") }
+        if name.hasSuffix(".apps.lab.test") { return try record(name, .cname, "balancer.elsewhere.test") }
+        guard let zone = ["lab.test", "proofs.test"].first(where: { name.hasSuffix($0) }) else {
+            return try ZoneResponse(ZoneMessage.shorts(7, 0x8005, 0, 0, 0, 0))
+        }
+        return try record(zone, .soa, "ns.lab.test")
+    }
+
+    @Test func anAliasIsFollowedUnlessItIsAWildcards() async throws {
+        for name in ["_acme-challenge.lab.test", "_acme-challenge.apps.lab.test", "_acme-challenge.a.apps.lab.test"] {
+            let place = try await ZoneServer.locate(name) { try answer(for: $0) }
+            #expect(place.zone == "lab.test" && place.name == name)
+        }
+        let place = try await ZoneServer.locate("_acme-challenge.own.lab.test") { try answer(for: $0) }
+        #expect(place.zone == "proofs.test" && place.name == "own.proofs.test")
+    }
+
     @Test func aLoopOfPointersIsRefused() {
         #expect(throws: Failure.self) {
             try ZoneResponse([0, 7, 0x80, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0xc0, 12, 0, 6, 0, 1])

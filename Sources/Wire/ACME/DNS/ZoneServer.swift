@@ -25,16 +25,34 @@ struct ZoneServer: Sendable {
 
     /// The zone that has the name, and the name there, which differs if a CNAME record delegates it.
     func locate(_ name: String) async throws -> (zone: String, name: String) {
+        try await ZoneServer.locate(name) { try await ask(.soa, of: $0) }
+    }
+
+    /// - Parameter ask: queries a name's SOA record.
+    static func locate(_ name: String, ask: (String) async throws -> ZoneResponse) async throws -> (
+        zone: String, name: String
+    ) {
+        func parent(of name: String) -> String { String(name.drop { $0 != "." }.dropFirst()) }
         var name = name
         for _ in 0...ACMELimits.aliases {
-            let response = try await ask(.soa, of: name)
+            var (owner, response) = (name, try await ask(name))
             if let target = response.targets(.cname, of: name).first {
-                name = target
-            } else if let zone = response.records.first(where: { $0.kind == .soa })?.name {
-                return (zone, name)
-            } else {
+                // A wildcard's CNAME record delegates nothing: it no longer applies once the name has a record.
+                let wildcard = "*." + parent(of: name)
+                guard try await ask(wildcard).targets(.cname, of: wildcard) == [target] else {
+                    name = target
+                    continue
+                }
+            }
+            // The answer for an alias has the SOA record of its target, if any.
+            while !owner.isEmpty, !response.targets(.cname, of: owner).isEmpty {
+                owner = parent(of: owner)
+                response = try await ask(owner)
+            }
+            guard let zone = response.records.first(where: { $0.kind == .soa })?.name else {
                 throw Failure(.notFound, "it has no zone for \(name.quotable)")
             }
+            return (zone, name)
         }
         throw Failure(.resourceExhausted, "the name leads through more than \(ACMELimits.aliases) CNAME records")
     }
