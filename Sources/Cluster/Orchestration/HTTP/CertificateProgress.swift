@@ -14,7 +14,9 @@ extension HostCertificate {
 
     /// - Parameter retryAfter: how long the authority asked to be left alone.
     public mutating func failAttempt(_ reason: String, retryAfter: Duration?, at now: Timestamp) {
-        let delay = CertificateLimits.firstRetry.grown(by: 4, attempts, upTo: CertificateLimits.longestRetry)
+        var delay = CertificateLimits.firstRetry.grown(by: 4, attempts, upTo: CertificateLimits.longestRetry)
+        if now < notAfter { delay = min(delay, max((notAfter - now) / 2, CertificateLimits.retryBeforeExpiry)) }
+        if attempts.isMultiple(of: CertificateLimits.attemptsPerOrder) { dropOrder() }
         fault = reason
         retryAt = now + max(delay, min(retryAfter ?? .zero, CertificateLimits.longestRetryAfter))
     }
@@ -30,6 +32,17 @@ extension HostCertificate {
     }
 
     public mutating func dropOrder() { (orderURL, orderKey) = ("", []) }
+
+    /// The beginning of the fault after the authority has rejected a challenge.
+    public func validationFault(usesDNS: Bool) -> String {
+        "the authority could not validate \(host) by \(usesDNS ? "DNS" : "HTTP"): "
+    }
+
+    /// Whether the next attempt uses DNS-01 because HTTP-01 failed in the last one. An internal host passes the leader's
+    /// check, although the authority cannot reach it.
+    public func fallsBackToDNS(with settings: ACMESettings) -> Bool {
+        settings.updatesDNS && fault.hasPrefix(validationFault(usesDNS: false))
+    }
 
     /// Whether the authority has accepted the host, and may have issued the certificate.
     public func isFinalizing(with settings: ACMESettings) -> Bool {

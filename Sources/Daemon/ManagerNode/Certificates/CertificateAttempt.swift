@@ -107,7 +107,7 @@ final class CertificateAttempt {
             }
             try await client.finalize(order, host: host, key: ACMEKey(bytes: record.orderKey))
         }
-        order = try await client.order(at: record.orderURL, after: [.ready, .processing])
+        order = try await client.outcome(ofOrder: record.orderURL)
         guard order.status == .valid else {
             throw abandon("the authority gave up the order: \(order.error?.description ?? order.status.rawValue)")
         }
@@ -135,7 +135,7 @@ final class CertificateAttempt {
         if authorization.status == .valid { return }
         let problem = authorization.challenges.compactMap(\.error).first
         throw abandon(
-            "the authority could not validate \(host): \(problem?.description ?? authorization.status.rawValue)"
+            record.validationFault(usesDNS: usesDNS) + (problem?.description ?? authorization.status.rawValue)
                 + (lagging.map { "; the name server \($0) did not get the TXT record in time" } ?? ""))
     }
 
