@@ -113,6 +113,7 @@ enum KnownKeys {
         "volumes[].tmpfs": ["mode", "size"],
         "volumes[].volume": ["labels", "nocopy", "subpath"],
         "x-autoscale": AutoscaleRule.Label.allCases.map(\.rawValue),
+        "x-canary": CanaryRule.Key.allCases.map(\.composeKey),
         "x-http": HTTPRoute.Key.composeKeys,
         "x-http[]": HTTPRoute.Key.composeKeys,
         "x-pre-deploy": ["command", "entrypoint", "environment", "image", "timeout"],

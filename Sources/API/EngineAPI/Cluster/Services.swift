@@ -10,8 +10,8 @@ import Primitives
 enum ServiceRoute: SubjectRoute {
     case create, placement
     case logs(String), revisions(String)
-    /// An extension of Docker's API.
-    case rebalance(String)
+    /// Extensions of Docker's API.
+    case rebalance(String), promote(String)
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.count, path.last) {
@@ -20,6 +20,7 @@ enum ServiceRoute: SubjectRoute {
         case (.get, 3, "revisions"): self = .revisions(path[1])
         case (.get, 3, "logs"): self = .logs(path[1])
         case (.post, 3, "rebalance"): self = .rebalance(path[1])
+        case (.post, 3, "promote"): self = .promote(path[1])
         default: return nil
         }
     }
@@ -31,6 +32,7 @@ enum ServiceRoute: SubjectRoute {
         case .revisions(let name): try await api.serviceRevisions(name)
         case .logs(let name): try await api.serviceLogs(name, exchange)
         case .rebalance(let name): try await api.serviceRebalance(name, exchange)
+        case .promote(let name): try await api.servicePromote(name)
         }
     }
 }
@@ -153,6 +155,14 @@ extension EngineAPI {
     ) -> [Change] {
         [.update(.service(service), bySpec: true)]
             + RevisionHistory.changes(from: former, to: service, in: tables, now: now, id: freshRevisionID)
+    }
+
+    /// Lets an update go on beyond its canary. The spec and its version stay, so clients that wait for it keep waiting.
+    func servicePromote(_ name: String) async throws -> Response {
+        try await write { tables in
+            [.update(.service(try ServiceUpdates.promoted(try Lookup.service(name, in: tables))), bySpec: false)]
+        }
+        return Reply.empty()
     }
 
     func serviceCreate(_ exchange: Exchange) async throws -> Response {

@@ -118,7 +118,7 @@ final class RequestFigures: Sendable {
         "archive", "attach", "backup", "backups", "cancel", "changes", "check", "connect", "create", "df", "disconnect",
         "drain", "exec", "export",
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "move", "pause",
-        "placement",
+        "placement", "promote",
         "prune", "push", "rebalance", "recover", "remove", "rename", "repositories", "resize", "restart", "restore",
         "revisions",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",

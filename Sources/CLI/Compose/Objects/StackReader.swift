@@ -66,6 +66,7 @@ struct StackReader {
             links = reader.stack.links
         }
         for login in translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
+        try checkTrafficRules(of: services, in: root)
         services.sort { $0.key < $1.key }
         dropImpossibleDependencies(of: &services)
         applyLinks(to: &services)

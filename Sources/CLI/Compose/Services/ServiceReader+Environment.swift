@@ -82,7 +82,7 @@ extension ServiceReader {
         let hasPrefix = prefixes.contains { name.hasPrefix($0) }
         guard
             hasPrefix || names.contains(name) || JobSchedule.isLabel(name) || Readiness.isLabel(name)
-                || HTTPRoute.isLabel(name)
+                || HTTPRoute.isLabel(name) || CanaryRule.isLabel(name) || name == Sleep.label
         else { return }
         stack.diagnostics.warn(
             "\(service.path).\(key): \(name) has no effect on a container: move it to deploy.labels", at: place)

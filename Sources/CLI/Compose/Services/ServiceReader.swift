@@ -47,6 +47,7 @@ struct ServiceReader {
         try readPlacementKeys()
         try readReadiness()
         try readRoutes()
+        try readTrafficRules()
         let choosesEndpointMode = try readEndpointMode()
         spec.labels[StackLabels.namespace] = stack.stack
         spec.labels[StackLabels.image] = spec.task.container.image

@@ -26,7 +26,13 @@ enum Merging {
         if setting(path) == ["depends_on"] {
             return mergeMaps(asConditions(base), asConditions(other), path: path)
         }
-        if setting(path) == ["build"] { return mergeMaps(asContext(base), asContext(other), path: path) }
+        if setting(path) == ["build"] {
+            return mergeMaps(asLongSyntax(base, key: "context"), asLongSyntax(other, key: "context"), path: path)
+        }
+        if setting(path) == ["x-canary"], base.isMap && other.text != nil || base.text != nil && other.isMap {
+            // A share replaces only the share, so that a manual promotion stays manual.
+            return mergeMaps(asLongSyntax(base, key: "share"), asLongSyntax(other, key: "share"), path: path)
+        }
         if setting(path) == ["x-http"] {
             // Hosts replace only the hosts of a route, so that it keeps its login.
             guard base.isMap || other.isMap, [base, other].allSatisfy({ $0.isMap || $0.isHosts }) else { return other }
@@ -125,11 +131,11 @@ enum Merging {
         return Element(content: .map([host]), place: element.place)
     }
 
-    /// Converts `build: ./web` to the long syntax.
-    private static func asContext(_ element: Element) -> Element {
+    /// Converts a short form such as `build: ./web` to the long syntax, in which it is the value of `key`.
+    private static func asLongSyntax(_ element: Element, key: String) -> Element {
         guard case .scalar = element.content else { return element }
-        let context = Element.Entry(key: "context", keyPlace: element.place, value: element)
-        return Element(content: .map([context]), place: element.place)
+        let entry = Element.Entry(key: key, keyPlace: element.place, value: element)
+        return Element(content: .map([entry]), place: element.place)
     }
 
     /// Converts a list of services to the long syntax, with the condition `service_started`.

@@ -45,8 +45,8 @@ struct DoorReport {
     /// A line for each host and path.
     var lines: [String] {
         status.Routes.map { route in
-            let target =
-                route.RedirectsTo.map { "redirects to \($0)" } ?? "\(route.Tasks) task\(route.Tasks == 1 ? "" : "s")"
+            let tasks = route.Asleep == true ? "asleep" : "\(route.Tasks) task\(route.Tasks == 1 ? "" : "s")"
+            let target = route.RedirectsTo.map { "redirects to \($0)" } ?? tasks
             return "\(route.url): \(route.Certificate.words), \(target)"
         }
     }

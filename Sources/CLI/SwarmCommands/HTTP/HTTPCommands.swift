@@ -22,7 +22,8 @@ struct HTTPList: EngineCommand {
         let rows = report.status.Routes.map { route -> [String: String] in
             [
                 "Name": route.url, "Host": route.Host, "Path": route.Path, "Service": route.Service,
-                "Port": route.Port.map { String($0) } ?? "", "Tasks": String(route.Tasks),
+                "Port": route.Port.map { String($0) } ?? "",
+                "Tasks": route.Asleep == true && output.isTable ? "asleep" : String(route.Tasks),
                 "Certificate": route.Certificate.words, "NotAfter": route.Certificate.NotAfter ?? "",
                 "Fault": route.Certificate.Fault ?? "", "RedirectsTo": route.RedirectsTo ?? "",
             ]

@@ -6,13 +6,15 @@ import Primitives
 /// The autoscaling options of a service, which are stored in its labels.
 struct AutoscaleOptions: ParsableArguments {
     @Option(help: "Minimum number of replicas (default: 1)") var autoscaleMin: String?
-    @Option(help: "Turn on autoscaling with this maximum number of replicas; needs a CPU or memory target")
+    @Option(help: "Turn on autoscaling with this maximum number of replicas; needs a CPU, memory or request target")
     var autoscaleMax: String?
     @Option(help: "Target for the average CPU use of a task: 70% of its limit or reservation, or CPUs such as 0.5")
     var autoscaleCpu: String?
     @Option(
         help: "Target for the average memory use of a task: 80% of its limit or reservation, or a size such as 256M")
     var autoscaleMemory: String?
+    @Option(help: "Target for the requests to a task through the front door, such as 100/s")
+    var autoscaleRequests: String?
     @Option(help: "Time for which there must be too many replicas before some are removed (default: 5m)")
     var autoscaleDownAfter: String?
 
@@ -20,17 +22,21 @@ struct AutoscaleOptions: ParsableArguments {
     func apply(to spec: inout Docker.ServiceSpec) {
         let given: [(AutoscaleRule.Label, String?)] = [
             (.minimum, autoscaleMin), (.maximum, autoscaleMax), (.cpu, autoscaleCpu), (.memory, autoscaleMemory),
-            (.downAfter, autoscaleDownAfter),
+            (.requests, autoscaleRequests), (.downAfter, autoscaleDownAfter),
         ]
-        for case (let label, let value?) in given {
-            var labels = spec.Labels ?? [:]
-            labels[label.name] = value.isEmpty ? nil : value
-            spec.Labels = labels
-        }
+        for (label, value) in given { spec.setLabel(label.name, to: value) }
     }
 }
 
 extension Docker.ServiceSpec {
+    /// - Parameter value: an option's value: nil keeps the label, and an empty one removes it.
+    mutating func setLabel(_ name: String, to value: String?) {
+        guard let value else { return }
+        var labels = Labels ?? [:]
+        labels[name] = value.isEmpty ? nil : value
+        Labels = labels
+    }
+
     var isAutoscaled: Bool { Labels?[AutoscaleRule.Label.maximum.name] != nil }
 
     mutating func stopAutoscaling() {

@@ -9,7 +9,7 @@ struct ServiceCommand: AsyncParsableCommand {
         subcommands: [
             ServiceCreate.self, ServiceList.self, ServiceTasks.self, ServiceInspect.self, ServiceScale.self,
             ServiceUpdate.self, ServiceRollback.self, ServiceHistory.self, ServiceRun.self, ServiceRemove.self,
-            ServiceLogs.self, ServiceStats.self, ServiceRebalance.self,
+            ServiceLogs.self, ServiceStats.self, ServiceRebalance.self, ServicePromote.self,
         ])
 }
 
@@ -75,6 +75,8 @@ extension ServiceListing {
         }
         if service.Spec.Mode?.GlobalJob != nil { return text + " (\(complete)/\(wanted + complete) completed)" }
         var notes: [String] = []
+        if service.isAsleep { notes.append("asleep") }
+        if service.isTestingCanary { notes.append("canary") }
         // The completed count includes earlier tasks, so cap it.
         let completed = min(complete, wanted - min(wanted, status?.RunningTasks ?? 0))
         if service.isDoneOnce, completed > 0 { notes.append("\(completed) completed") }
@@ -108,12 +110,13 @@ struct ServiceTasks: EngineCommand {
         if output.format == nil, !output.quiet { await tellScaling(engine) }
     }
 
-    /// Prints the last autoscaling decision to standard error, because programs read the table.
+    /// Prints the last autoscaling decision, and whether a service sleeps, to standard error, because programs read the table.
     private func tellScaling(_ engine: EngineClient) async {
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
         for name in services {
             let service = try? await engine.get(["services", name], as: Docker.Service.self)
             if let text = service?.AutoscaleStatus?.text(of: name, now: now) { Console.error(text) }
+            if let text = service?.sleepNote(now: now) { Console.error(text) }
         }
     }
 }

@@ -29,6 +29,7 @@ struct ServiceCreate: EngineCommand {
     @OptionGroup(title: "Registry") var registry: RegistryAuthOptions
     @OptionGroup(title: "Service") var options: SpecOptions
     @OptionGroup(title: "Autoscaling") var autoscaling: AutoscaleOptions
+    @OptionGroup(title: "Canary and sleep") var traffic: TrafficOptions
     @OptionGroup(title: "Lists (repeatable)") var lists: ListOptions
     @Option(help: "Name of the service (default: the image's name)") var name: String?
     @Option(
@@ -78,6 +79,7 @@ struct ServiceCreate: EngineCommand {
             spec.Mode?.ReplicatedJob?.MaxConcurrent = job.TotalCompletions
         }
         try lists.apply(to: &spec, environment: environment)
+        traffic.apply(to: &spec)
         autoscaling.apply(to: &spec)
         // Without a replica count, the managers start with the autoscaling minimum.
         if spec.isAutoscaled, options.replicas == nil { spec.Mode?.Replicated?.Replicas = nil }

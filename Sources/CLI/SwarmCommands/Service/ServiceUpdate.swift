@@ -21,6 +21,9 @@ struct ServiceUpdate: EngineCommand {
     @OptionGroup(title: "Service") var options: SpecOptions
     @OptionGroup(title: "Autoscaling") var autoscaling: AutoscaleOptions
     @Flag(help: "Turn off autoscaling and keep the current number of replicas") var noAutoscale = false
+    @OptionGroup(title: "Canary and sleep") var traffic: TrafficOptions
+    @Flag(help: "Update without a canary; one that is being tested is promoted") var noCanary = false
+    @Flag(help: "Keep the tasks running without requests") var noSleep = false
     @OptionGroup(title: "Lists (repeatable)") var lists: ListChanges
     @Option(help: "New image") var image: String?
     @Option(help: "New command and arguments, split as a shell does") var args: String?
@@ -28,6 +31,15 @@ struct ServiceUpdate: EngineCommand {
     @Flag(help: "Roll back to the spec before the last update") var rollback = false
     @Flag(help: "Do not ask the registry for the image's digest") var noResolveImage = false
     @Argument(help: "Name or ID of the service") var service: String
+
+    func validate() throws {
+        if noCanary, traffic.setsCanary {
+            throw ValidationError("--no-canary and the other --canary options cannot be used together")
+        }
+        if noSleep, traffic.sleepAfter != nil {
+            throw ValidationError("--no-sleep and --sleep-after cannot be used together")
+        }
+    }
 
     func run(_ engine: EngineClient) async throws {
         let current = try await engine.get(["services", service], as: Docker.Service.self)
@@ -81,6 +93,9 @@ struct ServiceUpdate: EngineCommand {
         try lists.apply(to: &spec, networks: networks, environment: environment, published: published)
         autoscaling.apply(to: &spec)
         if noAutoscale { spec.stopAutoscaling() }
+        traffic.apply(to: &spec)
+        if noCanary { spec.Labels = spec.Labels?.filter { !CanaryRule.isLabel($0.key) } }
+        if noSleep { spec.Labels?[Sleep.label] = nil }
         if let image { spec.setImage(image) }
         if let args { spec.TaskTemplate?.ContainerSpec?.Args = SpecOptions.words(args) }
         let forced = spec.TaskTemplate?.ForceUpdate ?? 0

@@ -45,7 +45,7 @@ enum TaskListing {
                 "Node": task.NodeID.map { nodes[$0] ?? $0 } ?? "",
                 "DesiredState": task.DesiredState.capitalizedFirst,
                 "CurrentState": task.Status.State.capitalizedFirst + " "
-                    + Humanize.ago(task.Status.Timestamp, now: now).lowercasedFirst,
+                    + Humanize.ago(task.Status.Timestamp, now: now).lowercasedFirst + task.canaryMark,
                 "Error": [quoted, note].compactMap { $0 }.joined(separator: "; "),
                 "Ports": PortText.text(ports, output),
             ]

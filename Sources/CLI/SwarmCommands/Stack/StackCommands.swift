@@ -171,8 +171,12 @@ struct StackTasks: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let filters = try EngineClient.filters(parsing: filter, adding: [EngineClient.stackFilter(name)])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
-        if tasks.isEmpty, filter.isEmpty { throw CommandFailure("stack \(name) has no tasks") }
+        let services = try await engine.get(
+            ["services"], try EngineClient.filters([EngineClient.stackFilter(name)]), as: [Docker.Service].self)
+        let sleepers = services.compactMap { $0.sleepNote(now: LocalTime.now) }.sorted()
+        if tasks.isEmpty, filter.isEmpty, sleepers.isEmpty { throw CommandFailure("stack \(name) has no tasks") }
         try await TaskListing.print(tasks, engine, output, resolves: !noResolve)
+        if output.format == nil, !output.quiet { for note in sleepers { Console.error(note) } }
     }
 }
 

@@ -20,6 +20,7 @@ struct StackWait {
         let limit = try options.limit()
         var printer = ProgressPrinter(isQuiet: options.quiet)
         var since: ContinuousClock.Instant?
+        var canaryTime = Duration.zero
         while true {
             let look = try await look()
             let replaced = ReplacedSpecs(among: look.services, requested)
@@ -46,7 +47,8 @@ struct StackWait {
             } else {
                 since = nil
             }
-            if let limit, clock.now - start >= limit {
+            canaryTime = progress.services.map(\.progress.canaryTime).reduce(canaryTime, max)
+            if let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
                 printer.end()
                 let text =
                     [progress.incomplete.joined(separator: ", ")].filter { !$0.isEmpty } + progress.failures
@@ -86,5 +88,8 @@ struct StackWait {
                 + (service.progress.end.map { [["  " + service.name, $0]] } ?? [])
         }
         for line in TextTable(rows: rows).lines(width: Console.width) { Console.line(line) }
+        for service in progress.services {
+            if let hint = service.progress.promotionHint(for: service.name) { Console.line(hint) }
+        }
     }
 }

@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 
 /// A service's progress toward the requested state, computed from one poll. Pure.
@@ -24,6 +25,11 @@ struct ServiceProgress: Hashable {
     var isJob = false
     /// Whether the job is waiting for its schedule.
     var isIdle = false
+    var isAsleep = false
+    /// The time until a serving canary is promoted, at most. It does not count toward a timeout.
+    var canaryTime = Duration.zero
+    /// Whether a canary serves until a user promotes it. Commands stop waiting then.
+    var awaitsPromotion = false
 
     /// - Parameters:
     ///   - tasks: all tasks of the service.
@@ -72,12 +78,40 @@ struct ServiceProgress: Hashable {
         {
             verdict = .failed(reason)
         }
+        if service.isAsleep {
+            (verdict, summary, outcome, problems) = (.converged, "asleep", "asleep", [])
+            (running, completed, isAsleep) = ([], 0, true)
+        }
         let cause = ServiceProgress.causeOfRollback(of: service, tasks, current: current)
         judgeUpdate(service.UpdateStatus, isAsRequested, cause)
+        if service.isTestingCanary { judgeCanary(of: service, wanted: wanted, fresh: fresh) }
     }
 
-    /// The text for completed tasks; nil if there are none and the service is not a job.
-    var end: String? { isJob ? outcome : completed > 0 ? "\(completed) complete" : nil }
+    /// - Parameters:
+    ///   - wanted: the tasks that should run.
+    ///   - fresh: those of them with the newest spec.
+    private mutating func judgeCanary(of service: Docker.Service, wanted: [Docker.Task], fresh: [Docker.Task]) {
+        summary = service.UpdateStatus?.Message ?? summary
+        guard !running.isEmpty, let rule = try? CanaryRule(labels: service.Spec.Labels ?? [:]) else { return }
+        if let time = rule.promoteAfter {
+            canaryTime = time
+        } else if running.count == fresh.count {
+            (verdict, awaitsPromotion) = (.converged, true)
+            let old = wanted.filter { $0.isRunningAndReady && $0.Canary != true }
+            outcome = "\(old.count) running and \(running.count) canary"
+            running = old.sorted { ServiceProgress.placeKey($0) < ServiceProgress.placeKey($1) } + running
+        }
+    }
+
+    /// The commands that end a canary which awaits its promotion; otherwise nil.
+    func promotionHint(for name: String) -> String? {
+        guard awaitsPromotion else { return nil }
+        return "\(name): the canary serves. `swarmctl service promote \(name)` updates all tasks, "
+            + "`swarmctl service rollback \(name)` takes it back"
+    }
+
+    /// The text for a job, a sleeping service or completed tasks; otherwise nil.
+    var end: String? { isJob || isAsleep ? outcome : completed > 0 ? "\(completed) complete" : nil }
 
     /// - Parameter leaving: the number of tasks that should stop but have not yet.
     mutating func waitForEnds(of leaving: Int) {
@@ -163,7 +197,8 @@ struct ServiceProgress: Hashable {
     /// - Parameter nodes: their names by id.
     func places(of name: String, on nodes: [String: String]) -> [[String]] {
         running.map { task in
-            ["  " + (task.Slot.map { "\(name).\($0)" } ?? name), task.NodeID.map { nodes[$0] ?? $0 } ?? ""]
+            let place = task.Slot.map { "\(name).\($0)" } ?? name
+            return ["  " + place + task.canaryMark, task.NodeID.map { nodes[$0] ?? $0 } ?? ""]
         }
     }
 }
@@ -172,6 +207,9 @@ extension Docker.Task {
     var hasEnded: Bool {
         ["complete", "shutdown", "failed", "rejected", "remove", "orphaned"].contains(Status.State)
     }
+
+    /// The suffix that marks a canary in tables; empty for other tasks.
+    var canaryMark: String { Canary == true ? " (canary)" : "" }
 
     /// The slot padded with zeros, so that string order matches numeric order.
     var paddedSlot: String? {

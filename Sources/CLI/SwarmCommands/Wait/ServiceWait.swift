@@ -9,7 +9,8 @@ struct WaitOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Stop waiting after this time and exit with 3 (default: 5m, 0 for no limit)", valueName: "duration"))
+            "Stop waiting after this time, plus a canary's, and exit with 3 (default: 5m, 0 for no limit)",
+            valueName: "duration"))
     var timeout: String?
 
     @Flag(name: .shortAndLong, help: "Suppress progress output")
@@ -50,6 +51,7 @@ struct ServiceWait {
         defer { printer.end() }
         var since: ContinuousClock.Instant?
         var requested = requested
+        var canaryTime = Duration.zero
         while true {
             let (name, progress) = try await look(at: service, &requested)
             notes?.reach(.made(progress: progress.summary))
@@ -69,7 +71,8 @@ struct ServiceWait {
                 }
             case .working: since = nil
             }
-            if let limit, clock.now - start >= limit {
+            canaryTime = max(canaryTime, progress.canaryTime)
+            if let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
                 printer.end()
                 let problems = TaskProblems.grouped(progress.problems).map { "; " + $0 }.joined()
                 let failure = CommandFailure(
@@ -125,6 +128,7 @@ struct ServiceWait {
         for line in TextTable(rows: progress.places(of: name, on: names)).lines(width: Console.width) {
             Console.line(line)
         }
+        if let hint = progress.promotionHint(for: name) { Console.line(hint) }
     }
 }
 

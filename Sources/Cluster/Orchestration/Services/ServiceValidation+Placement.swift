@@ -97,7 +97,7 @@ extension ServiceValidation {
             name.hasPrefix(Affinity.labelPrefix) || name.hasPrefix(Disconnect.labelPrefix)
                 || name.hasPrefix(AutoscaleRule.labelPrefix)
                 || [Rebalance.label, SlotHomes.label, StableNames.label].contains(name) || Readiness.isLabel(name)
-                || HTTPRoute.isLabel(name)
+                || HTTPRoute.isLabel(name) || CanaryRule.isLabel(name) || name == Sleep.label
         }
         guard let label = labels.filter({ former?.task.container.labels[$0] == nil }).min() else { return }
         throw refuse(

@@ -100,6 +100,7 @@ extension Docker.Task {
         Status = Docker.TaskStatus(task)
         DesiredState = task.shownDesiredState.dockerName
         JobIteration = task.isOfJob ? Docker.ObjectVersion(Index: task.serviceVersion) : nil
+        Canary = task.isCanary ? true : nil
         NetworksAttachments =
             (task.spec.networks.compactMap { PredefinedNetwork($0.network) }.map(Docker.NetworkAttachment.init)
             + task.networks.map { Docker.NetworkAttachment($0, in: network($0.network)) }).nonEmpty

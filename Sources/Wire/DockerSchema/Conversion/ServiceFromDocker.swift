@@ -14,7 +14,8 @@ extension ClusterModel.ServiceSpec {
             task.networks = try TaskSpec.networks(docker.Networks, field: "Networks", resolving: references)
         }
         task.container.readiness = try Readiness(labels: docker.Labels ?? [:])
-        task.httpPorts = Set(try HTTPRoute.all(in: docker.Labels ?? [:]).map(\.port)).sorted()
+        // Refuses invalid routes, which `deriveHTTPPorts` would skip.
+        _ = try HTTPRoute.all(in: docker.Labels ?? [:])
         let endpoint = docker.EndpointSpec
         var ports: [PortConfig] = []
         for (index, port) in (endpoint?.Ports ?? []).enumerated() {
@@ -29,6 +30,7 @@ extension ClusterModel.ServiceSpec {
                 dockerName: isStable ? EndpointMode.dnsrr.dockerName : endpoint?.Mode, default: .vip,
                 field: "EndpointSpec.Mode"),
             ports: ports)
+        deriveHTTPPorts()
         if isStable { hasStableNames = true }
         if mode.isJob, docker.UpdateConfig != nil {
             throw Failure(.invalidArgument, "UpdateConfig: Jobs may not have an update config")

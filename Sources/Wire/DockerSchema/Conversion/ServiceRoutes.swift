@@ -20,7 +20,7 @@ extension ServiceSpec {
     /// Gives up as little as `other` needs of the front door: ports 80 and 443, or hosts and paths. For a host that both
     /// keep serving, it takes the other's certificate.
     public mutating func yieldRoutes(to other: ServiceSpec) {
-        if !other.task.httpPorts.isEmpty {
+        if other.hasRoutes {
             ports.removeAll { $0.protocol == .tcp && FrontDoor.ports.contains($0.publishedPort) }
         }
         let (routes, taken) = (httpRoutes, other.httpClaims)

@@ -25,6 +25,7 @@ extension Docker.Service {
         UpdateStatus = update ?? service.update.map(Docker.UpdateStatus.init)
         RebalanceStatus = service.rebalance.map(Docker.UpdateStatus.init)
         AutoscaleStatus = service.spec.autoscaling.map { Docker.AutoscaleStatus($0, service.autoscale) }
+        AsleepSince = service.asleepSince?.rfc3339
         ServiceStatus = status
         JobStatus = service.job.map { job in
             Docker.JobStatus(
@@ -44,6 +45,7 @@ extension Docker.UpdateStatus {
         StartedAt = update.startedAt.rfc3339
         CompletedAt = update.completedAt?.rfc3339
         Message = update.message
+        Canary = update.isCanary ? true : nil
     }
 }
 

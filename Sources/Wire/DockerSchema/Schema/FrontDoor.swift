@@ -24,6 +24,8 @@ extension Docker {
         public var RedirectsTo: String?
         /// The tasks that take requests.
         public var Tasks: Int
+        /// True while the service sleeps, otherwise nil.
+        public var Asleep: Bool?
         public var Certificate: HTTPCertificate
 
         public init(Host: String, Path: String, Service: String, Tasks: Int, Certificate: HTTPCertificate) {

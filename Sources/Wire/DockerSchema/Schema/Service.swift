@@ -14,6 +14,8 @@ extension Docker {
         public var RebalanceStatus: UpdateStatus?
         /// Not in Docker's API: set for an autoscaled service.
         public var AutoscaleStatus: AutoscaleStatus?
+        /// Not in Docker's API: set while the service has no tasks for lack of requests.
+        public var AsleepSince: String?
         /// Set in lists, on request.
         public var ServiceStatus: ServiceStatus?
         /// Set for jobs.
@@ -182,6 +184,8 @@ extension Docker {
         public var StartedAt: String?
         public var CompletedAt: String?
         public var Message: String?
+        /// Not in Docker's API: true while the update tests a canary, otherwise nil.
+        public var Canary: Bool?
     }
 
     /// The response to `POST /services/{id}/rebalance`, which Docker does not have. Lists the first tasks to be moved.

@@ -16,6 +16,8 @@ extension Docker {
         public var DesiredState: String
         /// Set for a job's task.
         public var JobIteration: ObjectVersion?
+        /// Not in Docker's API: true for a canary task, otherwise nil.
+        public var Canary: Bool?
         public var NetworksAttachments: [NetworkAttachment]?
         /// The generic resources assigned to this task.
         public var GenericResources: [GenericResource]?

@@ -51,6 +51,7 @@ extension Docker.HTTPStatus {
                         Host: claim.host.description, Path: claim.path, Service: service.spec.name, Tasks: ports.count,
                         Certificate: Docker.HTTPCertificate(claim, own: own, door, tables, now: now))
                     host.Port = route.port == HTTPRoute.exposedPort ? ports.min() : route.port
+                    if service.isAsleep { host.Asleep = true }
                     if index >= route.hosts.count { host.RedirectsTo = route.hosts[0].description }
                     Routes.append(host)
                 }

@@ -70,7 +70,8 @@ struct TopCommand: ProgramCommand {
             .filter { $0.Status.State == "running" }
             .sorted { ($0.Slot ?? 0, $0.ID) < ($1.Slot ?? 0, $1.ID) }
         guard !tasks.isEmpty else {
-            throw CommandFailure("service \(service.Spec.Name ?? service.ID) has no running task")
+            throw CommandFailure(
+                "service \(service.Spec.Name ?? service.ID) \(service.isAsleep ? "is asleep" : "has no running task")")
         }
         let nodes = try await engine.nodeNames()
         var titles: [String: String] = [:]

@@ -6,6 +6,8 @@ enum DependencyState: Hashable {
     case met
     /// The progress, such as `0 of 2 tasks are healthy` (`new tasks` during an update), and the first problem.
     case waiting(String)
+    /// A canary serves: its progress, and the time of its test, which does not count toward the timeout.
+    case testing(String, Duration)
     /// The condition can no longer be met.
     case failed(String)
 
@@ -23,6 +25,10 @@ enum DependencyState: Hashable {
             self = .failed(reason)
             return
         }
+        if progress.isAsleep {
+            self = condition == .completed ? .failed("it is asleep") : .met
+            return
+        }
         let fresh = tasks.filter { current.contains($0.ID) }
         let isRunning = { (task: Docker.Task) in task.Status.State == "running" }
         let isUnasked = { (task: Docker.Task) in
@@ -30,6 +36,15 @@ enum DependencyState: Hashable {
         }
         if condition == .healthy, fresh.contains(where: { isRunning($0) && isUnasked($0) }) {
             self = .failed("it has no health check")
+            return
+        }
+        // The other tasks follow only after the canary's promotion, which a user may put off for days.
+        let isTimed = progress.canaryTime > .zero
+        if progress.awaitsPromotion && condition != .completed || isTimed && condition == .started {
+            self = .met
+            return
+        } else if isTimed {
+            self = .testing(progress.summary, progress.canaryTime)
             return
         }
         let reached = fresh.filter { task in

@@ -23,6 +23,7 @@ struct DependencyWait {
     /// Dependencies that are no longer waited for.
     private var givenUp: Set<Key> = []
     private var since: [Key: ContinuousClock.Instant] = [:]
+    private var canaryTimes: [Key: Duration] = [:]
     /// Pending warnings, which ``takeWarnings()`` returns once each.
     private(set) var warnings: [String] = []
 
@@ -48,11 +49,14 @@ struct DependencyWait {
             since[key] = start
             let reason: String
             var status = CommandFailure.Status.notReached
-            switch state(dependency, other) {
+            let found = state(dependency, other)
+            if case .testing(_, let time) = found { canaryTimes[key] = time }
+            let limit = limit(of: dependency.condition).map { $0 + canaryTimes[key, default: .zero] }
+            switch found {
             case .met: continue
             case .failed(let why): reason = why
-            case .waiting(let progress):
-                guard let limit = limit(of: dependency.condition), now - start >= limit else {
+            case .waiting(let progress), .testing(let progress, _):
+                guard let limit, now - start >= limit else {
                     // Keep checking, because another dependency may have failed.
                     wait = wait ?? "\(name) waits for \(other) \(dependency.condition.infinitive): \(progress)"
                     continue

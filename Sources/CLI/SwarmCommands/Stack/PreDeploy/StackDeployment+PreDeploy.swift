@@ -25,7 +25,13 @@ extension StackDeployment {
         switch step {
         case .create(let spec):
             return .create(try await run(hook, before: spec, hasTasks: false, asksRegistry))
-        case .update(let existing, let spec):
+        case .update(var existing, let spec):
+            // The job of a sticky service runs on the node of its tasks, so it would wait for a sleeping one.
+            if existing.isAsleep, spec.isSticky {
+                say("Waking service \(spec.name) for its x-pre-deploy")
+                let woken = try await engine.updateService(existing, to: existing.Spec)
+                existing.Version = woken.Version ?? existing.Version
+            }
             let changed = try await run(hook, before: spec, hasTasks: true, asksRegistry)
             return .update(existing, changed)
         case .keep: return step
