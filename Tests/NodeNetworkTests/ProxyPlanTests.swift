@@ -5,49 +5,70 @@ import Testing
 @testable import NodeNetwork
 
 @Suite struct ProxyPlanTests {
-    private let nodes = (1...3).map { NodeID(value: $0) }
-
-    /// - Parameter tasks: the number of each serving task's node, which is also its address's last byte.
-    private func plan(
-        _ labels: [String: String] = [:], tasks: [Int] = [2, 3], isEntry: Bool = true, unreachable: Set<NodeID> = []
-    ) throws -> ProxyPlan {
-        let subnet = try #require(IPv4Network("10.0.0.0/20"))
-        let addresses = Dictionary(uniqueKeysWithValues: nodes.map { ($0, IPv4Address(10, 0, 0, UInt8($0.value) + 1)) })
-        let ingress = Network(
-            id: NetworkID(value: 1), spec: NetworkSpec(name: "ingress", isIngress: true),
-            allocation: NetworkAllocation(
-                vni: 1, subnet: subnet, gateway: IPv4Address(10, 0, 0, 1), mtu: 1400, nodeAddresses: addresses))
-        let endpoints = tasks.map { number in
-            NetworkEndpoint(
-                network: ingress.id, task: TaskID(value: UInt128(number)), node: nodes[number - 1],
-                address: IPv4Address(10, 0, 1, UInt8(number)), serviceName: "web", taskName: "", aliases: [],
-                isServing: true, ports: [], httpPorts: [HTTPRoute.exposedPort: 80])
-        }
-        let orders: [HTTPOrder] = [
-            .door(DoorOrder(settings: FrontDoor(), isEntry: isEntry, entries: Array(nodes.dropFirst()))),
-            .site(SiteOrder(name: "web", labels: labels.merging(["swarm.http": "a.test"]) { $1 })),
-        ]
-        let view = NetworkView(networks: [ingress], endpoints: endpoints, peers: [])
-        return try #require(try ProxyPlan(orders, view, node: nodes[0], unreachable: unreachable))
-    }
+    private let nodes = ProxyPlan.sampleNodes
 
     @Test func unreachableNodesAreAvoidedUnlessAllAre() throws {
         func servers(_ plan: ProxyPlan, _ backend: String) -> [String]? { plan.servers[backend]?.map(\.description) }
-        #expect(servers(try plan(unreachable: [nodes[1]]), "web.1") == ["10.0.1.3:80"])
-        #expect(servers(try plan(unreachable: Set(nodes)), "web.1") == ["10.0.1.2:80", "10.0.1.3:80"])
-        #expect(servers(try plan(isEntry: false, unreachable: [nodes[1]]), "relay:443") == ["10.0.0.4:443"])
+        #expect(servers(try .sample(unreachable: [nodes[1]]), "web.1") == ["10.0.1.3:80"])
+        #expect(servers(try .sample(unreachable: Set(nodes)), "web.1") == ["10.0.1.2:80", "10.0.1.3:80"])
+        #expect(servers(try .sample(isEntry: false, unreachable: [nodes[1]]), "relay:443") == ["10.0.0.4:443"])
     }
 
     @Test func otherTasksNeedNoReload() throws {
         let (before, after) = (
-            ProxyConfiguration(try plan(), name: ""), ProxyConfiguration(try plan(tasks: [1]), name: "")
+            ProxyConfiguration(try .sample(), name: ""), ProxyConfiguration(try .sample(tasks: [1]), name: "")
         )
         #expect(before.text() != after.text())
         #expect(before.text(withServers: false) == after.text(withServers: false) && before.files == after.files)
     }
 
+    @Test func canariesAreInTheMainBackendOnlyIfItHasNoOtherTask() throws {
+        func servers(_ plan: ProxyPlan) -> [String: [String]] { plan.servers.mapValues { $0.map(\.description) } }
+        let (rule, old, new) = (["swarm.canary": "10%"], ["10.0.1.2:80"], ["10.0.1.3:80"])
+        #expect(servers(try .sample(rule, canaries: [3: 3])) == ["web.1": old, "web.1.canary": new])
+        #expect(servers(try .sample(rule, tasks: [3], canaries: [3: 3])) == ["web.1": new, "web.1.canary": new])
+        #expect(servers(try .sample(canaries: [3: 3])) == ["web.1": old])
+    }
+
+    @Test func neitherCanariesNorSleepNeedAReload() throws {
+        let rule = ["swarm.canary": "10%"]
+        let plans: [ProxyPlan] = [
+            try .sample(rule), try .sample(rule, canaries: [3: 3], isMeasured: true),
+            try .sample(rule, tasks: [], isMeasured: true),
+        ]
+        #expect(Set(plans.map { ProxyConfiguration($0, name: "").text(withServers: false) }).count == 1)
+        #expect(plans.map(\.hasSleepingService) == [false, false, true])
+    }
+
+    @Test func aCanaryHasTheRulesOfItsRoute() throws {
+        let labels = [
+            "swarm.canary": "10%", "swarm.canary.header": "X-Try", "swarm.http.auth": "gone", "swarm.http.rate": "5/s",
+            "swarm.http.headers": "A: b",
+        ]
+        let lines = ProxyConfiguration(try .sample(labels), name: "").text().split(separator: "\n")
+        func rules(_ backend: String) -> [Substring] {
+            lines.drop { $0 != "backend \(backend)" }.dropFirst().prefix { $0.hasPrefix(" ") }
+                .filter { $0.hasPrefix("    http-") && !$0.contains("allow") }
+        }
+        #expect(rules("web.1.canary") == rules("web.1"))
+        #expect(rules("web.1.canary").first?.hasSuffix(" table web.1") == true)
+        #expect(
+            lines.compactMap { $0.contains("use_backend web.1.canary") ? $0.split(separator: " lt 0 } ").last : nil }
+                == ["{ req.hdr(X-Try) -i always }", "{ rand(100) lt 10 } !{ req.hdr(X-Try) -i never }"])
+    }
+
+    @Test func responsesIncludeThoseOfCanaries() throws {
+        let table =
+            "# pxname,svname,hrsp_2xx,hrsp_5xx,\nweb.1,BACKEND,7,1,\nweb.1.canary,BACKEND,2,3,\nb.1,BACKEND,9,9,\n\n"
+        let statistics = try #require(ProxyStatistics(table))
+        let counts = statistics.responses(of: try ProxyPlan.sample().routes).map(\.counts)
+        #expect(counts == [["1xx": 0, "2xx": 9, "3xx": 0, "4xx": 0, "5xx": 4]])
+        #expect(ProxyStatistics(String(table.dropLast(6))) == nil)
+        #expect(ProxyStatistics("Can't find the target PID matching the prefix '@!9'\n") == nil)
+    }
+
     @Test func aLoginWithoutItsSecretRefusesEverybody() throws {
-        let plan = try plan(["swarm.http.auth": "gone"])
+        let plan = try ProxyPlan.sample(["swarm.http.auth": "gone"])
         #expect(ProxyConfiguration(plan, name: "").text().contains("\n    http-request deny deny_status 503\n"))
         #expect(plan.faults == ["a.test refuses all requests: the secret gone is no password file"])
     }
@@ -61,7 +82,7 @@ import Testing
             3 web.1 3 10.0.1.2:80 10.0.1.2 0 1
             3 web.1 4 10.0.1.9:80 10.0.1.9 0 1
             """
-        let (needed, tidying) = ProxyCommands.changes(from: state, to: try plan().servers)
+        let (needed, tidying) = ProxyCommands.changes(from: state, to: try ProxyPlan.sample().servers)
         #expect(
             needed == [
                 "enable server web.1/10.0.1.2:80", "add server web.1/10.0.1.3:80 10.0.1.3:80 ",

@@ -210,6 +210,7 @@ extension AgentMessage {
         switch report {
         case .heartbeat(let usage, let volumes): self = .heartbeat(AgentHeartbeat(usage: usage, volumes: volumes))
         case .door(let status): self = .heartbeat(AgentHeartbeat(frontDoor: status))
+        case .traffic(let traffic): self = .heartbeat(AgentHeartbeat(traffic: traffic))
         case .answer(let sequence): self = .answer(sequence: sequence)
         case .farewell: self = .farewell
         case .statuses(let statuses): self = .statuses(statuses.map { TaskReport(task: $0.task, status: $0.status) })

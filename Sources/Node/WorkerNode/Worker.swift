@@ -29,6 +29,7 @@ public actor Worker {
     /// The volumes last reported in this session.
     private var toldVolumes: [NodeVolume]?
     private var toldDoor = DoorStatus.off
+    private var trafficReports: Task<Void, Never>?
     /// All orders for the node's volumes, at each change from the first complete assignments on.
     public nonisolated let volumeOrders: AsyncStream<[VolumeOrder]>
     private let orderFeed: AsyncStream<[VolumeOrder]>.Continuation
@@ -52,6 +53,7 @@ public actor Worker {
         /// Carries the usage of autoscaled services' tasks, and the node's volumes if they have changed.
         case heartbeat([TaskUsage], [NodeVolume]?)
         case door(DoorStatus)
+        case traffic(DoorTraffic)
         /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
         case answer(UInt64)
         /// The machine is shutting down.
@@ -88,6 +90,7 @@ public actor Worker {
         for task in waits.values { task.cancel() }
         alarm.cancel()
         networkAlarm.cancel()
+        trafficReports?.cancel()
         session?.finish()
         resumeShutdownWaiters()
     }
@@ -218,6 +221,12 @@ public actor Worker {
     private func reportDoor() {
         let status = runtime.doorStatus
         if exchange(&toldDoor, with: status) != status { report(.door(status)) }
+        guard trafficReports == nil, !isStopped, runtime.isMeasuringTraffic else { return }
+        trafficReports = Task { [runtime] in
+            await runtime.measureTraffic { await self.report(.traffic($0)) }
+            trafficReports = nil
+            reportDoor()
+        }
     }
 
     private func retryNetworks() {

@@ -5,6 +5,14 @@ public import Telemetry
 extension ClusterNetwork {
     /// Whether the node answers at the front door's ports, and what is wrong.
     public var doorStatus: DoorStatus { machine.proxy.status }
+
+    /// Whether this is an entry node, and the leader wants the traffic of some service.
+    public var isMeasuringTraffic: Bool { machine.proxy.isMeasuring }
+
+    /// Sends reports as long as ``isMeasuringTraffic``, or until the task is cancelled.
+    public func measureTraffic(_ send: @Sendable (DoorTraffic) async -> Void) async {
+        await machine.proxy.measure(send)
+    }
 }
 
 extension NodeNetwork {

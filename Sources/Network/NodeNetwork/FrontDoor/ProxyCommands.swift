@@ -5,20 +5,8 @@ enum ProxyCommands {
     static let showServers = "show servers state"
     static let showNodes = "show acl \(ProxyConfiguration.nodesFile)"
     static let showBackends = "show stat -1 2 -1"
-
-    /// The responses of each backend, by their class, such as `2xx`.
-    ///
-    /// - Parameter table: the answer to ``showBackends``.
-    static func responses(in table: String) -> [String: [String: UInt64]] {
-        let rows = table.split(separator: "\n").map { $0.split(separator: ",", omittingEmptySubsequences: false) }
-        var found: [String: [String: UInt64]] = [:]
-        for row in rows.dropFirst() {
-            for (column, value) in zip(rows[0], row) where column.hasPrefix("hrsp_") && column.hasSuffix("xx") {
-                found[String(row[0]), default: [:]][String(column.suffix(3))] = UInt64(value)
-            }
-        }
-        return found
-    }
+    static let showServerCounters = "show stat -1 4 -1"
+    static let showHold = "show stat \(ProxyConfiguration.holdServer) 1 -1"
 
     /// New servers come first, so that no backend is empty in between. A server with connections cannot be deleted, but
     /// gets no more requests; later calls try again.

@@ -5,7 +5,7 @@ import Primitives
 ///
 /// The proxy's master reads it as root. Every text in it has been validated to need no quoting, or passes `literal`.
 struct ProxyConfiguration: Sendable {
-    private enum Line {
+    enum Line {
         case text(String)
         /// The servers of a backend.
         case servers(String)
@@ -17,15 +17,15 @@ struct ProxyConfiguration: Sendable {
     static let nodesFile = "nodes.list"
     /// The root folder of the workers.
     static let emptyFolder = "empty"
-    /// The server to which a backend without tasks sends requests to wait.
+    /// The server to which a backend without tasks sends requests to wait, and the frontend that it leads to.
     static let holdServer = "hold"
 
-    private let plan: ProxyPlan
+    let plan: ProxyPlan
     /// The folder of ``files``, relative to the proxy's working directory.
     private let folder: String
-    private var lines: [Line] = []
+    var lines: [Line] = []
     /// Routes share a list, because HAProxy computes each hash when it reads the configuration.
-    private var userLists: [PasswordFile: String] = [:]
+    var userLists: [PasswordFile: String] = [:]
     private(set) var files: [String: String] = [:]
 
     /// - Parameter name: the name of the files' folder, which the running proxy also reports as its description.
@@ -58,9 +58,9 @@ struct ProxyConfiguration: Sendable {
         "defaults\n    timeout client 1s\nfrontend trial\n    bind 127.0.0.1:443 ssl crt \(file)\n"
     }
 
-    private mutating func section(_ head: String) { lines.append(.text(head)) }
+    mutating func section(_ head: String) { lines.append(.text(head)) }
 
-    private mutating func add(_ text: String) { lines += text.split(separator: "\n").map { .text("    " + $0) } }
+    mutating func add(_ text: String) { lines += text.split(separator: "\n").map { .text("    " + $0) } }
 
     /// - Returns: the file's path in the configuration.
     private mutating func file(_ name: String, _ content: [String]) -> String {
@@ -69,7 +69,7 @@ struct ProxyConfiguration: Sendable {
     }
 
     /// Any text as one argument in which HAProxy expands neither variables nor samples.
-    private func literal(_ text: String) -> String {
+    func literal(_ text: String) -> String {
         text.utf8.map { byte in
             byte.isLetterOrDigit
                 ? String(Unicode.Scalar(byte)) : byte == UInt8(ascii: "%") ? "%%" : "\\x" + Hexadecimal.text(of: [byte])
@@ -143,28 +143,6 @@ struct ProxyConfiguration: Sendable {
 extension ProxyConfiguration {
     /// The value in the map of hosts for one whose routes differ by path.
     private static let byPath = "paths"
-
-    /// Waits until the backend has a server. A worker that is being replaced learns of none, so it passes the request on
-    /// to its successor. A backend's waiting requests share one look at it, which is the expensive part.
-    private static let holdScript = """
-        local looks = {}
-        local function has_server(name)
-          local now = core.now()
-          local tick = (now.sec * 1000 + now.usec // 1000) // \(ProxyLimits.holdPollMilliseconds)
-          if not looks[name] or looks[name].tick ~= tick then
-            looks[name] = { tick = tick, has_server = core.backends[name]:get_stats()["act"] > 0 }
-          end
-          return looks[name].has_server
-        end
-        core.register_action("hold", { "http-req" }, function(txn)
-          local name = txn.f:so_name()
-          for _ = 1, \(ProxyLimits.holdSeconds * 1000 / ProxyLimits.holdPollMilliseconds) do
-            core.msleep(\(ProxyLimits.holdPollMilliseconds))
-            if has_server(name) or txn.f:stopping() == 1 then return end
-          end
-          txn:set_var("txn.expired", true)
-        end)
-        """
 
     private mutating func addFrontend() {
         let tls = "ssl crt-list \(certificateList()) strict-sni alpn h2,http/1.1"
@@ -267,8 +245,9 @@ extension ProxyConfiguration {
             http-request set-var(txn.backend) var(txn.host),concat(,txn.path),map_beg(\(paths)) if \(isByPath)
             http-request deny deny_status 404 if \(isByPath)
             http-request disable-l7-retry unless { method GET HEAD OPTIONS }
-            use_backend %[var(txn.backend)]
             """)
+        for route in plan.routes { addCanaryChoice(of: route) }
+        add("use_backend %[var(txn.backend)]")
     }
 
     private mutating func addCertificateRules() {
@@ -292,88 +271,6 @@ extension ProxyConfiguration {
             """
             http-request redirect scheme https code 308 if \(isPlain) \(isSecured)
             http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)
-            """)
-    }
-
-    /// A backend without tasks sends its requests here, and gets them back once it has one. It is a backup server, so
-    /// that this includes requests that the last task has refused.
-    private mutating func addHoldFrontend() {
-        let holding = plan.routes.filter(\.holds)
-        if holding.isEmpty { return }
-        section("frontend hold")
-        for route in holding { add("bind \(holdAddress(of: route)) name \(route.backend)") }
-        add(
-            """
-            http-request deny deny_status 503 if { fe_conn gt \(ProxyLimits.heldRequests) }
-            http-request lua.hold
-            http-request deny deny_status 503 if { var(txn.expired) -m found }
-            http-request disable-l7-retry
-            use_backend %[so_name]
-            """)
-    }
-
-    /// Abstract sockets belong to the node's network namespace, which no container is in.
-    private func holdAddress(of route: ProxyPlan.Route) -> String {
-        "abns@\(route.backend)" + (route.settings.usesHTTP2 ? ".h2 proto h2" : "")
-    }
-
-    private mutating func addBackends(of route: ProxyPlan.Route) {
-        let settings = route.settings
-        if let file = route.users, userLists[file] == nil {
-            userLists[file] = route.backend
-            section("userlist \(route.backend)")
-            for user in file.users { add("user \(user.name) password \(user.hash)") }
-        }
-        section("backend \(route.backend)")
-        if route.holds {
-            add("server \(Self.holdServer) \(holdAddress(of: route)) backup")
-            add("http-request allow if { fe_name hold }")
-        }
-        addGuards(of: route)
-        if settings.stripsPath {
-            let prefix = settings.path.replacing(".", with: "[.]")
-            add("http-request deny deny_status 400 unless { path_reg '^\(prefix)(/|$)' }")
-            add("http-request replace-path '^\(prefix)/*(.*)' '/\\1'")
-            add("http-request set-header x-forwarded-prefix \(settings.path)")
-        }
-        for (action, headers) in [
-            ("http-request", settings.requestHeaders), ("http-response", settings.responseHeaders),
-        ] {
-            for header in headers {
-                add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
-            }
-        }
-        lines.append(.servers(route.backend))
-        if settings.redirectedHosts.isEmpty { return }
-        section("backend \(route.backend).redirect")
-        add("http-request redirect prefix %[var(txn.scheme)]://\(settings.hosts[0]) code 308")
-    }
-
-    /// The rate comes first, because it also limits guesses at passwords.
-    private mutating func addGuards(of route: ProxyPlan.Route) {
-        if let rate = route.settings.rate {
-            // An IPv6 client usually has a whole /64.
-            add(
-                """
-                stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s \
-                store http_req_rate(\(rate.seconds)s)
-                http-request track-sc0 var(txn.client),ipmask(32,64)
-                http-request deny deny_status 429 if { sc_http_req_rate(0) gt \(rate.requests) }
-                """)
-        }
-        if let list = route.users.flatMap({ userLists[$0] }) {
-            add("http-request auth realm login unless { http_auth(\(list)) }")
-        } else if route.settings.auth != nil {
-            add("http-request deny deny_status 503")
-        }
-        guard let bytes = route.settings.maxBodyBytes else { return }
-        let hasLength = "{ req.hdr(content-length) -m found }"
-        add(
-            """
-            http-request deny deny_status 413 if { req.hdr_val(content-length) gt \(bytes) }
-            http-request wait-for-body time \(ProxyLimits.headSeconds)s at-least 1 unless \(hasLength)
-            http-request return status 411 content-type text/plain string \(literal("Content-Length is required.\n")) \
-            if !\(hasLength) { req.body_len gt 0 }
             """)
     }
 }

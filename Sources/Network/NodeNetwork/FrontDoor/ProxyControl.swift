@@ -60,13 +60,39 @@ final class ProxyControl: Sendable {
         }
     }
 
+    /// The latest plan; nil unless this is an entry node.
+    private var entryPlan: ProxyPlan? {
+        guard case .success(let plan?)? = wish.withLock({ $0 }), plan.door.isEntry else { return nil }
+        return plan
+    }
+
+    private func read<Answer: Sendable>(_ question: @escaping @Sendable (ProxyProcess) -> Answer?) async -> Answer? {
+        try? await OwnThread.run("front-door") { [process] in question(process) }
+    }
+
     /// The responses of each route since the last reload, by their class; empty unless this is a serving entry node.
     func responses() async -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
-        guard case .success(let plan?)? = wish.withLock({ $0 }), plan.door.isEntry else { return [] }
-        let table = try? await OwnThread.run("front-door") { [process] in try process.ask([ProxyCommands.showBackends])
+        guard let plan = entryPlan else { return [] }
+        return await read { $0.statistics(ProxyCommands.showBackends) }?.responses(of: plan.routes) ?? []
+    }
+
+    var isMeasuring: Bool { entryPlan?.measured.isEmpty == false }
+
+    /// Reports the measured services' traffic, until there is no such service or the task is cancelled.
+    func measure(_ send: @Sendable (DoorTraffic) async -> Void) async {
+        var meter = TrafficMeter()
+        while !Task.isCancelled, let plan = entryPlan, !plan.measured.isEmpty {
+            var held: UInt64?
+            if plan.hasSleepingService {
+                held = await read { $0.statistics(ProxyCommands.showHold)?.rows.first?["req_tot"] }
+            }
+            if meter.begins(held: held, now: Clock.now), let workers = await read({ $0.serverCounters() }),
+                let traffic = meter.take(workers, held: held, entryPlan ?? plan, now: Clock.now)
+            {
+                await send(traffic)
+            }
+            try? await Task.sleep(for: .milliseconds(ProxyLimits.wakePollMilliseconds))
         }
-        let counts = ProxyCommands.responses(in: table ?? "")
-        return plan.routes.map { ($0, counts[$0.backend] ?? [:]) }
     }
 
     private func follow(_ wish: Wish, _ work: inout Work) -> DoorStatus {

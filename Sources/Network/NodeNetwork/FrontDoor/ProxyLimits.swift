@@ -25,6 +25,9 @@ enum ProxyLimits {
     /// How long a request waits for a service without a task, and how often it looks.
     static let holdSeconds = 30
     static let holdPollMilliseconds = 50
+    /// The first requests to wait look more often, which shortens the wake-up of a service.
+    static let fastHeldRequests = 100
+    static let fastHoldPollMilliseconds = 10
     /// The connections of waiting requests, for all services together.
     static let heldRequests = 5_000
     /// A connection to a lost node fails after this many retransmissions (12 s) or, if it is idle, keep-alive probes.
@@ -36,6 +39,11 @@ enum ProxyLimits {
     static let trustedHops = 3
     /// The clients whose rate a route remembers.
     static let ratedClients = 100_000
+
+    /// The interval at which swarmd looks for requests to sleeping services.
+    static let wakePollMilliseconds = 50
+    /// The shortest time between two readings of the servers' statistics.
+    static let trafficGapMilliseconds = 200
 
     /// The time for the proxy to answer a command, and to start or reload.
     static let commandSeconds = 5

@@ -10,8 +10,11 @@ struct ProxyPlan: Hashable, Sendable {
         var users: PasswordFile?
         /// Whether requests wait for a task.
         var holds: Bool
+        var canary: CanaryRule?
 
         var backend: String { "\(service).\(settings.number)" }
+        /// Exists as long as the service has a ``canary`` rule, so that no update needs a reload.
+        var canaryBackend: String { backend + ".canary" }
     }
 
     struct Server: Hashable, Comparable, Sendable, CustomStringConvertible {
@@ -38,6 +41,11 @@ struct ProxyPlan: Hashable, Sendable {
     private(set) var servers: [String: [Server]] = [:]
     /// The addresses that may relay connections to this node.
     private(set) var nodes: [IPv4Address] = []
+    /// The canary tasks, by their address.
+    private(set) var canaries: [IPv4Address: TaskID] = [:]
+    /// The names of the services whose traffic the leader wants.
+    private(set) var measured: Set<String> = []
+    private(set) var hasSleepingService = false
     /// Problems that affect single routes.
     var faults: [String] = []
 
@@ -66,6 +74,7 @@ struct ProxyPlan: Hashable, Sendable {
         var issued: [String: String] = [:]
         for case .certificate(let certificate) in orders { issued[certificate.host] = certificate.pem }
         let serving = view.endpoints.filter { $0.network == ingress.id && $0.isServing && !$0.httpPorts.isEmpty }
+        for endpoint in serving where endpoint.isCanary { canaries[endpoint.address] = endpoint.task }
         let endpoints = Dictionary(grouping: serving, by: \.serviceName)
         for case .site(let site) in orders {
             add(site, issued, ProxyPlan.preferring(endpoints[site.name] ?? []) { !unreachable.contains($0.node) })
@@ -82,9 +91,16 @@ struct ProxyPlan: Hashable, Sendable {
         do throws(Failure) { all = try HTTPRoute.all(in: site.labels) } catch {
             return faults.append("service \(site.name): \(error.message)")
         }
+        var canary: CanaryRule?
+        do throws(Failure) { canary = try CanaryRule(labels: site.labels) } catch {
+            faults.append("service \(site.name): \(error.message)")
+        }
+        if site.isMeasured { measured.insert(site.name) }
+        if site.isAsleep { hasSleepingService = true }
         for settings in all {
             let users = settings.auth.flatMap { site.secrets[$0] }.flatMap { try? PasswordFile(Array($0.utf8)) }
-            let route = Route(service: site.name, settings: settings, users: users, holds: !site.isStopped)
+            let route = Route(
+                service: site.name, settings: settings, users: users, holds: !site.isStopped, canary: canary)
             routes.append(route)
             if let name = settings.auth, users == nil {
                 faults.append("\(settings.hosts[0]) refuses all requests: the secret \(name) is no password file")
@@ -103,7 +119,10 @@ struct ProxyPlan: Hashable, Sendable {
                     Server(address: endpoint.address, port: $0, options: options)
                 }
             }
-            servers[route.backend] = Set(targets).sorted()
+            let sorted = Set(targets).sorted()
+            let stable = sorted.filter { canaries[$0.address] == nil }
+            servers[route.backend] = stable.isEmpty ? sorted : stable
+            if canary != nil { servers[route.canaryBackend] = sorted.filter { canaries[$0.address] != nil } }
         }
     }
 }

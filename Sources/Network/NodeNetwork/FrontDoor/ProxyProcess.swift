@@ -16,10 +16,27 @@ struct ProxyProcess: Sendable {
         return ProcessIdentity(pid: pid, startTime: start)
     }
 
-    private var master: ProcessIdentity? {
+    private var master: ProcessIdentity? { processes("master").first.flatMap { try? ProcessIdentity(ofProcess: $0) } }
+
+    /// The ids of HAProxy's processes of one type.
+    private func processes(_ type: Substring) -> [Int32] {
         let rows = ((try? send("show proc")) ?? "").split(separator: "\n").map { $0.split(separator: " ") }
-        return rows.first { $0.count > 1 && $0[1] == "master" }.flatMap { Int32($0[0]) }
-            .flatMap { try? ProcessIdentity(ofProcess: $0) }
+        return rows.filter { $0.count > 1 && $0[1] == type }.compactMap { Int32($0[0]) }
+    }
+
+    /// The current worker's answer to a `show stat` command; nil if it gives none.
+    func statistics(_ command: String) -> ProxyStatistics? { (try? ask([command])).flatMap { ProxyStatistics($0) } }
+
+    /// The servers' counters of each worker, including old ones; nil unless all of them answer.
+    func serverCounters() -> [Int32: ProxyStatistics]? {
+        var found: [Int32: ProxyStatistics] = [:]
+        for worker in processes("worker") {
+            guard let answer = try? send("@!\(worker) \(ProxyCommands.showServerCounters)"),
+                let statistics = ProxyStatistics(answer)
+            else { return nil }
+            found[worker] = statistics
+        }
+        return found.isEmpty ? nil : found
     }
 
     /// A proxy that has lost its keeper is left running.

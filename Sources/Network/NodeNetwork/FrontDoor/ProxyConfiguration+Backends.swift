@@ -1,0 +1,143 @@
+import ClusterModel
+import Primitives
+
+/// The backends of an entry node's routes, and the frontend in which their requests wait for a task.
+extension ProxyConfiguration {
+    /// Waits until the backend has a server. A worker that is being replaced learns of none, so it passes the request on
+    /// to its successor. A backend's waiting requests share one look at it, which is the expensive part.
+    static let holdScript = """
+        local looks = {}
+        local function has_server(name)
+          local now = core.now()
+          local tick = (now.sec * 1000 + now.usec // 1000) // \(ProxyLimits.fastHoldPollMilliseconds)
+          if not looks[name] or looks[name].tick ~= tick then
+            looks[name] = { tick = tick, has_server = core.backends[name]:get_stats()["act"] > 0 }
+          end
+          return looks[name].has_server
+        end
+        core.register_action("hold", { "http-req" }, function(txn)
+          local name = txn.f:so_name()
+          local pause = \(ProxyLimits.holdPollMilliseconds)
+          if txn.f:fe_conn() <= \(ProxyLimits.fastHeldRequests) then pause = \(ProxyLimits.fastHoldPollMilliseconds) end
+          local deadline = core.now().sec + \(ProxyLimits.holdSeconds)
+          while core.now().sec <= deadline do
+            core.msleep(pause)
+            if has_server(name) or txn.f:stopping() == 1 then return end
+          end
+          txn:set_var("txn.expired", true)
+        end)
+        """
+
+    /// A backend without tasks sends its requests here, and gets them back once it has one. It is a backup server, so
+    /// that this includes requests that the last task has refused.
+    mutating func addHoldFrontend() {
+        let holding = plan.routes.filter(\.holds)
+        if holding.isEmpty { return }
+        section("frontend \(Self.holdServer)")
+        for route in holding { add("bind \(holdAddress(of: route)) name \(route.backend)") }
+        add(
+            """
+            http-request deny deny_status 503 if { fe_conn gt \(ProxyLimits.heldRequests) }
+            http-request lua.hold
+            http-request deny deny_status 503 if { var(txn.expired) -m found }
+            http-request disable-l7-retry
+            use_backend %[so_name]
+            """)
+    }
+
+    /// Abstract sockets belong to the node's network namespace, which no container is in.
+    private func holdAddress(of route: ProxyPlan.Route) -> String {
+        "abns@\(route.backend)" + (route.settings.usesHTTP2 ? ".h2 proto h2" : "")
+    }
+
+    /// Adds the frontend's rules that choose a route's canary. `nbsrv` would count the hold server as a task, whereas
+    /// `be_conn_free` is -1 only if a server without `maxconn` is usable.
+    mutating func addCanaryChoice(of route: ProxyPlan.Route) {
+        guard let rule = route.canary else { return }
+        let choice =
+            "use_backend \(route.canaryBackend) if { var(txn.backend) -m str \(route.backend) } "
+            + "{ be_conn_free(\(route.canaryBackend)) lt 0 }"
+        var share = "{ rand(100) lt \(rule.percent) }"
+        if let header = rule.header {
+            add("\(choice) { req.hdr(\(header)) -i always }")
+            share += " !{ req.hdr(\(header)) -i never }"
+        }
+        if rule.percent > 0 { add("\(choice) \(share)") }
+    }
+
+    mutating func addBackends(of route: ProxyPlan.Route) {
+        let settings = route.settings
+        if let file = route.users, userLists[file] == nil {
+            userLists[file] = route.backend
+            section("userlist \(route.backend)")
+            for user in file.users { add("user \(user.name) password \(user.hash)") }
+        }
+        let hold = "server \(Self.holdServer) \(holdAddress(of: route)) backup"
+        section("backend \(route.backend)")
+        if route.holds {
+            add(hold)
+            add("http-request allow if { fe_name \(Self.holdServer) }")
+        }
+        if let rate = settings.rate {
+            add(
+                "stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s "
+                    + "store http_req_rate(\(rate.seconds)s)")
+        }
+        addRules(of: route)
+        lines.append(.servers(route.backend))
+        if route.canary != nil {
+            section("backend \(route.canaryBackend)")
+            // A request whose canary has vanished reaches the other tasks this way.
+            if route.holds { add("\(hold) maxconn \(ProxyLimits.descriptors)") }
+            addRules(of: route)
+            lines.append(.servers(route.canaryBackend))
+        }
+        if settings.redirectedHosts.isEmpty { return }
+        section("backend \(route.backend).redirect")
+        add("http-request redirect prefix %[var(txn.scheme)]://\(settings.hosts[0]) code 308")
+    }
+
+    private mutating func addRules(of route: ProxyPlan.Route) {
+        let settings = route.settings
+        addGuards(of: route)
+        if settings.stripsPath {
+            let prefix = settings.path.replacing(".", with: "[.]")
+            add("http-request deny deny_status 400 unless { path_reg '^\(prefix)(/|$)' }")
+            add("http-request replace-path '^\(prefix)/*(.*)' '/\\1'")
+            add("http-request set-header x-forwarded-prefix \(settings.path)")
+        }
+        for (action, headers) in [
+            ("http-request", settings.requestHeaders), ("http-response", settings.responseHeaders),
+        ] {
+            for header in headers {
+                add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
+            }
+        }
+    }
+
+    /// The rate comes first, because it also limits guesses at passwords.
+    private mutating func addGuards(of route: ProxyPlan.Route) {
+        if let rate = route.settings.rate {
+            // An IPv6 client usually has a whole /64.
+            add(
+                """
+                http-request track-sc0 var(txn.client),ipmask(32,64) table \(route.backend)
+                http-request deny deny_status 429 if { sc_http_req_rate(0) gt \(rate.requests) }
+                """)
+        }
+        if let list = route.users.flatMap({ userLists[$0] }) {
+            add("http-request auth realm login unless { http_auth(\(list)) }")
+        } else if route.settings.auth != nil {
+            add("http-request deny deny_status 503")
+        }
+        guard let bytes = route.settings.maxBodyBytes else { return }
+        let hasLength = "{ req.hdr(content-length) -m found }"
+        add(
+            """
+            http-request deny deny_status 413 if { req.hdr_val(content-length) gt \(bytes) }
+            http-request wait-for-body time \(ProxyLimits.headSeconds)s at-least 1 unless \(hasLength)
+            http-request return status 411 content-type text/plain string \(literal("Content-Length is required.\n")) \
+            if !\(hasLength) { req.body_len gt 0 }
+            """)
+    }
+}

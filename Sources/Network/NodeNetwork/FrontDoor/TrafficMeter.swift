@@ -1,0 +1,94 @@
+import ClusterModel
+import Primitives
+
+/// Turns the counters of the proxy's servers into ``DoorTraffic``, and decides when to read them.
+struct TrafficMeter: Sendable {
+    /// Each worker counts from zero, and an old one counts on until its last connection ends.
+    private struct Key: Hashable, Sendable {
+        var worker: Int32
+        var backend: String
+        var server: String
+    }
+
+    private struct Reading: Sendable {
+        var row: ProxyStatistics.Row
+        /// The canary task at the server's address.
+        var canary: TaskID?
+    }
+
+    private var readings: [Key: Reading] = [:]
+    private var readAt: Instant?
+    private var triedAt: Instant?
+    /// The hold frontend's count of requests just before the last report.
+    private var reportedHeld: UInt64?
+
+    /// Whether to read the servers' counters now, which counts as an attempt.
+    ///
+    /// - Parameter held: the hold frontend's count of requests; nil unless a service sleeps.
+    mutating func begins(held: UInt64?, now: Instant) -> Bool {
+        if let triedAt, now < triedAt + .milliseconds(ProxyLimits.trafficGapMilliseconds) { return false }
+        if let readAt, now < readAt + DoorTraffic.interval, held == nil || held == reportedHeld { return false }
+        triedAt = now
+        return true
+    }
+
+    /// - Parameters:
+    ///   - workers: the answers to ``ProxyCommands/showServerCounters``, by process id.
+    ///   - held: as passed to ``begins(held:now:)``.
+    /// - Returns: nil for the first sample, whose counters cover an unknown time.
+    mutating func take(
+        _ workers: [Int32: ProxyStatistics], held: UInt64?, _ plan: ProxyPlan, now: Instant
+    ) -> DoorTraffic? {
+        let earlier = exchange(&readings, with: [:])
+        var routes: [String: ProxyPlan.Route] = [:]
+        for route in plan.routes where plan.measured.contains(route.service) {
+            for backend in [route.backend, route.canaryBackend] { routes[backend] = route }
+        }
+        var services: [String: ServiceTraffic] = [:]
+        for (worker, statistics) in workers {
+            for row in statistics.rows {
+                let key = Key(worker: worker, backend: row.proxy, server: row.server)
+                let address = IPv4Address(String(key.server.prefix { $0 != ":" }))
+                let reading = Reading(row: row, canary: address.flatMap { plan.canaries[$0] })
+                readings[key] = reading
+                guard let route = routes[key.backend] else { continue }
+                // A server that was deleted and added again counts from zero.
+                let before = earlier[key].flatMap { $0.row["stot"] <= row["stot"] ? $0 : nil }
+                var counts = key.server == ProxyConfiguration.holdServer ? .blank : row.counts(since: before?.row)
+                guard counts.requests > 0 || row["scur"] > 0 || row.growth(of: "stot", since: before?.row) > 0 else {
+                    continue
+                }
+                var traffic = services[route.service] ?? ServiceTraffic(name: route.service)
+                traffic.open += row["scur"]
+                if reading.canary != nil, before == nil || before?.canary == reading.canary {
+                    traffic.canary.add(counts)
+                } else {
+                    // A former canary's errors are neither those of the old tasks nor those of a later canary.
+                    if key.backend == route.canaryBackend || before?.canary != nil { counts.errors = 0 }
+                    traffic.stable.add(counts)
+                }
+                services[route.service] = traffic
+            }
+        }
+        guard let since = exchange(&readAt, with: now) else { return nil }
+        reportedHeld = held
+        return DoorTraffic(period: now - since, services: services.values.sorted { $0.name < $1.name })
+    }
+}
+
+extension ProxyStatistics.Row {
+    fileprivate func growth(of column: Substring, since before: Self?) -> UInt64 {
+        self[column] - min(self[column], before?[column] ?? 0)
+    }
+
+    /// A server's `req_tot` counts its answers, `wredis` the attempts that were passed on to another server, and `econ`
+    /// the last attempts to connect. `eresp` includes answers that have begun and break off, which are `srv_abrt` too.
+    fileprivate func counts(since before: Self?) -> RequestCounts {
+        func new(_ column: Substring) -> UInt64 { growth(of: column, since: before) }
+        let unanswered = new("wredis") + new("econ") + new("eresp") - min(new("eresp"), new("srv_abrt"))
+        let requests = new("req_tot") + unanswered
+        return RequestCounts(
+            requests: requests, errors: min(requests, new("hrsp_5xx") + unanswered),
+            milliseconds: requests * self["rtime"])
+    }
+}
