@@ -85,7 +85,8 @@ import Testing
         let (needed, tidying) = ProxyCommands.changes(from: state, to: try ProxyPlan.sample().servers)
         #expect(
             needed == [
-                "enable server web.1/10.0.1.2:80", "add server web.1/10.0.1.3:80 10.0.1.3:80 ",
+                "enable server web.1/10.0.1.2:80",
+                "add server web.1/10.0.1.3:80 10.0.1.3:80 pool-max-conn -1 pool-purge-delay 5s",
                 "enable server web.1/10.0.1.3:80", "disable server web.1/10.0.1.1:80",
             ])
         #expect(tidying == ["del server web.1/10.0.1.1:80", "del server web.1/10.0.1.9:80"])

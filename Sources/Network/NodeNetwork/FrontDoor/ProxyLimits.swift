@@ -17,6 +17,8 @@ enum ProxyLimits {
     static let headSeconds = 10
     /// Above the 60 s of common load balancers, so that they close an idle connection first.
     static let keepAliveSeconds = 75
+    /// The time in which half of the idle connections to a task are closed.
+    static let poolPurgeSeconds = 5
     static let clientSilenceSeconds = 300
     /// The time for a client to close a connection that the other side has closed.
     static let closingSeconds = 30

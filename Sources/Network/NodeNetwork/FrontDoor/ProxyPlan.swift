@@ -49,6 +49,10 @@ struct ProxyPlan: Hashable, Sendable {
     /// Problems that affect single routes.
     var faults: [String] = []
 
+    /// HAProxy's defaults for idle connections. Without both, 2.6 connects anew for each request to a server that was
+    /// added at runtime.
+    private static let poolOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.poolPurgeSeconds)s"
+
     static func relayBackend(_ port: UInt16) -> String { "relay:\(port)" }
 
     /// - Parameter unreachable: nodes that do not answer this one.
@@ -113,7 +117,7 @@ struct ProxyPlan: Hashable, Sendable {
                     certificates.updateValue(site.secrets[name], forKey: claim.host)
                 }
             }
-            let options = settings.usesHTTP2 ? "proto h2" : ""
+            let options = ProxyPlan.poolOptions + (settings.usesHTTP2 ? " proto h2" : "")
             let targets = endpoints.compactMap { endpoint in
                 settings.port(among: endpoint.httpPorts, besides: all).map {
                     Server(address: endpoint.address, port: $0, options: options)
