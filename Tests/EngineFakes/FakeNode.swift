@@ -283,6 +283,14 @@ public struct FakeNode: NodePort {
 
     public func networkCheck() -> Docker.NetworkCheck { check }
 
+    /// One line, which repeats the arguments.
+    public func accessLog(host: HostName?, tail: Int?, follow: Bool) -> AsyncThrowingStream<[UInt8], any Error> {
+        AsyncThrowingStream { lines in
+            lines.yield(Array("\(host?.description ?? "any") \(tail ?? -1) \(follow)\n".utf8))
+            lines.finish()
+        }
+    }
+
     public func facts() -> NodeFacts {
         var facts = NodeFacts(
             hostname: "n1", cpus: 2, memoryBytes: 4 << 30, kernelVersion: "6.1.0",

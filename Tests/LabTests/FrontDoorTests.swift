@@ -31,8 +31,8 @@ import Testing
         server.serve_forever()
         """
 
-    private let lab: Lab
-    private let folder: String
+    let lab: Lab
+    let folder: String
 
     init() throws {
         lab = try #require(Lab.current)
@@ -59,7 +59,7 @@ import Testing
     ///   - others: further services.
     /// - Returns: all that the command printed.
     @discardableResult
-    private func deploy(
+    func deploy(
         _ keys: String, version: Int = 1, port: Int = 8080, pem: String = "own", others: String = ""
     ) throws -> String {
         let text = """
@@ -84,7 +84,7 @@ import Testing
     }
 
     /// - Returns: the response with its head; empty if there is none.
-    private func get(_ url: String, at node: String = "n2", _ options: String...) throws -> String {
+    func get(_ url: String, at node: String = "n2", _ options: String...) throws -> String {
         let curl = ["curl", "-si", "--max-time", "20", "--path-as-is", "--connect-to", "::\(lab.address(of: node)):"]
         return try lab.exec("outside", curl + options + [url]).output
     }

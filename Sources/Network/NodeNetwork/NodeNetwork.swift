@@ -72,6 +72,7 @@ public actor NodeNetwork {
     var virtualIPs: VirtualIPs?
     let services = ServiceTranslator()
     nonisolated let proxy: ProxyControl
+    let accessLog: AccessLogReceiver
     var isCallingNodes = false
     /// Resources that the next repair removes unless they are needed again. Deleting a link makes the kernel wait until
     /// no CPU can be using it, 20 ms or more, which would slow down containers that run one after another.
@@ -86,12 +87,13 @@ public actor NodeNetwork {
 
     /// - Parameters:
     ///   - runFolder: a directory that survives a daemon restart but not a reboot: `/run/swarm/network`.
+    ///   - accessLogFile: the front door's access log; nil puts it into `runFolder`.
     ///   - resolverFile: the host's resolv.conf(5).
     ///   - cgroup: the cgroup for the network process; nil means that of this process.
     ///   - report: reports problems of the network process to the user, each one once.
     public init(
-        runFolder: String, resolverFile: String = "/etc/resolv.conf", cgroup: Cgroup? = nil,
-        report: @escaping @Sendable (String) -> Void = { _ in }
+        runFolder: String, accessLogFile: String? = nil, resolverFile: String = "/etc/resolv.conf",
+        cgroup: Cgroup? = nil, report: @escaping @Sendable (String) -> Void = { _ in }
     ) {
         self.runFolder = runFolder
         self.cgroup = cgroup
@@ -99,6 +101,9 @@ public actor NodeNetwork {
         viewFile = ViewFile(path: runFolder + "/view")
         hostResolver = HostResolver(path: resolverFile)
         proxy = ProxyControl(runFolder: runFolder, cgroup: cgroup, report: report)
+        accessLog = AccessLogReceiver(AccessLogFile(path: accessLogFile ?? runFolder + "/access.log"), report: report) {
+            try AccessLogReceiver.bind(inNamespace: NodeNamespace.path(in: runFolder))
+        }
     }
 
     var isRestored: Bool { awaited.isEmpty && former.isEmpty }
@@ -166,6 +171,7 @@ public actor NodeNetwork {
         threads.repair.cancel()
         await threads.process.close()
         part = nil
+        accessLog.set(isOn: false)
         threads.kernel.close()
         threads.thread.stop()
     }

@@ -2,8 +2,8 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A position in a container's log, which may consist of several files and be rotated at any moment. Blocks.
-struct LogCursor {
+/// A position in a log of lines, which may consist of several files and be rotated at any moment. Blocks.
+package struct LogCursor: Sendable {
     private let path: String
     /// Files still to be read, oldest first. They are held open, so that a rotation cannot take them away.
     private var files: [LogFile]
@@ -14,7 +14,7 @@ struct LogCursor {
     private var hasGap = false
 
     /// Starts at the oldest line, or `tail` lines before the end.
-    init(path: String, tail: Int?) {
+    package init(path: String, tail: Int?) {
         self.path = path
         files = LogCursor.open(path).newestFirst.reversed()
         past = files.last.map { ($0.inode, $0.endOfLastLine) }
@@ -60,10 +60,17 @@ struct LogCursor {
         }
     }
 
+    /// The next lines of a container's log.
+    mutating func next(onlyPast: Bool = false) -> [ContainerLogEntry] {
+        next(onlyPast: onlyPast) { ContainerLogEntry(jsonLine: $0) }
+    }
+
     /// Returns the next complete lines; empty if none is available yet.
     ///
-    /// - Parameter onlyPast: leaves out what was written after the log was opened.
-    mutating func next(onlyPast: Bool = false) -> [ContainerLogEntry] {
+    /// - Parameters:
+    ///   - onlyPast: leaves out what was written after the log was opened.
+    ///   - parse: gets a line without its newline, and returns nil to skip it.
+    package mutating func next<Entry>(onlyPast: Bool, parse: (ArraySlice<UInt8>) -> Entry?) -> [Entry] {
         while true {
             if files.isEmpty, !onlyPast { files = LogCursor.open(path).newestFirst.reversed() }
             guard !files.isEmpty else { return [] }
@@ -86,7 +93,7 @@ struct LogCursor {
                 return []
             }
             files[0].offset += bytes.count
-            let entries = split(bytes)
+            let entries = split(bytes, parse)
             if !entries.isEmpty { return entries }
         }
     }
@@ -116,12 +123,12 @@ struct LogCursor {
         return hasGap
     }
 
-    private mutating func split(_ bytes: [UInt8]) -> [ContainerLogEntry] {
-        var entries: [ContainerLogEntry] = []
+    private mutating func split<Entry>(_ bytes: [UInt8], _ parse: (ArraySlice<UInt8>) -> Entry?) -> [Entry] {
+        var entries: [Entry] = []
         var start = 0
         while let newline = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = rest.isEmpty ? bytes[start..<newline] : (rest + bytes[start..<newline])[...]
-            if !isSkipping, let entry = ContainerLogEntry(jsonLine: line) { entries.append(entry) }
+            if !isSkipping, let entry = parse(line) { entries.append(entry) }
             rest = []
             isSkipping = false
             start = newline + 1

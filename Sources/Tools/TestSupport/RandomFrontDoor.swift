@@ -10,6 +10,7 @@ extension RandomObjects {
             door.acme[keyPath: field] = text()
         }
         (door.acme.skipsCheck, door.acme.accountKey) = (flag(), someBytes())
+        door.hasAccessLog = flag()
         return door
     }
 

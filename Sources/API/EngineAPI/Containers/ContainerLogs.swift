@@ -54,7 +54,7 @@ extension LogOptions {
     }
 
     /// nil means all lines.
-    private static func lineCount(_ name: String, in query: Query) throws(Failure) -> Int? {
+    static func lineCount(_ name: String, in query: Query) throws(Failure) -> Int? {
         guard let text = query[name], text != "all" else { return nil }
         guard let count = Int(text) else {
             throw Failure(.invalidArgument, "\(name): \"\(text)\" is neither a number nor \"all\"")

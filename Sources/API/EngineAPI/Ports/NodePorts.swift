@@ -9,6 +9,10 @@ public protocol NodePort: Sendable {
     func containers() async throws -> [ContainerRecord]
     /// Compares the kernel's network state with the managers' desired state. Leaves the node id empty.
     func networkCheck() async throws -> Docker.NetworkCheck
+    /// The front door's access log, oldest first, in pieces of whole lines. `tail` counts only the lines of `host`.
+    ///
+    /// - Throws: ``Failure`` `failedPrecondition` if this node writes none.
+    func accessLog(host: HostName?, tail: Int?, follow: Bool) async throws -> AsyncThrowingStream<[UInt8], any Error>
 }
 
 public struct NodeFacts: Hashable, Sendable {

@@ -6,7 +6,7 @@ import Primitives
 struct HTTPCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "http", abstract: "Manage the front door: host names and certificates",
-        subcommands: [HTTPList.self, HTTPInspect.self, HTTPSet.self])
+        subcommands: [HTTPList.self, HTTPInspect.self, HTTPSet.self, HTTPLogs.self])
 }
 
 struct HTTPList: EngineCommand {
@@ -92,6 +92,8 @@ struct HTTPSet: EngineCommand {
     @Flag(inversion: .prefixedNo, help: "Expect the PROXY protocol from the trusted proxies") var proxyProtocol: Bool?
     @Option(help: ArgumentHelp("The HTML page for the status 404 or 503; repeatable", valueName: "status=file"))
     var page: [String] = []
+    @Flag(inversion: .prefixedNo, help: "Log each request on its entry node, with the client's address")
+    var accessLog: Bool?
 
     func run(_ engine: EngineClient) async throws {
         let request = try request(contents: Surroundings.current.contents)
@@ -112,6 +114,7 @@ struct HTTPSet: EngineCommand {
         (request.ACMEEmail, request.ACMESkipCheck) = (acmeEmail, acmeSkipCheck)
         request.ACMECACert = try acmeCacert.map(read)
         (request.DNSServer, request.DNSHook, request.ProxyProtocol) = (dnsServer, dnsHook, proxyProtocol)
+        request.AccessLog = accessLog
         request.DNSKey = try dnsKeyFile.map(read).map(HTTPSet.key)
         if !trustedProxy.isEmpty {
             request.TrustedProxies = [["none"], [""]].contains(trustedProxy) ? [] : trustedProxy

@@ -16,6 +16,8 @@ public struct FrontDoor: Hashable, Sendable {
     /// HTML by status, for the front door's own answers.
     public var pages: [UInt64: String] = [:]
     public var acme = ACMESettings()
+    /// Whether entry nodes write a line for each request.
+    public var hasAccessLog = false
 
     public init() {}
 
@@ -34,5 +36,6 @@ extension FrontDoor: StructMessage {
         try coder.field(2, "expects_proxy_protocol", &expectsProxyProtocol)
         try coder.map(3, "pages", &pages)
         try coder.field(4, "acme", &acme)
+        try coder.field(5, "has_access_log", &hasAccessLog)
     }
 }

@@ -61,7 +61,7 @@ final class Machine: NodePort {
         images = ImageAdapter(tasks: tasks, events: events)
         fileWork = try ContainerFiles()
         network = NodeNetwork(
-            runFolder: "\(settings.run)/network",
+            runFolder: "\(settings.run)/network", accessLogFile: "\(settings.state)/http/access.log",
             cgroup: try Cgroup(layout: .ofThisNode(), path: settings.cgroupParent).child("network")
         ) { log.warning("\($0)") }
         networks = try LocalNetworks(
@@ -271,6 +271,11 @@ final class Machine: NodePort {
             Docker.NetworkCheck.Repair(Difference: $0.difference, Time: $0.time.rfc3339, Count: $0.count)
         }
         return check
+    }
+
+    func accessLog(host: HostName?, tail: Int?, follow: Bool) async throws -> AsyncThrowingStream<[UInt8], any Error> {
+        let path = try await network.accessLogFile()
+        return try await AccessLogReader.pieces(of: path, host: host, tail: tail, follow: follow)
     }
 
     var containerCounts: RuntimeMetrics { runtime.figures }

@@ -12,6 +12,7 @@ extension NodeNetwork {
     /// managers have sent one.
     func followFrontDoor(isRepair: Bool = false) async {
         guard let part, part.isActive, let orders = part.httpOrders, let view = part.view else { return }
+        accessLog.set(isOn: part.door.map { $0.isEntry && $0.settings.hasAccessLog } ?? false)
         let wish = ProxyControl.Wish { () throws(Failure) in
             var plan = try ProxyPlan(orders, view, node: part.membership.node, unreachable: part.unreachableNodes)
             if plan == nil { return nil }
@@ -52,6 +53,7 @@ extension NodeNetwork {
     }
 
     func closeFrontDoor() async {
+        accessLog.set(isOn: false)
         if proxy.set(.success(nil), isRepair: false) { await proxy.follow() }
     }
 }

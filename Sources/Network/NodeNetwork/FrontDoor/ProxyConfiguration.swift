@@ -181,6 +181,7 @@ extension ProxyConfiguration {
         if plan.door.settings.expectsProxyProtocol {
             add("tcp-request connection expect-proxy layer4 if !{ so_name relay } { src \(trusted()) }")
         }
+        if plan.door.settings.hasAccessLog { add(AccessLogFormat.rules) }
         addClient()
         addRouting()
     }

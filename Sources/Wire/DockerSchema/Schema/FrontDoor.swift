@@ -87,6 +87,7 @@ extension Docker {
         public var DNSHook: String?
         public var TrustedProxies: [String]?
         public var ProxyProtocol: Bool?
+        public var AccessLog: Bool?
         /// HTML by status. A request changes only the statuses that it names.
         public var Pages: [String: String]?
 

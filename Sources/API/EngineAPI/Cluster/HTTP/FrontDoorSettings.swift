@@ -12,6 +12,7 @@ extension Docker.HTTPSettings {
         (ACMESkipCheck, DNSServer, DNSHook) = (acme.skipsCheck, acme.dnsServer, acme.dnsHook)
         DNSKeyName = acme.dnsKey.split(separator: ":").dropFirst().first.map(String.init) ?? ""
         (TrustedProxies, ProxyProtocol) = (door.trustedProxies, door.expectsProxyProtocol)
+        AccessLog = door.hasAccessLog
         Pages = Dictionary(uniqueKeysWithValues: door.pages.map { (String($0.key), $0.value) })
     }
 }
@@ -48,6 +49,7 @@ extension FrontDoor {
             }
             pages[status] = page.isEmpty ? nil : page
         }
+        hasAccessLog = request.AccessLog ?? hasAccessLog
         try acme.mergeAuthority(request)
         try acme.mergeDNS(request)
     }
