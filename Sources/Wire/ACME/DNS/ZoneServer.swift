@@ -35,7 +35,8 @@ struct ZoneServer: Sendable {
         func parent(of name: String) -> String { String(name.drop { $0 != "." }.dropFirst()) }
         var name = name
         for _ in 0...ACMELimits.aliases {
-            var (owner, response) = (name, try await ask(name))
+            var owner = name
+            var response = try await ask(name)
             if let target = response.targets(.cname, of: name).first {
                 // A wildcard's CNAME record delegates nothing: it no longer applies once the name has a record.
                 let wildcard = "*." + parent(of: name)
