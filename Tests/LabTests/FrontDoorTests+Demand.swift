@@ -7,7 +7,8 @@ extension FrontDoorTests {
     private func versions(_ options: String...) throws -> [String: Int] {
         let curl = ["curl", "-s", "-H", "Host: shop.test", "http://\(lab.address(of: "n2"))/[1-40]"]
         let lines = try lab.exec("outside", curl + options).output.split(separator: "\n")
-        return Dictionary(lines.filter { $0.hasPrefix("version ") }.map { (String($0.prefix(9)), 1) }, uniquingKeysWith: +)
+        return Dictionary(
+            lines.filter { $0.hasPrefix("version ") }.map { (String($0.prefix(9)), 1) }, uniquingKeysWith: +)
     }
 
     private func update() throws -> String {
@@ -39,7 +40,8 @@ extension FrontDoorTests {
     @Test func aServiceSleepsUnlessARequestIsOpenAndWakesAtTheNext() throws {
         let keys = "x-http: shop.test, x-sleep: 2s"
         func isAsleep() throws -> Bool {
-            try lab.on("n1", "service", "ls").contains("asleep") && !lab.tasks(of: "shop_web").contains(where: \.isRunning)
+            try lab.on("n1", "service", "ls").contains("asleep")
+                && !lab.tasks(of: "shop_web").contains(where: \.isRunning)
         }
         try deploy(keys)
         try lab.waitUntil("it sleeps") { try isAsleep() }
