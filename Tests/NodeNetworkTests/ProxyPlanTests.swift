@@ -27,6 +27,8 @@ import Testing
         let (rule, old, new) = (["swarm.canary": "10%"], ["10.0.1.2:80"], ["10.0.1.3:80"])
         #expect(servers(try .sample(rule, canaries: [3: 3])) == ["web.1": old, "web.1.canary": new])
         #expect(servers(try .sample(rule, tasks: [3], canaries: [3: 3])) == ["web.1": new, "web.1.canary": new])
+        let byHeader = ["swarm.canary.header": "X-Try"]
+        #expect(servers(try .sample(byHeader, tasks: [3], canaries: [3: 3])) == ["web.1": [], "web.1.canary": new])
         #expect(servers(try .sample(canaries: [3: 3])) == ["web.1": old])
     }
 
@@ -76,11 +78,12 @@ import Testing
     @Test func serversAreAddedBeforeOthersAreDisabled() throws {
         let state = """
             1
-            # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state
-            3 web.1 1 hold - 2 0
-            3 web.1 2 10.0.1.1:80 10.0.1.1 2 0
-            3 web.1 3 10.0.1.2:80 10.0.1.2 0 1
-            3 web.1 4 10.0.1.9:80 10.0.1.9 0 1
+            # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight srv_time_since_last_change
+            3 web.1 1 hold - 2 0 1 1 60
+            3 web.1 2 10.0.1.1:80 10.0.1.1 2 0 1 1 60
+            3 web.1 3 10.0.1.2:80 10.0.1.2 0 1 1 1 60
+            3 web.1 4 10.0.1.8:80 10.0.1.8 0 1 1 1 9
+            3 web.1 5 10.0.1.9:80 10.0.1.9 0 1 1 1 10
             """
         let (needed, tidying) = ProxyCommands.changes(from: state, to: try ProxyPlan.sample().servers)
         #expect(
@@ -89,6 +92,6 @@ import Testing
                 "add server web.1/10.0.1.3:80 10.0.1.3:80 pool-max-conn -1 pool-purge-delay 5s",
                 "enable server web.1/10.0.1.3:80", "disable server web.1/10.0.1.1:80",
             ])
-        #expect(tidying == ["del server web.1/10.0.1.1:80", "del server web.1/10.0.1.9:80"])
+        #expect(tidying == ["del server web.1/10.0.1.9:80"])
     }
 }

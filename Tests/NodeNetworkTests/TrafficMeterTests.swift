@@ -16,7 +16,7 @@ import Testing
     private mutating func take(
         _ workers: [Int32: Servers], canary: Int? = 3, held: UInt64? = nil, isMeasured: Bool = true
     ) throws -> DoorTraffic? {
-        let columns = ["scur", "stot", "req_tot", "hrsp_5xx", "econ", "eresp", "wredis", "srv_abrt", "rtime"]
+        let columns = ["scur", "stot", "req_tot", "hrsp_5xx", "rtime"]
         let tables = workers.compactMapValues { servers in
             let rows = servers.map { name, counters in ([name] + columns.map { "\(counters[$0] ?? 0)" }) }
             let lines = [["# pxname,svname"] + columns] + rows
@@ -35,14 +35,20 @@ import Testing
     @Test mutating func reportsCoverTheTimeSinceTheLastSample() throws {
         #expect(try take([1: [old: answers(100)]]) == nil)
         #expect(try take([1: [old: answers(100)]]) == DoorTraffic(period: DoorTraffic.interval, services: []))
-        let failing = [
-            "stot": 20, "req_tot": 10, "hrsp_5xx": 1, "econ": 2, "eresp": 5, "srv_abrt": 1, "wredis": 3, "rtime": 10,
-        ]
+        let failing = ["stot": 19, "req_tot": 10, "hrsp_5xx": 1, "rtime": 10]
         let traffic = try take([
             1: [old: answers(105, open: 1), new: failing, "web.1,hold": answers(7, errors: 7, open: 2)]
         ])
         let canary = RequestCounts(requests: 19, errors: 10, milliseconds: 190)
         #expect(traffic?.services == [.init(name: "web", stable: .init(requests: 5), canary: canary, open: 3)])
+    }
+
+    @Test mutating func requestsToATaskThatHangsCountOnceTheirClientsGiveUp() throws {
+        _ = try take([1: [:]])
+        #expect(try take([1: [new: ["stot": 5, "scur": 5]]])?.services == [.init(name: "web", open: 5)])
+        #expect(try take([1: [new: ["stot": 5]]])?.services.first?.canary == .init(requests: 5, errors: 5))
+        #expect(try take([1: [new: ["stot": 7, "req_tot": 2, "scur": 2]]])?.services.first?.canary.errors == 0)
+        #expect(try take([1: [new: ["stot": 7, "req_tot": 2]]])?.services == [])
     }
 
     @Test mutating func aServiceCountsOnlyWhileItIsMeasured() throws {

@@ -26,7 +26,7 @@ import Testing
         #expect(door.images == Array(repeating: "v1", count: Int(replicas)) + ["v2?"])
         #expect(
             try door.service.update?.message
-                == "canary: 10% of the requests for 10 s more (new: 0 of 500 failed, 20 ms; old: 0 of 4500 failed, 20 ms)"
+                == "canary: 10% of the requests for 8 s more (new: 0 of 520 failed, 20 ms; old: 0 of 4680 failed, 20 ms)"
         )
         try door.pass(seconds: 20, traffic())
         #expect(door.images == Array(repeating: "v2", count: Int(replicas)))
@@ -105,6 +105,8 @@ import Testing
         var door = try trial(replicas: 1, after: "manual")
         let id = try #require(door.world.active(door.web).first { $0.isCanary == ofCanary }?.nodeID)
         try door.world.update(try #require(door.world.tables.nodes[id])) { $0.spec.availability = .drain }
+        try door.settle()
+        #expect(door.world.active(door.web).contains { !$0.isCanary && $0.status.isServing })
         try door.pass(seconds: 120, traffic())
         #expect(door.images == ["v1", "v2?"] && door.world.active(door.web).allSatisfy { $0.nodeID != id })
         #expect(try door.service.isTestingCanary)
@@ -127,6 +129,33 @@ import Testing
         try door.update { $0.task.container.image = "v2" }
         try door.pass(seconds: 20)
         #expect(door.images == ["v2"])
+    }
+
+    @Test func aCanaryDoesNotPassWhileAnEntryNodeIsSilent() throws {
+        var door = try trial()
+        try door.pass(seconds: 200, traffic(), nodes: 1)
+        #expect(try door.service.update?.message == "canary: waiting for the entry nodes' figures")
+        try door.pass(seconds: 80, traffic())
+        #expect(door.images == ["v2", "v2", "v2"])
+    }
+
+    @Test func aSleepingServiceWakesWithItsOldVersionForTheTrial() throws {
+        var door = try DoorWorld(replicas: 1, [CanaryRule.label: "10%", Sleep.label: "10s"])
+        try door.pass(seconds: 14)
+        #expect(door.images == [])
+        try door.update { $0.task.container.image = "v2" }
+        try door.pass(seconds: 30)
+        #expect(door.images == ["v1", "v2?"])
+    }
+
+    @Test func aVersionWhoseUpdateWasPausedIsNotRolledBackTo() throws {
+        var door = try trial()
+        try door.world.apply([.update(.service(try ServiceUpdates.promoted(try door.service)), bySpec: false)])
+        door.failing = "v2"
+        try door.settle()
+        #expect(try door.service.update?.state == .paused)
+        try door.update { $0.task.container.image = "v3" }
+        #expect(try door.service.previousSpec?.task.container.image == "v1")
     }
 
     @Test func invalidRulesAreRefused() throws {

@@ -27,17 +27,20 @@ import Testing
     @Test func noServiceFallsAsleepWhileAnEntryNodeIsSilent() throws {
         var door = try DoorWorld(replicas: 1, [Sleep.label: "10s"])
         try door.pass(seconds: 60, nodes: 1)
+        try door.world.apply([.observeNode(door.world.nodeIDs[1], NodeStatus(state: .down, since: door.world.now), nil)]
+        )
+        try door.pass(seconds: 60, nodes: 1)
         #expect(door.images == ["v1"])
     }
 
-    @Test func anUpdateWakesItAndAFailureKeepsItAwake() throws {
+    @Test func anUpdateWakesItAndIsRolledBackIfItFails() throws {
         var door = try DoorWorld(replicas: 1, [Sleep.label: "10s"])
         try door.pass(seconds: 14)
         #expect(try door.service.isAsleep)
         door.failing = "v2"
-        try door.update { $0.task.container.image = "v2" }
-        try door.pass(seconds: 60)
-        #expect(door.images == ["v2"])
+        try door.update { ($0.task.container.image, $0.update.failureAction) = ("v2", .rollback) }
+        try door.pass(seconds: 8)
+        #expect(door.images == ["v1"])
     }
 
     @Test func aStoppedServiceStaysStopped() throws {

@@ -7,6 +7,10 @@ import Testing
 
 /// A cluster with two entry nodes and the service `web`, whose loops keep their memory as a leader's do.
 struct DoorWorld {
+    static let ingress = Network(
+        id: NetworkID(value: 502),
+        spec: NetworkSpec(name: "ingress", subnet: IPv4Network("10.3.0.0/24"), isIngress: true))
+
     var world: World
     let web: Service
     /// Tasks of this image fail at their start.
@@ -22,8 +26,7 @@ struct DoorWorld {
             description.frontDoor = DoorStatus(isServing: true)
             try world.apply([.observeNode(node.id, node.status, description)])
         }
-        let ingress = NetworkSpec(name: "ingress", subnet: IPv4Network("10.3.0.0/24"), isIngress: true)
-        try world.create(.network(Network(id: NetworkID(value: 502), spec: ingress)))
+        try world.create(.network(DoorWorld.ingress))
         web = try world.service(mode: .replicated(replicas)) {
             $0.labels = labels.merging([HTTPRoute.label: "shop.test"]) { own, _ in own }
             $0.task.httpPorts = [80]

@@ -216,6 +216,23 @@ import Testing
         #expect(test.places(db) == [1] && test.originals() == [1] && test.phases == [])
     }
 
+    @Test mutating func drainsMoveTheVolumeOfASleepingService() throws {
+        try test.apply([.create(.network(DoorWorld.ingress))])
+        let db = try test.deploy { $0.task.httpPorts = [80] }
+        var asleep = try test.world.stored(db)
+        asleep.asleepSince = test.world.now
+        try test.apply([.update(.service(asleep), bySpec: false)])
+        try test.play()
+        for node in [0, 1] {
+            try test.set(node, .drain)
+            try test.play(for: 11)
+        }
+        #expect(test.places(db) == [] && test.originals() == [2] && test.phases == [])
+        try test.update(db) { _ in }
+        try test.play()
+        #expect(test.places(db) == [2] && test.created == ["n1/data"])
+    }
+
     enum Hindrance: CaseIterable { case noNode, sticky, shared, failingTargets }
 
     @Test(arguments: Hindrance.allCases) mutating func aDrainThatCannotMoveStopsTheTask(_ hindrance: Hindrance) throws {

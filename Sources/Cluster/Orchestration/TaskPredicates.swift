@@ -25,6 +25,9 @@ extension ClusterTask {
 
     var hasFailed: Bool { status.state == .failed || status.state == .rejected }
 
+    /// Whether it is another task of the slot that can stand in for `task`. A canary cannot replace an old task.
+    func mayTakeOver(from task: ClusterTask) -> Bool { id != task.id && (task.isCanary || !isCanary) }
+
     /// A copy with another desired state.
     func desiring(_ state: TaskState) -> ClusterTask {
         var copy = self

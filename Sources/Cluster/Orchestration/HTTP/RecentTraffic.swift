@@ -25,8 +25,12 @@ struct RecentTraffic: Sendable {
     }
 
     /// Whether every entry node that serves has reported, so that a lack of requests is real.
-    func isComplete(_ tables: ClusterTables, at now: Timestamp) -> Bool {
-        let serving = tables.entryNodes.filter(\.servesHTTP)
+    ///
+    /// - Parameter countingDown: includes nodes that are down, whose proxy may serve on without its `swarmd`.
+    func isComplete(_ tables: ClusterTables, at now: Timestamp, countingDown: Bool = false) -> Bool {
+        let serving = tables.entryNodes.filter {
+            countingDown ? $0.description?.frontDoor.isServing == true : $0.servesHTTP
+        }
         return !serving.isEmpty && serving.allSatisfy { reports[$0.id]?.last?.isRecent(at: now) == true }
     }
 

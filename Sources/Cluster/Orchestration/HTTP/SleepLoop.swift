@@ -10,7 +10,7 @@ struct SleepLoop: TrafficLoop {
     private var recent = RecentTraffic()
     /// The names of the services with requests since the last run; nil without a report since then.
     private var asked: Set<String>?
-    /// When each waking service was last in use, as far as this leader knows.
+    /// When each service that is awake was last in use, as far as this leader knows.
     private var lastUse: [ServiceID: Timestamp] = [:]
 
     mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp) {
@@ -23,7 +23,7 @@ struct SleepLoop: TrafficLoop {
     ) -> LoopOutput {
         guard let asked = asked.take() else { return LoopOutput() }
         let known = exchange(&lastUse, with: [:])
-        let isComplete = recent.isComplete(tables, at: now)
+        let isComplete = recent.isComplete(tables, at: now, countingDown: true)
         var batch = ChangeBatch()
         for var service in tables.routedServices {
             guard let idleTime = service.spec.sleepsAfter else { continue }

@@ -74,7 +74,7 @@ struct Departures {
             node.satisfies(task.spec.placement) || node.satisfies(service.spec.task.placement)
         else { return false }
         let slot = TaskSlot(of: task)
-        let others = tables.tasks(in: slot).filter { $0.isActive && $0.id != task.id }
+        let others = tables.tasks(in: slot).filter { $0.isActive && $0.mayTakeOver(from: task) }
         let successors = isFirstLook ? others.map(\.meta.createdAt).filter { $0 > task.meta.createdAt } : []
         let since = min(now, former[slot] ?? successors.max() ?? now)
         var end = since + OrchestrationLimits.drainHandoverTimeout

@@ -43,8 +43,7 @@ public struct RestartsLoop: ControlLoop {
         let node = task.nodeID.flatMap { tables.nodes[$0] }
         let isOutdated = service.isOutdated(task, on: node)
         // Tasks that are leaving their node do not count as successors: they wait for this task's outcome.
-        // Neither do canaries.
-        let active = slot.filter { $0.isActive && $0.id != task.id && (task.isCanary || !$0.isCanary) }
+        let active = slot.filter { $0.isActive && $0.mayTakeOver(from: task) }
         // Nor does a prepared task that is not `ready` yet: an outdated task is restarted until its successor is.
         let others = active.filter { other in
             !tables.isLeaving(other) && !(isOutdated && other.awaitsPredecessor && other.status.state != .ready)
@@ -77,7 +76,9 @@ public struct RestartsLoop: ControlLoop {
         if task.awaitsPredecessor {
             // Wait until `UpdatesLoop` or `NodesLoop` has stopped the old task, or the task that a restart put in its
             // place.
-            let isTaken = slot.contains { $0.isActive && !$0.status.state.isTerminal && !$0.awaitsPredecessor }
+            let isTaken = slot.contains {
+                $0.isActive && !$0.status.state.isTerminal && !$0.awaitsPredecessor && $0.mayTakeOver(from: task)
+            }
             if isTaken || task.status.state != .ready { return }
         }
         if tables.hasPredecessor(in: slot, of: task.id, now: now) {

@@ -23,15 +23,18 @@ public enum ServiceUpdates {
         if taskVersionChanges(service.spec, spec) {
             result.taskVersion = nextTaskVersion(service)
             result.update = nil
-            // A version that has not passed as a canary is nothing to roll back to.
-            if service.isTestingCanary {
+            let hasTrial = spec.canary != nil && service.spec.hasRoutes && service.spec.mode != .replicated(0)
+            // Taking a canary back must not roll out a version that has failed, or has not passed its own trial.
+            if service.isTestingCanary || hasTrial && service.update?.state == .paused && service.previousSpec != nil {
                 result.previousSpec?.mode = spec.mode
             } else {
                 result.previousSpec = service.spec
             }
-            if spec.canary != nil, service.spec.hasRoutes, service.wantedMode != .replicated(0) {
+            // A sleeping service has no outdated task that would begin the update.
+            if hasTrial || service.isAsleep {
                 result.update = UpdateStatus(
-                    state: .updating, startedAt: now, message: "canary: starting", isCanary: true)
+                    state: .updating, startedAt: now, message: hasTrial ? "canary: starting" : "update in progress",
+                    isCanary: hasTrial)
             }
             return result
         }

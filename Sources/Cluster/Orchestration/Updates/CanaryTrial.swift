@@ -11,8 +11,10 @@ struct CanaryTrial: Hashable, Sendable {
 
     /// The `taskVersion` on trial.
     let version: UInt64
-    /// When the first canary task served. Requests count from then on.
+    /// Set once a canary task has served. Requests count from then on.
     var since: Timestamp?
+    /// Whether all entry nodes report. Otherwise a lack of errors proves nothing, and the trial's time begins anew.
+    var isObserved = false
     /// When the update's status last got the ``figures``.
     var shownAt = Timestamp.zero
     private var stable = RequestCounts.blank

@@ -28,6 +28,7 @@ extension UpdatePass {
         let canaries = progress.slots.filter { $0.current.contains(where: \.isCanary) }
         guard let rule = service.spec.canary else { return goOn("the service has no canary any more") }
         if canaries.isEmpty {
+            if isWaking { return progress.wake(at: now + DoorTraffic.interval) }
             guard progress.slots.contains(where: \.isOutdatedServing) || trial.since != nil && progress.hasOutdated
             else {
                 return goOn("no canary, because no old task serves")
@@ -52,13 +53,24 @@ extension UpdatePass {
         }
         restoreOldTasks(beside: canaries, &random)
         let serving = canaries.count { $0.current.contains(where: \.status.isServing) }
-        if serving > 0 { trial.since = min(now, trial.since ?? now) }
+        if serving > 0 { trial.since = trial.isObserved ? min(now, trial.since ?? now) : now }
         progress.wake(at: now + DoorTraffic.interval)
         switch trial.verdict(rule, now: now) {
         case .takeBack(let cause): rollBack("due to \(cause)")
         case .promote where serving > 0 && serving == canaries.count: goOn("the canary passed (\(trial.figures))")
         case .promote, .undecided: show(&trial, rule)
         }
+    }
+
+    /// Whether the old version is still starting, as after a sleep. A task with a restart delay has failed before.
+    private var isWaking: Bool {
+        guard let start = service.update?.startedAt, now < start + OrchestrationLimits.canaryWakeTime,
+            !progress.slots.contains(where: \.isOutdatedServing)
+        else { return false }
+        return progress.slots.isEmpty
+            || progress.slots.flatMap(\.outdated).contains {
+                $0.meta.createdAt >= start && $0.notBefore == nil && !$0.status.state.isTerminal
+            }
     }
 
     private mutating func goOn(_ why: String) { write(.updating, "update in progress: \(why)") }
@@ -70,6 +82,10 @@ extension UpdatePass {
             let tasks = tables.tasks(in: TaskSlot(of: canary))
             guard let old = FormerVersion(of: service, tables)?.task(replacingFailed: slot.key, tasks, random: &random)
             else { continue }
+            // If only the placement has changed, that task would be no older than the canary, and be stopped as its twin.
+            var placed = old.spec
+            placed.placement = canary.spec.placement
+            if placed.makesSameTask(as: canary.spec) { continue }
             batch.add(
                 .update(canary), .create(.task(TaskFactory.again(old, slot: slot.key, now: now, random: &random))))
         }
@@ -78,7 +94,10 @@ extension UpdatePass {
     private mutating func show(_ trial: inout CanaryTrial, _ rule: CanaryRule) {
         guard let since = trial.since, trial.shownAt.past(at: now) + OrchestrationLimits.canaryStatusInterval <= now
         else { return }
-        trial.shownAt = now
+        if trial.isObserved { trial.shownAt = now }
+        guard trial.isObserved else {
+            return write(.updating, "canary: waiting for the entry nodes' figures", isCanary: true)
+        }
         let end =
             rule.promoteAfter.map { "for \(max(0, (since + $0 - now).wholeMilliseconds + 999) / 1000) s more" }
             ?? "until `swarmctl service promote \(service.spec.name)`"

@@ -12,6 +12,7 @@ public struct UpdatesLoop: TrafficLoop {
     private var memories: [ServiceID: UpdateMemory] = [:]
     /// The canaries under test, with the name under which entry nodes report their service.
     private var trials: [ServiceID: (name: String, trial: CanaryTrial)] = [:]
+    private var recent = RecentTraffic()
     /// Services with no update and no outdated tasks. They need no work until they change.
     private var settled: Set<ServiceID> = []
     /// The settled services whose tasks all have the current version, so that node changes do not affect them.
@@ -20,6 +21,7 @@ public struct UpdatesLoop: TrafficLoop {
     public init() {}
 
     mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp) {
+        recent.take(traffic, of: node, at: now)
         for (id, (name, _)) in trials {
             if let own = traffic.services.first(where: { $0.name == name }) { trials[id]?.trial.take(own) }
         }
@@ -52,6 +54,7 @@ public struct UpdatesLoop: TrafficLoop {
             var pass = UpdatePass(service: service, tables: tables, progress: progress, now: now, batch: batch)
             var trial = service.isTestingCanary ? CanaryTrial(version: service.taskVersion) : nil
             if let known = trials[id]?.trial, known.version == trial?.version { trial = known }
+            trial?.isObserved = recent.isComplete(tables, at: now)
             pass.run(&trial, &random)
             trials[id] = trial.map { (service.spec.name, $0) }
             batch = pass.batch

@@ -186,7 +186,7 @@ struct TransferPass {
             guard hasRoom, failed.count < OrchestrationLimits.drainMoveAttempts,
                 let target = choice.best(for: group, from: node, without: nodesBusy(with: move).union(failed + taken))
             else {
-                batch.add(.update(task.desiring(.shutdown)))
+                if task.isActive { batch.add(.update(task.desiring(.shutdown))) }
                 continue
             }
             (move.id, move.target) = (TransferID(using: &random), target)

@@ -5,7 +5,7 @@ import ClusterState
 struct VolumeGroup {
     /// Sorted.
     var volumes: [String]
-    /// The active tasks of the slots that use the volumes, except for those of jobs.
+    /// The active tasks of the slots that use the volumes, except for those of jobs; or stand-ins for sleeping ones.
     var tasks: [ClusterTask]
     /// A job's task that uses the volumes now. Jobs do not follow their volumes, so a move waits for its end.
     var job: ClusterTask?
@@ -31,16 +31,18 @@ struct Residents {
         let own = Set(tables.ownVolumes(of: node).filter { $0.copy == nil }.map(\.name))
         self.own = own
         if own.isEmpty { return }
+        var users: [ClusterTask] = []
         for slot in Set(tables.tasks(on: node.id).map(TaskSlot.init)).sorted() {
             let active = tables.tasks(in: slot).filter(\.isActive).sorted { $0.id < $1.id }
             guard tables.services[slot.service] != nil,
                 active.contains(where: { $0.nodeID == node.id })
                     || active.allSatisfy(\.isUnassigned) && tables.lastContainer(in: slot)?.nodeID == node.id
             else { continue }
-            for task in active {
-                let names = tables.volumeNames(of: task, on: node).filter(own.contains)
-                if !names.isEmpty { tasks.append((task, names)) }
-            }
+            users += active
+        }
+        for task in users + tables.sleepers(on: node) {
+            let names = tables.volumeNames(of: task, on: node).filter(own.contains)
+            if !names.isEmpty { tasks.append((task, names)) }
         }
     }
 

@@ -84,11 +84,26 @@ extension ClusterTables {
         transfers.first { $0.phase.isMoving && $0.source == task.nodeID && $0.slots.contains(.init(of: task)) }
     }
 
+    /// Stand-ins for the tasks that sleeping services will start on the node because their volumes are there: each
+    /// slot's last task, as if it had run on that node. They are never written.
+    public func sleepers(on node: Node) -> [ClusterTask] {
+        routedServices.filter { $0.isAsleep && $0.spec.localVolumeTie == .firm }.flatMap { service in
+            Set(tasks(of: service.id).map(TaskSlot.init)).sorted().compactMap { slot in
+                guard !tasks(in: slot).contains(where: \.isActive), var task = lastContainer(in: slot),
+                    volumeNames(of: task, on: node).contains(where: node.hasOriginal), home(of: task) == node.id
+                else { return nil }
+                task.nodeID = node.id
+                return task
+            }
+        }
+    }
+
     /// Whether draining the task's node moves its volumes. `VolumesLoop` then decides when the task stops.
     public func takesVolumesAlong(_ task: ClusterTask) -> Bool {
-        guard let node = task.nodeID.flatMap({ nodes[$0] }), !node.volumes.isEmpty, task.slot > 0, task.isActive,
-            task.status.state == .starting || task.status.state == .running,
-            let service = services[task.serviceID], !service.spec.isSticky, service.spec.localVolumeTie == .firm,
+        guard let node = task.nodeID.flatMap({ nodes[$0] }), !node.volumes.isEmpty, task.slot > 0,
+            let service = services[task.serviceID],
+            task.isActive ? task.status.state == .starting || task.status.state == .running : service.isAsleep,
+            !service.spec.isSticky, service.spec.localVolumeTie == .firm,
             StoredFeature.refusal(of: [.volumeTransfer], in: self) == nil,
             let group = Residents(of: node, self).group(around: volumeNames(of: task, on: node))
         else { return false }

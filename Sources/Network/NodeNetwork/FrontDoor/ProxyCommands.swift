@@ -8,18 +8,21 @@ enum ProxyCommands {
     static let showServerCounters = "show stat -1 4 -1"
     static let showHold = "show stat \(ProxyConfiguration.holdServer) 1 -1"
 
-    /// New servers come first, so that no backend is empty in between. A server with connections cannot be deleted, but
-    /// gets no more requests; later calls try again.
+    /// New servers come first, so that no backend is empty in between. A disabled server gets no more requests. A later
+    /// call deletes it, and tries again if it still has connections.
     ///
     /// - Parameter state: the answer to ``showServers``.
     static func changes(from state: String, to servers: [String: [ProxyPlan.Server]]) -> (
         needed: [String], tidying: [String]
     ) {
         var isEnabled: [String: Bool] = [:]
+        var retired: Set<String> = []
         for line in state.split(separator: "\n") where !line.hasPrefix("#") {
             let fields = line.split(separator: " ")
-            guard fields.count > 6, fields[3] != ProxyConfiguration.holdServer else { continue }
-            isEnabled["\(fields[1])/\(fields[3])"] = fields[6] == "0"
+            guard fields.count > 9, fields[3] != ProxyConfiguration.holdServer else { continue }
+            let name = "\(fields[1])/\(fields[3])"
+            isEnabled[name] = fields[6] == "0"
+            if fields[6] != "0", Int(fields[9]) ?? 0 >= ProxyLimits.deletionSeconds { retired.insert(name) }
         }
         var needed: [String] = []
         for (backend, servers) in servers.sorted(by: { $0.key < $1.key }) {
@@ -31,7 +34,7 @@ enum ProxyCommands {
             }
         }
         needed += isEnabled.filter(\.value).keys.sorted().map { "disable server \($0)" }
-        return (needed, isEnabled.keys.sorted().map { "del server \($0)" })
+        return (needed, isEnabled.keys.filter(retired.contains).sorted().map { "del server \($0)" })
     }
 
     /// - Parameter list: the answer to ``showNodes``.

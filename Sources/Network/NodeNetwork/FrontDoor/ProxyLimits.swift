@@ -13,6 +13,9 @@ enum ProxyLimits {
     static let connectSeconds = 1
     /// Further attempts at other tasks or entry nodes.
     static let retries = 2
+    /// A server stays disabled this long before it is deleted: HAProxy 2.6 crashes if a request is still being retried
+    /// there (https://github.com/haproxy/haproxy/issues/2298).
+    static let deletionSeconds = 10
     /// The time for a client to send a request's head, which is the defence against slow clients.
     static let headSeconds = 10
     /// Above the 60 s of common load balancers, so that they close an idle connection first.

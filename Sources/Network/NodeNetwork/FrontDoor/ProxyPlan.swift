@@ -125,7 +125,7 @@ struct ProxyPlan: Hashable, Sendable {
             }
             let sorted = Set(targets).sorted()
             let stable = sorted.filter { canaries[$0.address] == nil }
-            servers[route.backend] = stable.isEmpty ? sorted : stable
+            servers[route.backend] = stable.isEmpty && canary?.percent != 0 ? sorted : stable
             if canary != nil { servers[route.canaryBackend] = sorted.filter { canaries[$0.address] != nil } }
         }
     }

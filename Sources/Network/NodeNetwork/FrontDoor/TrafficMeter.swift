@@ -14,6 +14,8 @@ struct TrafficMeter: Sendable {
         var row: ProxyStatistics.Row
         /// The canary task at the server's address.
         var canary: TaskID?
+        /// The requests that have ended without an answer, at least; open streams hide some for a while.
+        var unanswered: UInt64
     }
 
     private var readings: [Key: Reading] = [:]
@@ -49,12 +51,15 @@ struct TrafficMeter: Sendable {
             for row in statistics.rows {
                 let key = Key(worker: worker, backend: row.proxy, server: row.server)
                 let address = IPv4Address(String(key.server.prefix { $0 != ":" }))
-                let reading = Reading(row: row, canary: address.flatMap { plan.canaries[$0] })
-                readings[key] = reading
-                guard let route = routes[key.backend] else { continue }
                 // A server that was deleted and added again counts from zero.
                 let before = earlier[key].flatMap { $0.row["stot"] <= row["stot"] ? $0 : nil }
-                var counts = key.server == ProxyConfiguration.holdServer ? .blank : row.counts(since: before?.row)
+                let known = before?.unanswered ?? 0
+                let reading = Reading(
+                    row: row, canary: address.flatMap { plan.canaries[$0] }, unanswered: max(known, row.unanswered))
+                readings[key] = reading
+                guard let route = routes[key.backend] else { continue }
+                let isHold = key.server == ProxyConfiguration.holdServer
+                var counts = isHold ? .blank : row.counts(since: before?.row, unanswered: reading.unanswered - known)
                 guard counts.requests > 0 || row["scur"] > 0 || row.growth(of: "stot", since: before?.row) > 0 else {
                     continue
                 }
@@ -81,11 +86,12 @@ extension ProxyStatistics.Row {
         self[column] - min(self[column], before?[column] ?? 0)
     }
 
-    /// A server's `req_tot` counts its answers, `wredis` the attempts that were passed on to another server, and `econ`
-    /// the last attempts to connect. `eresp` includes answers that have begun and break off, which are `srv_abrt` too.
-    fileprivate func counts(since before: Self?) -> RequestCounts {
+    /// A server's `stot` counts the attempts, `req_tot` the answers, and `scur` those under way. The rest includes
+    /// requests whose client has given up, which is all that shows of a task that hangs.
+    fileprivate var unanswered: UInt64 { self["stot"] - min(self["stot"], self["req_tot"] + self["scur"]) }
+
+    fileprivate func counts(since before: Self?, unanswered: UInt64) -> RequestCounts {
         func new(_ column: Substring) -> UInt64 { growth(of: column, since: before) }
-        let unanswered = new("wredis") + new("econ") + new("eresp") - min(new("eresp"), new("srv_abrt"))
         let requests = new("req_tot") + unanswered
         return RequestCounts(
             requests: requests, errors: min(requests, new("hrsp_5xx") + unanswered),

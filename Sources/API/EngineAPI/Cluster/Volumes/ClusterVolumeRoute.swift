@@ -68,7 +68,8 @@ extension EngineAPI {
     fileprivate func drainMoves(_ query: Query) async throws -> Response {
         let tables = try await managerTables()
         let node = try Lookup.node(try query.required("node"), in: tables)
-        let tasks = tables.tasks(on: node.id).filter { $0.desiredState == .running && tables.takesVolumesAlong($0) }
+        let running = tables.tasks(on: node.id).filter { $0.desiredState == .running }
+        let tasks = (running + tables.sleepers(on: node)).filter(tables.takesVolumesAlong)
         return try Reply.json(
             tasks.map {
                 Docker.DrainMove(ServiceID: $0.serviceID.description, Volumes: tables.volumeNames(of: $0, on: node))
