@@ -112,9 +112,11 @@ struct ProxyConfiguration: Sendable {
             srvtcpka-cnt \(ProxyLimits.probes)
             """)
         guard plan.door.isEntry else { return }
+        // Without `abortonclose`, a request whose client has left stays open for as long as its task is silent.
         add(
             """
             mode http
+            option abortonclose
             retry-on conn-failure empty-response
             timeout http-request \(ProxyLimits.headSeconds)s
             timeout http-keep-alive \(ProxyLimits.keepAliveSeconds)s
