@@ -24,6 +24,8 @@ extension FrontDoorTests {
         try lab.waitUntil("both versions answer") { try versions().count == 2 }
         #expect(try versions("-H", "X-Canary: always") == ["version 2": 40])
         #expect(try versions("-H", "X-Canary: never") == ["version 1": 40])
+        let tasks = try lab.exec("n1", ["swarmctl", "service", "ps", "shop_web"])
+        #expect(tasks.output.contains("(canary)") && tasks.errors.contains("shop_web: canary: "), "\(tasks)")
         try lab.on("n1", "service", "promote", "shop_web")
         try lab.waitUntil("the new version has all requests") {
             try versions("-H", "X-Canary: never") == ["version 2": 40]
@@ -35,6 +37,14 @@ extension FrontDoorTests {
             return try update().contains("taken back due to its errors")
         }
         try lab.waitUntil("it gets no request") { try versions("-H", "X-Canary: always") == ["version 2": 40] }
+    }
+
+    @Test func aTaskThatDoesNotListenNeverCountsAsRunning() throws {
+        let create = ["swarmctl", "service", "create", "--no-resolve-image", "--name", "deaf", "--timeout", "12s"]
+        let result = try lab.exec(
+            "n1", create + ["--http", "deaf.test", "--http-port", "80", "--init", "box:1", "sleep", "100"])
+        #expect(result.status == 3, "\(result)")
+        try lab.on("n1", "service", "rm", "deaf")
     }
 
     @Test func aServiceSleepsUnlessARequestIsOpenAndWakesAtTheNext() throws {

@@ -158,6 +158,28 @@ import Testing
         #expect(try door.service.previousSpec?.task.container.image == "v1")
     }
 
+    @Test func aCanaryThatOwesItsAnswersDoesNotPass() throws {
+        var door = try trial()
+        try door.pass(seconds: 100, ServiceTraffic(name: "web", stable: RequestCounts(requests: 9), open: 1))
+        #expect(door.images == ["v1", "v1", "v1", "v2?"])
+    }
+
+    @Test func aRollbackSkipsRevisionsWhoseCanaryDidNotPass() throws {
+        var door = try trial()
+        var history = RevisionHistory(of: .stack("shop"), in: door.world.tables)
+        for spec in [door.web.spec, try door.service.spec] { history.note([spec], since: .zero) }
+        try door.update { $0.task.container.image = "v3" }
+        history.note([try door.service.spec], since: .zero)
+        #expect(try history.previous(of: [try door.service], "stack shop").number == 1)
+
+        try door.pass(seconds: 4, traffic(errors: (0, 10)))
+        let service = try door.service
+        history.note([service.spec], since: .zero)
+        let refusal = #expect(throws: Failure.self) { try history.previous(of: [service], "stack shop") }
+        #expect(
+            refusal?.message.hasPrefix("revision 3 of stack shop has a version of web whose canary did not") == true)
+    }
+
     @Test func invalidRulesAreRefused() throws {
         let door = try DoorWorld(replicas: 1, [CanaryRule.label: "10%"])
         #expect(door.refusal { $0.labels["swarm.canary.max-errors"] = "0.5%" } == "")

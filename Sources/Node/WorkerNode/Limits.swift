@@ -28,6 +28,8 @@ enum WorkerLimits {
     /// for the other ports once it listens on one.
     static let listenTime = Duration.seconds(10)
     static let furtherListenTime = Duration.seconds(1)
+    /// The same for a task with a host name. It is of no use until it listens, and must not pass for a working one.
+    static let routeListenTime = Duration.seconds(24 * 3600)
     /// The initial and the maximum polling interval for that wait.
     static let firstListenerPollInterval = Duration.milliseconds(10)
     static let maxListenerPollInterval = Duration.milliseconds(100)

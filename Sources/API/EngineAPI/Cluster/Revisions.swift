@@ -79,7 +79,9 @@ extension EngineAPI {
         try await write { tables in
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
             var history = RevisionHistory(ofStack: name, in: tables, now: now)
-            let target = try history.target(asked, of: "stack \(name)")
+            let target =
+                try asked.map { try history.target($0, of: "stack \(name)") }
+                ?? history.previous(of: tables.services(ofStack: name), "stack \(name)")
             reached = target.number
             let services = try StackRollback.changes(
                 of: name, to: target.services, forgets: forgets,
@@ -122,16 +124,8 @@ extension EngineAPI {
 extension RevisionHistory {
     /// Finds the revision to roll back to.
     ///
-    /// - Parameter number: nil for the latest revision that differs from the current one.
-    /// - Throws: ``Failure`` `notFound` for an unknown number; `failedPrecondition` if there is no earlier revision.
-    func target(_ number: UInt64?, of subject: String) throws(Failure) -> Entry {
-        let today = entries.last
-        guard let number else {
-            guard let found = entries.last(where: { !$0.isSame(as: today?.services ?? []) }) else {
-                throw Failure(.failedPrecondition, "\(subject) has no earlier revision")
-            }
-            return found
-        }
+    /// - Throws: ``Failure`` `notFound` for an unknown number.
+    func target(_ number: UInt64, of subject: String) throws(Failure) -> Entry {
         if let found = entries.first(where: { $0.number == number }) { return found }
         if number == 0, entries.first.map({ $0.number == 1 }) ?? true { return .beginning }
         let known = entries.map { String($0.number) }.joined(separator: ", ")

@@ -110,13 +110,14 @@ struct ServiceTasks: EngineCommand {
         if output.format == nil, !output.quiet { await tellScaling(engine) }
     }
 
-    /// Prints the last autoscaling decision, and whether a service sleeps, to standard error, because programs read the table.
+    /// Prints the state of autoscaling, sleep and canaries to standard error, because programs read the table.
     private func tellScaling(_ engine: EngineClient) async {
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
         for name in services {
             let service = try? await engine.get(["services", name], as: Docker.Service.self)
             if let text = service?.AutoscaleStatus?.text(of: name, now: now) { Console.error(text) }
             if let text = service?.sleepNote(now: now) { Console.error(text) }
+            if service?.isTestingCanary == true { Console.error("\(name): \(service?.UpdateStatus?.Message ?? "")") }
         }
     }
 }

@@ -122,7 +122,7 @@ struct ServiceProgress: Hashable {
 
     private mutating func judgeUpdate(_ update: Docker.UpdateStatus?, _ isAsRequested: Bool, _ cause: String?) {
         guard let update, let state = update.State, state != "completed" else { return }
-        let message = cause ?? update.Message ?? ""
+        let message = cause ?? String((update.Message ?? "").trimmingPrefix("rollback completed: "))
         let reason = ([message] + problems.prefix(1)).filter { !$0.isEmpty }.joined(separator: "; ")
         switch state {
         case "updating", "rollback_started": verdict = .working

@@ -37,6 +37,9 @@ struct CanaryTrial: Hashable, Sendable {
             return .takeBack("its errors (\(figures))")
         }
         guard let since, let time = rule.promoteAfter, since + time <= now else { return .undecided }
+        // A canary that hangs shows no error until its clients give up.
+        let due = Double(stable.requests) * Double(rule.percent) / Double(100 - rule.percent)
+        if canary.requests == 0, due >= OrchestrationLimits.canaryMissingAnswers { return .undecided }
         let isSlow =
             min(stable.requests, canary.requests) >= OrchestrationLimits.canaryRequests
             && canary.latency
@@ -53,6 +56,6 @@ extension RequestCounts {
     fileprivate var latency: Double { Double(milliseconds) / Double(max(1, requests)) }
 
     fileprivate var summary: String {
-        requests == 0 ? "no request" : "\(errors) of \(requests) failed, \(milliseconds / requests) ms"
+        requests == 0 ? "no answer yet" : "\(errors) of \(requests) failed, \(milliseconds / requests) ms"
     }
 }

@@ -55,7 +55,9 @@ struct ProxyProcess: Sendable {
     }
 
     private static func complaint(in output: String) -> String? {
-        output.split(separator: "\n").first { $0.hasPrefix("[ALERT]") }
+        // A reload goes on after this alert, which only says that the old worker had no socket of its own to pass on.
+        let harmless = "Failed to get the sockets from the old process"
+        return output.split(separator: "\n").first { $0.hasPrefix("[ALERT]") && !$0.contains(harmless) }
             .map { String(($0.split(separator: " : ", maxSplits: 1).last ?? $0).stripped) }
     }
 

@@ -524,7 +524,8 @@ extension ContainerTasks {
     /// Returns when the task's program listens on these TCP ports, exits, or times out.
     func awaitListener(of task: TaskID, at ports: [UInt16]) async {
         guard let container = container(of: task) else { return }
-        var deadline = Clock.now + WorkerLimits.listenTime
+        let hasRoutes = records[task]?.task.spec.httpPorts.isEmpty == false
+        var deadline = Clock.now + (hasRoutes ? WorkerLimits.routeListenTime : WorkerLimits.listenTime)
         var pause = WorkerLimits.firstListenerPollInterval
         var isPartlyOpen = false
         while Clock.now < deadline, let open = try? container.listeningPorts() {
