@@ -12,6 +12,8 @@ mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 # Added to a minimal Debian: init, networking, and the package's dependencies, so that the machine needs no internet.
 packages=systemd,systemd-sysv,dbus,udev,kmod,ifupdown,iproute2,nftables,procps,curl
 packages+=,libsodium23,libseccomp2,libarchive13,libisal2,libnftables1,ca-certificates,tzdata
+# Those that it recommends, which apt would fetch.
+packages+=,haproxy,restic
 # It restarts services after upgrades, as on Ubuntu.
 packages+=,needrestart
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
