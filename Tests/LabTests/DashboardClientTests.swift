@@ -163,7 +163,8 @@ extension ClientTests {
             _ script: String, width: Int? = nil, _ options: String...
         ) throws -> Command.Result {
             let lab = try ClientTests.lab()
-            let output = lab.folder + "/dashboard.txt"
+            // Empty it now: the last dashboard's link would pass for the new one's.
+            let output = try ClientTests.write("", to: "dashboard.txt")
             let dashboard = try lab.start(
                 "n1", ["\(Lab.programs)/swarmctl", "dashboard"] + options, output: output)
             defer { try? lab.stop(dashboard, on: "n1") }
