@@ -131,8 +131,9 @@ run_machine() {
     local status passed failed file
     (cd $root && find . -mindepth 1 | cpio --quiet -o -H newc -R 0:0) >$work/initramfs
     rm -rf $root
+    # With a thread for each CPU, QEMU 7.2 can miss that the kernel patches its own code, and the machine hangs.
     timeout "$timeout_seconds" qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -monitor none \
-        -accel tcg,thread=multi -cpu max -smp 2 -m 2048 -serial stdio -serial "file:$work/swarmd.log" \
+        -accel tcg,thread=single -cpu max -smp 2 -m 2048 -serial stdio -serial "file:$work/swarmd.log" \
         -kernel $kernel/vmlinux -initrd $work/initramfs -append "console=ttyS0 quiet loglevel=1 panic=-1" \
         </dev/null 2>$work/qemu.log | sed -u 's/\r//g' | tee $work/console |
         { grep --line-buffered -E '^(ok |not ok |# )' || true; }

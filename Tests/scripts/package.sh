@@ -93,8 +93,9 @@ rm -rf $start $work/first $work/second
 # --- the run -------------------------------------------------------------------------------------------------------
 
 boot() { # boot NUMBER: until the machine powers off or starts again
+    # machine.sh says why there is a single thread.
     timeout "$timeout_seconds" qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -monitor none \
-        -accel tcg,thread=multi -cpu max -smp 2 -m 2048 -serial "file:$work/boot.$1" -serial stdio \
+        -accel tcg,thread=single -cpu max -smp 2 -m 2048 -serial "file:$work/boot.$1" -serial stdio \
         -drive "file=$work/disk,format=raw,if=virtio,cache=unsafe" -device virtio-rng-pci \
         -netdev user,id=net,restrict=on -device virtio-net-pci,netdev=net \
         -kernel $kernel/vmlinux -initrd $work/initramfs -append "console=ttyS0 net.ifnames=0 panic=-1 systemd.show_status=1" \
