@@ -1,13 +1,13 @@
 public import Primitives
 
-/// What an entry node's proxy has passed to services since its last report. It is sent to the leader, and never stored.
+/// The requests that an entry node has passed to services since its last report. Sent to the leader, never stored.
 public struct DoorTraffic: Hashable, Sendable {
     /// The time between two reports while no request waits for a sleeping service.
     public static let interval = Duration.seconds(2)
 
     /// The time that the report covers.
     public var period: Duration
-    /// Those with ``SiteOrder/isMeasured`` that had requests or have open ones.
+    /// The services with ``SiteOrder/isMeasured`` that had requests or have open ones.
     public var services: [ServiceTraffic]
 
     public init(period: Duration, services: [ServiceTraffic]) {
@@ -56,7 +56,7 @@ extension ServiceTraffic: StructMessage {
 /// Requests that tasks have answered, or failed to answer.
 public struct RequestCounts: Hashable, Sendable {
     public var requests: UInt64
-    /// Those of them with a status from 500 on, or without an answer.
+    /// The requests with a status from 500 on, or without an answer.
     public var errors: UInt64
     /// The sum of the times until their answers began.
     public var milliseconds: UInt64

@@ -1,7 +1,7 @@
 import ClusterModel
 import Primitives
 
-/// What a leader has seen of one version's canary tasks and of the old tasks beside them. A new leader begins again.
+/// A leader's figures of one version's canary tasks and of the old tasks beside them. A new leader begins again.
 struct CanaryTrial: Hashable, Sendable {
     enum Verdict: Hashable, Sendable {
         case undecided
