@@ -38,6 +38,12 @@ FILES = {
 }
 
 
+def choices(argument):
+    """The kind of an argument with a closed set of values, such as "one-of:worker,manager"; nothing for others."""
+    values = (argument.get("completionKind") or {}).get("list", {}).get("values") or argument.get("allValues")
+    return "one-of:" + ",".join(values) if values else ""
+
+
 class Command:
     """A command with its names from the program's on, and the commands below it."""
 
@@ -60,10 +66,12 @@ class Command:
             yield from command.all()
 
     def kind(self):
-        """What its first argument is: a key of LISTS, "file", or nothing."""
+        """What its first argument is: a key of LISTS, "file", its choices, or nothing."""
         if not self.words:
             return ""
         word = self.words[0]
+        if choices(word):
+            return choices(word)
         name = (word.get("valueName") or "").split("=")[0].split("-")[0]
         if name in ("words", "command"):
             return WORDS.get(self.path[-1], "")
@@ -80,11 +88,13 @@ class Option:
         self.help = (data.get("abstract") or "").strip()
         self.default = data.get("defaultValue") or ""
         self.repeats = data.get("isRepeating", False)
-        self.choices = data.get("allValues") or []
+        self.choices = choices(data)
 
     @property
     def kind(self):
         """What its value is, as Command.kind."""
+        if self.choices:
+            return self.choices
         if self.value in ("file", "path") or self.names[-1] in ("--env-file", "--compose-file", "--file"):
             return "file"
         return self.value if self.value in LISTS else ""
@@ -202,6 +212,7 @@ def cases(command, entry):
 # is none.
 SHELL = """_PROGRAM_list() {
     case $1 in
+    one-of:*) echo "${1#*:}" | tr , '\\n' ;;
 {LISTS}
     esac
 }
@@ -216,7 +227,8 @@ _PROGRAM() {
     _PROGRAM_command "$at"
     for word in "${words[@]:1:{COUNT}}"; do
         if [ -n "$skip" ]; then
-            skip=
+            # Bash splits --option=value into three words.
+            [ "$word" = "=" ] || skip=
             continue
         fi
         case $word in
@@ -252,6 +264,7 @@ def bash(command):
         COMPREPLY=($(compgen -W "${below[*]}" -- "$cur"))
         return
     fi
+    [ "$cur" != "=" ] || cur=
     case $kind in
     file)
         compopt -o filenames
@@ -296,6 +309,7 @@ def fish(command):
     lines = [
         f"# Completions of {program} for fish; made from its --help.",
         f"function __{program}_list\n    switch $argv[1]",
+        "        case 'one-of:*'\n            string replace one-of: '' $argv[1] | string split ,",
         *[f"        case {kind}\n            {program} {text} 2>/dev/null" for kind, text in LISTS.items()],
         "    end\nend",
         "# Whether the command on the line is this one.",

@@ -38,6 +38,7 @@ share=$installed/usr/local/share
 # Prints the candidates that zsh gets for the last word; zsh filters them by prefix itself.
 told() { # told PROGRAM WORD...
     zsh -f -c '_describe() { print -l -- "${(@P)argv[-1]}"; }
+        compadd() { _describe "$@"; }
         words=("${@:2}") CURRENT=$(($# - 1))
         source "$1"' zsh "$share/zsh/site-functions/_$1" "$@" 2>&1
 }
@@ -45,6 +46,15 @@ says "zsh completes swarmctl" create: "$(told swarmctl service cr)"
 says "zsh completes swarmd" --state: "$(told swarmd --sta)"
 completed() { fish --no-config -c "source $share/fish/vendor_completions.d/$1.fish; complete -C '$*'" 2>&1 | cut -f 1 | tr '\n' ' '; }
 same "fish completes swarmctl" "create " "$(completed swarmctl service cr)"
+says "zsh completes a value" drain "$(told swarmctl node update --availability dr)"
+same "fish completes a value" "drain " "$(completed swarmctl node update --availability dr)"
+same "fish completes an argument's value" "worker " "$(completed swarmctl token w)"
+offered() { # offered WORD...
+    bash -c 'source "$0"; COMP_WORDS=(swarmctl "$@") COMP_CWORD=$#; _swarmctl; echo "${COMPREPLY[*]}"' \
+        "$share/bash-completion/completions/swarmctl" "$@"
+}
+same "bash completes a value" drain "$(offered node update --availability dr)"
+same "bash completes a value after =" "active pause drain" "$(offered node update --availability =)"
 same "fish completes swarmd" "--state " "$(completed swarmd --sta)"
 
 echo "# make uninstall"

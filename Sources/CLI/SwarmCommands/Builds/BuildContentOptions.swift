@@ -13,7 +13,8 @@ struct BuildContentOptions: ParsableArguments {
     @Option(help: "Add a label to the image: NAME=VALUE; repeatable") var label: [String] = []
     @Option(help: "Stage to build (default: the last one)") var target: String?
     @Option(help: "Platform of the image; only the node's own is supported") var platform: String?
-    @Option(help: "Network of RUN commands: default, none or host") var network = "default"
+    @Option(help: "Network of RUN commands: default, none or host", completion: .list(["default", "none", "host"]))
+    var network = "default"
     @Flag(help: "Do not use the build cache") var noCache = false
     @Flag(help: "Always pull the images in FROM, even if the node has them") var pull = false
     @Option(help: "Reuse layers of an image or of a cache in a registry: NAME or type=registry,ref=NAME; repeatable")

@@ -24,7 +24,8 @@ struct InitCommand: EngineCommand {
         name: .customLong("default-addr-pool-mask-length"), help: "Prefix length of subnets from the pool (default: 24)"
     )
     var maskLength: UInt8?
-    @Option(help: "Availability for tasks: active, pause or drain") var availability = "active"
+    @Option(help: "Availability for tasks: active, pause or drain", completion: .list(["active", "pause", "drain"]))
+    var availability = "active"
     @Flag(help: "Require a key to unlock managers after a restart") var autolock = false
     @Option(help: "Number of ended tasks to keep per replica (default: 5)") var taskHistoryLimit: UInt64?
     @Option(help: "Validity of node certificates (default: 2160h)") var certExpiry: String?
@@ -84,7 +85,8 @@ struct JoinCommand: EngineCommand {
     @Option(help: "Address at which other nodes reach this one: ADDRESS|INTERFACE[:PORT]") var advertiseAddr: String?
     @Option(help: "Address to listen on: ADDRESS[:PORT] (default: 0.0.0.0:2377)") var listenAddr: String?
     @Option(help: "Address for traffic between containers (default: the advertised one)") var dataPathAddr: String?
-    @Option(help: "Availability for tasks: active, pause or drain") var availability = "active"
+    @Option(help: "Availability for tasks: active, pause or drain", completion: .list(["active", "pause", "drain"]))
+    var availability = "active"
     @Option(name: .customLong("label"), help: "Add a label to the node: KEY=VALUE; repeatable") var labels: [String] =
         []
     @Flag(help: "Return to the cluster as the same node, with its tasks and volumes") var renew = false

@@ -155,7 +155,9 @@ struct ContainerUpdateCommand: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var resources: ResourceOptions
-    @Option(help: "Restart policy: no, always, unless-stopped or on-failure[:TIMES]") var restart: String?
+    @Option(
+        help: "Restart policy: no, always, unless-stopped or on-failure[:TIMES]",
+        completion: .list(["no", "always", "unless-stopped", "on-failure"])) var restart: String?
     @Argument(help: "Names or IDs of containers") var containers: [ContainerName]
 
     func run(_ engine: EngineClient) async throws {

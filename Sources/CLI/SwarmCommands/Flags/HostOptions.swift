@@ -6,8 +6,9 @@ import Primitives
 struct HostOptions: ParsableArguments {
     @Flag(inversion: .prefixedNo, help: "Give containers extended privileges: they can do everything that root can")
     var privileged: Bool?
-    @Option(help: "PID namespace: host or private") var pid: String?
-    @Option(help: "IPC namespace: host, private or none") var ipc: String?
+    @Option(help: "PID namespace: host or private", completion: .list(["host", "private"])) var pid: String?
+    @Option(help: "IPC namespace: host, private or none", completion: .list(["host", "private", "none"])) var ipc:
+        String?
     @Option(help: "UTS namespace: host, or '' for their own") var uts: String?
     /// The managers reject these hidden options with a specific error, unless the value matches the actual behavior.
     @Option(help: .hidden) var userns: String?

@@ -38,7 +38,9 @@ struct SpecOptions: ParsableArguments {
             "What the service's name resolves to: stable for two virtual IPs, vip for one, dnsrr for the tasks' addresses (default: stable)",
         completion: .list([StableNames.mode, "vip", "dnsrr"])
     ) var endpointMode: String?
-    @Option(help: "Log driver: json-file, local, syslog, journald, gelf, fluentd or none (default: json-file)")
+    @Option(
+        help: "Log driver: json-file, local, syslog, journald, gelf, fluentd or none (default: json-file)",
+        completion: .list(["json-file", "local", "syslog", "journald", "gelf", "fluentd", "none"]))
     var logDriver: String?
     @Option(name: .customLong("log-opt"), help: "Log driver option, such as max-size=10m; repeatable")
     var logOptions: [String] = []

@@ -55,8 +55,12 @@ struct NetworkCreate: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Name of the network") var name: String
-    @Option(name: .shortAndLong, help: "Driver: overlay, macvlan or bridge") var driver = "overlay"
-    @Option(help: "Scope: swarm or local (default: swarm for overlay, else local)") var scope: String?
+    @Option(
+        name: .shortAndLong, help: "Driver: overlay, macvlan or bridge",
+        completion: .list(["overlay", "macvlan", "bridge"])) var driver = "overlay"
+    @Option(
+        help: "Scope: swarm or local (default: swarm for overlay, else local)", completion: .list(["swarm", "local"]))
+    var scope: String?
     @Flag(help: "Only store settings on this node, for networks with --config-from") var configOnly = false
     @Option(help: "Take the settings from this config-only network") var configFrom: String?
     @Option(help: "Subnet: CIDR (default: a free one of the cluster's address pool); repeat it for IPv4 and IPv6")

@@ -18,7 +18,9 @@ struct CreateOptions: ParsableArguments {
     @OptionGroup(title: "More limits") var limits: FixedLimitOptions
     @OptionGroup(title: "Isolation") var isolation: IsolationOptions
     @OptionGroup(title: "Health") var health: HealthOptions
-    @Option(help: "Log driver: json-file, local, syslog, journald, gelf, fluentd or none (default: json-file)")
+    @Option(
+        help: "Log driver: json-file, local, syslog, journald, gelf, fluentd or none (default: json-file)",
+        completion: .list(["json-file", "local", "syslog", "journald", "gelf", "fluentd", "none"]))
     var logDriver: String?
     @Option(help: "Log driver option, such as max-size=10m; repeatable") var logOpt: [String] = []
 

@@ -14,7 +14,9 @@ struct IsolationOptions: ParsableArguments {
     /// The hidden options are passed on, so that the daemon rejects unsupported values with a specific error.
     @Option(help: .hidden) var gpus: [String] = []
     @Option(help: "Kernel parameter: KEY=VALUE; repeatable") var sysctl: [String] = []
-    @Option(help: "IPC namespace: private, shareable, host, none or container:NAME") var ipc: String?
+    @Option(
+        help: "IPC namespace: private, shareable, host, none or container:NAME",
+        completion: .list(["private", "shareable", "host", "none"])) var ipc: String?
     @Option(help: "PID namespace: host or container:NAME (default: its own)") var pid: String?
     @Option(help: "UTS namespace: host (default: its own)") var uts: String?
     @Option(help: "User namespace: only host is supported") var userns: String?

@@ -6,7 +6,9 @@ import DockerSchema
 struct ProgramOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Keep standard input open") var interactive = false
     @Flag(name: .shortAndLong, help: "Allocate a terminal") var tty = false
-    @Option(name: .shortAndLong, help: "Attach only to stdin, stdout or stderr; repeatable") var attach: [String] = []
+    @Option(
+        name: .shortAndLong, help: "Attach only to stdin, stdout or stderr; repeatable",
+        completion: .list(["stdin", "stdout", "stderr"])) var attach: [String] = []
     @Option(name: .shortAndLong, help: "Environment variable: KEY=VALUE, or KEY for its current value here; repeatable")
     var env: [String] = []
     @Option(help: "Read KEY=VALUE lines from this file; repeatable") var envFile: [String] = []
@@ -20,7 +22,9 @@ struct ProgramOptions: ParsableArguments {
     var initProcess: Bool?
     @Option(help: "Signal that stops the container (default: the image's, or SIGTERM)") var stopSignal: String?
     @Option(help: "Seconds to wait before killing the container on stop (default: 10)") var stopTimeout: Int?
-    @Option(help: "Restart policy: no, always, unless-stopped or on-failure[:TIMES] (default: no)") var restart: String?
+    @Option(
+        help: "Restart policy: no, always, unless-stopped or on-failure[:TIMES] (default: no)",
+        completion: .list(["no", "always", "unless-stopped", "on-failure"])) var restart: String?
     @Flag(name: .customLong("rm"), help: "Remove the container and its anonymous volumes when it exits") var remove =
         false
     @Option(name: .shortAndLong, help: "Add a label: KEY=VALUE; repeatable") var label: [String] = []
