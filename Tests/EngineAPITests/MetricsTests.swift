@@ -205,6 +205,8 @@ private final class Complaints: Sendable {
             #expect(try await client.get(path).decoded([Docker.ContainerStats].self).allSatisfy { !$0.id.isEmpty })
             let machine = try await client.get(path + "&machine=1").decoded([Docker.ContainerStats].self).first
             #expect(machine?.id == "" && machine?.cpu_stats.cpu_usage.total_usage == 7_500_000_000)
+            let disk = try #require(machine?.disk_stats)
+            #expect([disk.used_bytes, disk.total_bytes, disk.used_inodes, disk.total_inodes] == [30, 100, 0, 0])
         }
     }
 

@@ -168,7 +168,7 @@ import Testing
         let options = try OutputOptions.with()
         let narrow = try listing.lines(options, width: 60)
         #expect(narrow.allSatisfy { $0.count <= 60 } && narrow[0].hasPrefix("NAME ") && !narrow[0].contains("PORTS"))
-        #expect(narrow[1].hasPrefix("shop_nginx.1   registry") && narrow[1].hasSuffix("…   Running 2 minutes ago"))
+        #expect(narrow[1] == "shop_nginx.1   nginx:1.29   Running 2 min ago")
         #expect(try listing.lines(options, width: 100).first?.hasPrefix("ID ") == true)
         #expect(try listing.lines(options, width: nil).first?.hasSuffix("PORTS") == true)
     }

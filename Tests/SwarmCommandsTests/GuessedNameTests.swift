@@ -70,6 +70,33 @@ import Testing
         }
     }
 
+    @Test func prettyInspectionShowsTheContentOfConfigsOnly() async throws {
+        try await FakeEngine.serve { engine in
+            let file = FileManager.default.temporaryDirectory.appendingPathComponent("content-\(UUID().uuidString)")
+            try Data("port=80".utf8).write(to: file)
+            defer { try? FileManager.default.removeItem(at: file) }
+            for kind in ["secret", "config"] {
+                _ = try await swarmctl(kind, "create", "-l", "team=shop", "conf", file.path, on: engine)
+                let shown = try await swarmctl(kind, "inspect", "--pretty", "conf", on: engine)
+                #expect(shown.stdout.hasPrefix("conf\n  id "), "\(shown)")
+                #expect(shown.stdout.hasSuffix("labels.team   shop\n" + (kind == "config" ? "\nport=80\n" : "")))
+                #expect(try await swarmctl(kind, "inspect", "--pretty", "-f", "json", "conf", on: engine).status == 64)
+            }
+        }
+    }
+
+    @Test func anAmbiguousIDListsTheMatches() async throws {
+        try await FakeEngine.serve { engine in
+            var node = try #require(try await engine.cluster.tables().nodes.sorted.first)
+            (node.manager, node.spec.role, node.status.state) = (nil, .worker, .down)
+            node.id = NodeID(value: 78)
+            node.description?.hostname = "n2"
+            try await engine.cluster.apply([.create(.node(node))])
+            let result = try await swarmctl("node", "inspect", String("\(node.id)".prefix(20)), on: engine)
+            #expect(result.status == 1 && result.stderr.contains("\(node.id) (n2, down)"), "\(result)")
+        }
+    }
+
     /// A reinstalled machine leaves its old node entry behind.
     @Test func anAmbiguousNodeNameListsTheMatches() async throws {
         try await FakeEngine.serve { engine in

@@ -22,6 +22,8 @@ public enum EngineLimits {
     /// Timeout for a demoted manager to leave Raft before its node is removed.
     static let demotionWait = Duration.seconds(10)
     static let demotionPollInterval = Duration.milliseconds(100)
+    /// Objects that the error for an ambiguous name or ID lists.
+    static let listedMatches = 10
     /// Maximum size of a JSON request body.
     public static let jsonBodyBytes = 4 << 20
     /// Maximum body size for requests answered on an event loop: 64 KiB of JSON take less than a millisecond.

@@ -30,7 +30,19 @@ enum CommandLimits {
     static let namedTasks = 3
     /// Minimum width of a truncated column.
     static let columnCharacters = 8
+    /// A list leaves a column out rather than truncate it below this width.
+    static let readableColumnCharacters = 12
+    /// Spaces between the columns of a list that is too wide for the terminal.
+    static let narrowGapCharacters = 2
+    /// Length of the ID of a cluster object, and of any ID in a list.
+    static let idCharacters = 25
     static let shortIDCharacters = 12
+    /// Services whose tasks one list fetches to explain their state.
+    static let explainedServices = 50
+    /// Time in which `node ls` starts to ask nodes for their disks, and the timeout of each request.
+    static let diskAnswerSeconds: Int64 = 2
+    /// Share of a disk's space or inodes from which `node ls` marks the node; the same as in the alert rules.
+    static let fullDiskPercent = 90
     /// Chunk size of uploads.
     static let uploadPieceBytes = 1 << 18
     /// Chunk size for a program's streams.

@@ -6,26 +6,30 @@ import Primitives
 enum Lookup {
     /// - Throws: ``Failure`` with code `notFound`; `invalidArgument` when several match.
     static func node(_ text: String, in tables: ClusterTables) throws(Failure) -> Node {
-        let named = tables.nodes.sorted.filter { $0.hostname == text }
-        if named.count > 1 {
-            // A reinstalled machine leaves its old node behind, with the same host name.
-            let ids = named.map { "\($0.id) (\($0.status.state))" }.joined(separator: ", ")
-            throw Failure(
-                .invalidArgument, "node \(text) is ambiguous (\(named.count) matches found): use one of the IDs \(ids)")
-        }
-        return try find(text, kind: "node", in: tables.nodes) { named }
+        // A reinstalled machine leaves its old node behind, with the same host name.
+        try find(
+            text, kind: "node", in: tables.nodes,
+            describe: { "\($0.id) (\($0.hostname == text ? "" : $0.hostname + ", ")\($0.status.state))" }
+        ) { tables.nodes.sorted.filter { $0.hostname == text } }
     }
 
     static func service(_ text: String, in tables: ClusterTables) throws(Failure) -> Service {
-        try find(text, kind: "service", in: tables.services) { tables.service(named: text).map { [$0] } ?? [] }
+        try find(text, kind: "service", in: tables.services, describe: { "\($0.id) (\($0.spec.name))" }) {
+            tables.service(named: text).map { [$0] } ?? []
+        }
     }
 
     static func task(_ text: String, in tables: ClusterTables) throws(Failure) -> ClusterTask {
-        try find(text, kind: "task", in: tables.tasks) { tables.tasks.sorted.filter { $0.name == text } }
+        try find(text, kind: "task", in: tables.tasks, describe: { "\($0.id) (\($0.status.state))" }) {
+            tables.tasks.sorted.filter { $0.name == text }
+        }
     }
 
     static func network(_ text: String, in tables: ClusterTables) throws(Failure) -> Network {
-        try find(text, kind: "network", in: tables.networks, where: { !$0.isRemoved }) {
+        try find(
+            text, kind: "network", in: tables.networks, where: { !$0.isRemoved },
+            describe: { "\($0.id) (\($0.spec.name))" }
+        ) {
             tables.network(named: text).map { [$0] } ?? []
         }
     }
@@ -38,32 +42,42 @@ enum Lookup {
     }
 
     static func secret(_ text: String, in tables: ClusterTables) throws(Failure) -> Secret {
-        try find(text, kind: "secret", in: tables.secrets) { tables.secret(named: text).map { [$0] } ?? [] }
+        try find(text, kind: "secret", in: tables.secrets, describe: { "\($0.id) (\($0.name))" }) {
+            tables.secret(named: text).map { [$0] } ?? []
+        }
     }
 
     static func config(_ text: String, in tables: ClusterTables) throws(Failure) -> Config {
-        try find(text, kind: "config", in: tables.configs) { tables.config(named: text).map { [$0] } ?? [] }
+        try find(text, kind: "config", in: tables.configs, describe: { "\($0.id) (\($0.name))" }) {
+            tables.config(named: text).map { [$0] } ?? []
+        }
     }
 
     private static func find<Tag, Object>(
         _ text: String, kind: String, in table: Table<Tag, Object>, where isThere: (Object) -> Bool = { _ in true },
-        named: () -> [Object]
+        describe: (Object) -> String, named: () -> [Object]
     ) throws(Failure) -> Object {
         if let id = Identifier<Tag>(text), let object = table[id], isThere(object) { return object }
         let byName = named()
         if let object = byName.first {
-            guard byName.count == 1 else { throw ambiguous(kind, text, byName.count) }
+            guard byName.count == 1 else { throw ambiguous(kind, text, byName, describe) }
             return object
         }
         let ids = text.isEmpty ? [] : table.ids(prefix: text).filter { table[$0].map(isThere) ?? false }
-        guard ids.count <= 1 else { throw ambiguous(kind, text, ids.count) }
+        guard ids.count <= 1 else { throw ambiguous(kind, text, ids.compactMap { table[$0] }, describe) }
         guard let id = ids.first, let object = table[id] else {
             throw Failure(.notFound, "\(kind) \(text) not found")
         }
         return object
     }
 
-    private static func ambiguous(_ kind: String, _ text: String, _ count: Int) -> Failure {
-        Failure(.invalidArgument, "\(kind) \(text) is ambiguous (\(count) matches found)")
+    private static func ambiguous<Object>(
+        _ kind: String, _ text: String, _ matches: [Object], _ describe: (Object) -> String
+    ) -> Failure {
+        let listed = matches.prefix(EngineLimits.listedMatches).map(describe).joined(separator: ", ")
+        let rest = matches.count > EngineLimits.listedMatches ? ", …" : ""
+        return Failure(
+            .invalidArgument,
+            "\(kind) \(text) is ambiguous (\(matches.count) matches found): use one of the IDs \(listed)\(rest)")
     }
 }

@@ -7,6 +7,8 @@ import Primitives
 struct UsageText {
     let id: String
     let name: String
+    /// Only the machine has one.
+    var disk: MachineReading.Disk?
 
     /// - Parameter former: the previous reading, if any.
     /// - Returns: nil if the container was removed.
@@ -33,6 +35,7 @@ struct UsageText {
         }
         json.add("]},\"cpu_stats\":")
         json.add(processorTimesOf: usage)
+        if let disk { json.add(disk) }
         json.add(",\"id\":", id)
         json.add(",\"memory_stats\":{")
         if let usage { json.add(memoryOf: usage) }
@@ -53,6 +56,14 @@ struct UsageText {
 }
 
 extension HandwrittenJSON {
+    fileprivate mutating func add(_ disk: MachineReading.Disk) {
+        add(",\"disk_stats\":{\"total_bytes\":", disk.bytes)
+        add(",\"total_inodes\":", disk.inodes)
+        add(",\"used_bytes\":", disk.usedBytes)
+        add(",\"used_inodes\":", disk.inodes - min(disk.inodes, disk.freeInodes))
+        add("}")
+    }
+
     fileprivate mutating func add(_ device: ContainerUsage.BlockDevice, _ operation: String, _ bytes: UInt64) {
         add("{\"major\":", device.major)
         add(",\"minor\":", device.minor)

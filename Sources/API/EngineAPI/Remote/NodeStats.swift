@@ -22,8 +22,9 @@ extension EngineAPI {
         if let machine {
             // Without containers, `usage` has not waited for the sampling interval.
             if subjects.isEmpty, !isOneShot { try await Task.sleep(for: EngineLimits.statsPause) }
-            let text = UsageText(id: "", name: "")
-                .json(.running(await machine.machine().usage), after: former.map { .running($0) })
+            let reading = await machine.machine()
+            let text = UsageText(id: "", name: "", disk: reading.disk)
+                .json(.running(reading.usage), after: former.map { .running($0) })
             texts.insert(contentsOf: text.map { [$0] } ?? [], at: 0)
         }
         return Reply.list(texts: texts)

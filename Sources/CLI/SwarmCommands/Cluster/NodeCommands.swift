@@ -29,14 +29,28 @@ struct NodeList: EngineCommand {
             ["nodes"], try EngineClient.filters(parsing: filter), as: [Docker.Node].self)
         let swarm = try await engine.get(["info"], as: Docker.Info.self).Swarm
         let isPlain = output.quiet || output.format != nil
-        let rows = nodes.map { NodeList.row($0, own: swarm.NodeID, tls: swarm.Cluster?.TLSInfo, forQuiet: isPlain) }
-            .sorted { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
+        var rows = nodes.map { NodeList.row($0, own: swarm.NodeID, tls: swarm.Cluster?.TLSInfo, forQuiet: isPlain) }
+        var disks = NodeDisks()
+        if output.isForTerminal {
+            disks = await NodeDisks(of: nodes, engine)
+            rows = zip(rows, nodes).map { NodeList.terminalRow($0, id: $1.ID, disk: disks.troubles[$1.ID]) }
+        }
+        rows.sort { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
         try Listing(
             columns: [
                 ("ID", "ID"), ("HOSTNAME", "Hostname"), ("STATUS", "StatusText"), ("AVAILABILITY", "Availability"),
                 ("MANAGER STATUS", "ManagerStatus"), ("ENGINE VERSION", "EngineVersion"),
-            ], rows: rows
+            ], rows: rows, needsID: Set(rows.map { $0["Hostname"] }).count < rows.count
         ).print(output)
+        if let warning = disks.warning { Console.error("WARNING: \(warning)") }
+    }
+
+    /// Shortens the ID, and adds the trouble of the node's disk to its status.
+    static func terminalRow(_ row: [String: String], id: String, disk: String?) -> [String: String] {
+        var row = row
+        row["ID"] = row["ID"]?.replacing(id, with: id.shortID(false))
+        if let disk { row["StatusText", default: ""] += " (\(disk))" }
+        return row
     }
 
     /// - Parameter tls: the current issuer of node certificates.
@@ -84,9 +98,7 @@ struct NodeInspect: EngineCommand {
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
     @Flag(help: "Print a human-readable summary") var pretty = false
 
-    func validate() throws {
-        if pretty, format != nil { throw ValidationError("--pretty and --format cannot be used together") }
-    }
+    func validate() throws { try PrettyInspection.validate(pretty, format: format) }
 
     func run(_ engine: EngineClient) async throws {
         if pretty { return try await PrettyInspection.show(nodes: nodes, engine) }

@@ -38,7 +38,7 @@ enum Payloads {
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
         let rows = payloads.sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }.map { payload in
             [
-                "ID": payload.ID, "Name": payload.Spec.Name ?? "",
+                "ID": payload.ID.shortID(!output.isForTerminal), "Name": payload.Spec.Name ?? "",
                 "CreatedAt": Humanize.ago(payload.CreatedAt, now: now),
                 "UpdatedAt": Humanize.ago(payload.UpdatedAt, now: now), "Labels": LabelText.text(payload.Spec.Labels),
             ]
@@ -97,8 +97,12 @@ struct SecretInspect: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of secrets") var secrets: [String]
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
+    @Flag(help: "Print a human-readable summary") var pretty = false
+
+    func validate() throws { try PrettyInspection.validate(pretty, format: format) }
 
     func run(_ engine: EngineClient) async throws {
+        if pretty { return try await PrettyInspection.show("secrets", secrets, engine) }
         try await Inspection.show("secrets", secrets, format: format, engine)
     }
 }
@@ -159,8 +163,12 @@ struct ConfigInspect: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of configs") var configs: [String]
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
+    @Flag(help: "Print a human-readable summary, and the content") var pretty = false
+
+    func validate() throws { try PrettyInspection.validate(pretty, format: format) }
 
     func run(_ engine: EngineClient) async throws {
+        if pretty { return try await PrettyInspection.show("configs", configs, engine) }
         try await Inspection.show("configs", configs, format: format, engine)
     }
 }

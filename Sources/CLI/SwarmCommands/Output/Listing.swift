@@ -20,6 +20,10 @@ extension OutputOptions {
     /// Whether the output is a table for humans. Other formats may be read by programs.
     var isTable: Bool { format == nil || format?.hasPrefix("table") == true }
 
+    /// Whether the output is the default table on a terminal. Only that table may change between versions, because no
+    /// script reads it.
+    var isForTerminal: Bool { (format ?? "table") == "table" && !quiet && !isWhole && Console.width != nil }
+
     /// Creates the options for a command that declares its own output flags.
     static func with(format: String? = nil, isWhole: Bool = false) throws -> OutputOptions {
         var options = try parse([])
@@ -41,6 +45,9 @@ struct Listing {
     var labels: [[String: String]] = []
     /// The field of a column that is never truncated. If it makes the table too wide, it is printed on separate lines.
     var whole: String?
+    /// See ``TerminalTable``.
+    var needsID = false
+    var hasTaskNames = false
 
     func print(_ options: OutputOptions) throws {
         for line in try lines(options, width: options.isWhole ? nil : Console.width) { Console.line(line) }
@@ -71,40 +78,18 @@ struct Listing {
 }
 
 extension Listing {
-    /// Fields whose columns are truncated last.
-    private static let important: Set<String> = [
-        "Name", "Names", "Hostname", "Replicas", "Status", "StatusText", "CurrentState",
-    ]
-
     private func tableLines(width: Int?) -> [String] {
-        func lines(_ columns: [(title: String, field: String)], width: Int?) -> [String] {
-            func table(_ columns: [(title: String, field: String)]) -> TextTable {
-                let body = rows.map { row in columns.map { row[$0.field] ?? "" } }
-                let important = columns.indices.filter { Listing.important.contains(columns[$0].field) }
-                return TextTable(rows: [columns.map(\.title)] + body, important: Set(important))
-            }
-            guard let width else { return table(columns).lines(width: nil) }
-            var columns = columns
-            func isTooWide() -> Bool { table(columns).lines(width: nil).contains { $0.count > width } }
-            if isTooWide(), !rows.isEmpty {
-                columns.removeAll { column in rows.allSatisfy { ($0[column.field] ?? "").isEmpty } }
-            }
-            // The ID column can be dropped, because commands accept names wherever they accept IDs.
-            if isTooWide(), columns.contains(where: { ["Name", "Names"].contains($0.field) }) {
-                columns.removeAll { $0.field == "ID" }
-            }
-            return table(columns).lines(width: width)
+        let others = columns.filter { $0.field != whole }
+        guard let width else {
+            // Scripts expect the value on the row's line. As the last column, it widens no other line.
+            let all = others + columns.filter { $0.field == whole }
+            return TextTable(rows: [all.map(\.title)] + rows.map { row in all.map { row[$0.field] ?? "" } })
+                .lines(width: nil)
         }
-        guard let whole, let index = columns.firstIndex(where: { $0.field == whole }) else {
-            return lines(columns, width: width)
-        }
-        var others = columns
-        let column = others.remove(at: index)
-        // Scripts expect the value on the row's line. As the last column, it widens no other line.
-        guard let width else { return lines(others + [column], width: nil) }
-        let all = lines(columns, width: nil)
-        if all.allSatisfy({ $0.count <= width }) { return all }
-        return zip([""] + rows.map { $0[whole] ?? "" }, lines(others, width: width)).flatMap { text, line in
+        var table = TerminalTable(columns: columns, rows: rows, needsID: needsID, hasTaskNames: hasTaskNames)
+        guard let whole, !table.fits(width: width) else { return table.lines(width: width) }
+        table.columns = others
+        return zip([""] + rows.map { $0[whole] ?? "" }, table.lines(width: width)).flatMap { text, line in
             text.isEmpty ? [line] : [line, "    " + text]
         }
     }

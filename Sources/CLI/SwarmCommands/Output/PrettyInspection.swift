@@ -1,9 +1,14 @@
+import ArgumentParser
 import DockerSchema
 import Foundation
 import Primitives
 
 /// The output of `inspect --pretty`: one line per setting.
 enum PrettyInspection {
+    static func validate(_ isPretty: Bool, format: String?) throws {
+        if isPretty, format != nil { throw ValidationError("--pretty and --format cannot be used together") }
+    }
+
     static func show(services names: [String], _ engine: EngineClient) async throws {
         let networks = try await engine.get(
             ["networks"], try EngineClient.filters([("scope", "swarm")]), as: [Docker.Network].self)
@@ -53,6 +58,22 @@ enum PrettyInspection {
             ]
             lines += (node.Spec.Labels ?? [:]).sorted { $0.key < $1.key }.map { ("labels.\($0.key)", $0.value) }
             print(description?.Hostname ?? node.ID, lines)
+        }
+    }
+
+    /// - Parameter kind: `secrets` or `configs`. The daemon sends only the content of configs.
+    static func show(_ kind: String, _ names: [String], _ engine: EngineClient) async throws {
+        for name in names {
+            let payload = try await engine.get([kind, name], as: Docker.Payload.self)
+            var lines = [
+                ("id", payload.ID), ("created", ago(payload.CreatedAt)), ("updated", ago(payload.UpdatedAt)),
+                ("template_driver", payload.Spec.Templating?.Name ?? ""),
+            ]
+            lines += (payload.Spec.Labels ?? [:]).sorted { $0.key < $1.key }.map { ("labels.\($0.key)", $0.value) }
+            print(payload.Spec.Name ?? payload.ID, lines)
+            guard let content = payload.Spec.Data.flatMap(DockerJSON.bytes(base64:)), !content.isEmpty else { continue }
+            let newline = UInt8(ascii: "\n")
+            Console.write(bytes: [newline] + content + (content.last == newline ? [] : [newline]))
         }
     }
 

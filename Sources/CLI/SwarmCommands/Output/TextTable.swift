@@ -3,6 +3,8 @@ struct TextTable {
     var rows: [[String]]
     /// Indexes of the columns that are truncated last.
     var important: Set<Int> = []
+    /// Spaces between two columns.
+    var gap = 3
 
     /// - Parameter width: the line width. The widest columns are truncated to fit; nil truncates nothing.
     func lines(width: Int?) -> [String] {
@@ -19,18 +21,16 @@ struct TextTable {
                 let cut = cell.count > width ? cell.prefix(max(0, width - 1)) + "…" : cell[...]
                 return cut + String(repeating: " ", count: width - cut.count)
             }
-            var line = cells.joined(separator: TextTable.gap)
+            var line = cells.joined(separator: String(repeating: " ", count: gap))
             while line.last == " " { line.removeLast() }
             return line
         }
     }
 
-    private static let gap = "   "
-
     private func fitted(_ widths: [Int], width: Int) -> [Int] {
         var widths = widths
         for columns in [widths.indices.filter { !important.contains($0) }, Array(widths.indices)] {
-            while widths.reduce(0, +) + (widths.count - 1) * TextTable.gap.count > width {
+            while widths.reduce(0, +) + (widths.count - 1) * gap > width {
                 guard let widest = columns.max(by: { widths[$0] < widths[$1] }),
                     widths[widest] > CommandLimits.columnCharacters
                 else { break }

@@ -26,21 +26,26 @@ struct ServiceList: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let services = try await engine.get(
             ["services"], try EngineClient.filters(parsing: filter) + [("status", "true")], as: [Docker.Service].self)
-        try ServiceListing.print(services, output)
+        try await ServiceListing.print(services, engine, output)
     }
 }
 
 /// The table of `service ls` and `stack services`.
 enum ServiceListing {
-    static func print(_ services: [Docker.Service], _ output: OutputOptions) throws {
-        let rows = services.sorted { ($0.Spec.Name ?? "", $0.ID) < ($1.Spec.Name ?? "", $1.ID) }
-            .map { row($0, output) }
-        try Listing(
+    static func print(_ services: [Docker.Service], _ engine: EngineClient, _ output: OutputOptions) async throws {
+        let sorted = services.sorted { ($0.Spec.Name ?? "", $0.ID) < ($1.Spec.Name ?? "", $1.ID) }
+        var listing = Listing(
             columns: [
                 ("ID", "ID"), ("NAME", "Name"), ("MODE", "Mode"), ("REPLICAS", "Replicas"), ("IMAGE", "Image"),
                 ("PORTS", "Ports"),
-            ], rows: rows
-        ).print(output)
+            ], rows: sorted.map { row($0, output) })
+        if output.isForTerminal {
+            let notes = await ServiceTrouble.notes(on: sorted, engine)
+            for (index, service) in sorted.enumerated() { listing.rows[index]["Note"] = notes[service.ID] }
+            if !notes.isEmpty { listing.columns.append(("NOTE", "Note")) }
+            listing.whole = "Note"
+        }
+        try listing.print(output)
     }
 
     static func row(_ service: Docker.Service, _ output: OutputOptions) -> [String: String] {
@@ -136,9 +141,7 @@ struct ServiceInspect: EngineCommand {
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
     @Flag(help: "Print a human-readable summary, in the terms of compose files") var pretty = false
 
-    func validate() throws {
-        if pretty, format != nil { throw ValidationError("--pretty and --format cannot be used together") }
-    }
+    func validate() throws { try PrettyInspection.validate(pretty, format: format) }
 
     func run(_ engine: EngineClient) async throws {
         guard pretty else { return try await Inspection.show("services", services, format: format, engine) }

@@ -8,30 +8,38 @@ enum TaskListing {
         _ tasks: [Docker.Task], _ engine: EngineClient, _ output: OutputOptions, resolves: Bool
     ) async throws {
         let names = try await engine.nodeNames()
-        let rows = rows(of: tasks, nodes: resolves ? names : [:], now: LocalTime.now, output)
+        let rows = rows(
+            of: tasks, nodes: resolves ? names : [:], now: LocalTime.now, output, isForTerminal: output.isForTerminal)
         try Listing(
             columns: [
                 ("ID", "ID"), ("NAME", "Name"), ("IMAGE", "Image"), ("NODE", "Node"),
                 ("DESIRED STATE", "DesiredState"), ("CURRENT STATE", "CurrentState"), ("ERROR", "Error"),
                 ("PORTS", "Ports"),
-            ], rows: rows, whole: "Error"
+            ], rows: rows, whole: "Error", hasTaskNames: true
         ).print(output)
     }
 
     /// Each slot's newest task comes first, with earlier ones indented below it.
+    ///
+    /// - Parameter isForTerminal: puts the tasks that are wanted first and does not indent them, such as one that
+    ///   serves next to a canary or after a failed update. Also marks tasks that should stop, because the terminal may
+    ///   have no room for the desired state.
     static func rows(
-        of tasks: [Docker.Task], nodes: [String: String], now: Timestamp, _ output: OutputOptions
+        of tasks: [Docker.Task], nodes: [String: String], now: Timestamp, _ output: OutputOptions,
+        isForTerminal: Bool = false
     ) -> [[String: String]] {
         let sorted = tasks.sorted { a, b in
             let (left, right) = (key(a), key(b))
             if left != right { return left < right }
+            if isForTerminal, a.isWanted != b.isWanted { return a.isWanted }
             return (a.CreatedAt, a.ID) > (b.CreatedAt, b.ID)
         }
         let isTable = output.isTable
         var last = ""
         return sorted.map { task in
             let short = place(task)
-            let isEarlier = short == last
+            let isEarlier = short == last && !(isForTerminal && task.isWanted)
+            let stopMark = isForTerminal && !task.isWanted && !task.hasEnded ? " (to stop)" : ""
             last = short
             let image = task.Spec.ContainerSpec?.Image ?? ""
             let error = task.Status.Err ?? ""
@@ -45,7 +53,7 @@ enum TaskListing {
                 "Node": task.NodeID.map { nodes[$0] ?? $0 } ?? "",
                 "DesiredState": task.DesiredState.capitalizedFirst,
                 "CurrentState": task.Status.State.capitalizedFirst + " "
-                    + Humanize.ago(task.Status.Timestamp, now: now).lowercasedFirst + task.canaryMark,
+                    + Humanize.ago(task.Status.Timestamp, now: now).lowercasedFirst + task.canaryMark + stopMark,
                 "Error": [quoted, note].compactMap { $0 }.joined(separator: "; "),
                 "Ports": PortText.text(ports, output),
             ]

@@ -152,7 +152,7 @@ struct StackServices: EngineCommand {
         let filters = try EngineClient.filters(parsing: filter, adding: [EngineClient.stackFilter(name)])
         let services = try await engine.get(["services"], filters + [("status", "true")], as: [Docker.Service].self)
         if services.isEmpty, filter.isEmpty { throw CommandFailure("stack \(name) has no services") }
-        try ServiceListing.print(services, output)
+        try await ServiceListing.print(services, engine, output)
     }
 }
 

@@ -109,7 +109,7 @@ enum BackupListing {
             ("BACKUP", "ID"), ("VOLUME", "Name"), ("NODE", "Node"), ("TIME", "Time"), ("KIND", "Kind"),
             ("REPOSITORY", "Repository"),
         ]
-        try Listing(columns: columns, rows: rows).print(output)
+        try Listing(columns: columns, rows: rows, needsID: true).print(output)
         if !list.Warnings.isEmpty { throw CommandFailure(list.Warnings.joined(separator: "\n")) }
     }
 }

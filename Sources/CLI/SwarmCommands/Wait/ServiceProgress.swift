@@ -204,6 +204,9 @@ struct ServiceProgress: Hashable {
 }
 
 extension Docker.Task {
+    /// Whether the task should run, now or after its predecessor or a restart delay. Tasks of jobs should complete.
+    var isWanted: Bool { ["ready", "running", "complete"].contains(DesiredState) }
+
     var hasEnded: Bool {
         ["complete", "shutdown", "failed", "rejected", "remove", "orphaned"].contains(Status.State)
     }

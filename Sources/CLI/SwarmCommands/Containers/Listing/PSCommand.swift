@@ -39,6 +39,9 @@ struct PSCommand: EngineCommand {
                 ("STATUS", "Status"), ("PORTS", "Ports"), ("NAMES", "Names"),
             ], rows: containers.map { $0.fields(now: now, isWhole: output.isWhole) })
         listing.labels = containers.map(\.Labels)
+        // Tasks of one slot have the same short name.
+        listing.hasTaskNames = containers.contains { $0.Labels["com.docker.swarm.task.id"] != nil }
+        listing.needsID = listing.hasTaskNames
         if size { listing.columns.append(("SIZE", "Size")) }
         try listing.print(output)
     }

@@ -32,7 +32,7 @@ struct StatsCommand: EngineCommand {
                 columns: [
                     ("CONTAINER ID", "ID"), ("NAME", "Name"), ("CPU %", "CPUPerc"), ("MEM USAGE / LIMIT", "MemUsage"),
                     ("MEM %", "MemPerc"), ("NET I/O", "NetIO"), ("BLOCK I/O", "BlockIO"), ("PIDS", "PIDs"),
-                ], rows: figures.map { $0.fields(isWhole: isWhole) }
+                ], rows: figures.map { $0.fields(isWhole: isWhole) }, hasTaskNames: true
             ).lines(output, width: isWhole ? nil : Console.width)
             if !noStream, Console.isTerminal {
                 Console.replaceScreen(with: lines)

@@ -53,7 +53,7 @@ struct TopView: Hashable, Sendable {
                 columns: [
                     ("NAME", "Name"), ("NODE", "Node"), ("CPU %", "CPUPerc"), ("MEM USAGE / LIMIT", "MemUsage"),
                     ("MEM %", "MemPerc"),
-                ] + traffic + [("PIDS", "PIDs")], rows: usage.rows(by: order, isWhole: isWhole))
+                ] + traffic + [("PIDS", "PIDs")], rows: usage.rows(by: order, isWhole: isWhole), hasTaskNames: true)
         }
     }
 

@@ -18,12 +18,23 @@ extension Docker {
         public var memory_stats: MemoryStats = MemoryStats()
         /// Keyed by interface name; absent if the container uses the host's network.
         public var networks: [String: InterfaceStats]?
+        /// Not in Docker's API: the disk with the node's state, only in the machine's entry of `GET /nodes/{id}/stats`.
+        public var disk_stats: DiskStats?
 
         public init(id: String, name: String) {
             self.id = id
             self.name = name
             (read, preread) = (ContainerState.never, ContainerState.never)
         }
+    }
+
+    public struct DiskStats: Codable, Hashable, Sendable {
+        public var used_bytes: UInt64 = 0
+        public var total_bytes: UInt64 = 0
+        public var used_inodes: UInt64 = 0
+        /// 0 if the file system has no inode limit.
+        public var total_inodes: UInt64 = 0
+        public init() {}
     }
 
     public struct ProcessCounts: Codable, Hashable, Sendable {

@@ -1,0 +1,60 @@
+import DockerSchema
+
+/// The nodes whose disks are nearly full. Each node is asked, because the cluster's state has no disk usage.
+struct NodeDisks {
+    /// `disk 97% full`, by node ID.
+    private(set) var troubles: [String: String] = [:]
+    /// Names of the ready nodes that did not answer in time.
+    private var silent: [String] = []
+
+    init() {}
+
+    init(of nodes: [Docker.Node], _ engine: EngineClient) async {
+        let ready = nodes.filter { $0.Status.State == "ready" }
+        let answers = await NodeDisks.ask(ready.map(\.ID), engine)
+        // Older nodes answer without a disk.
+        troubles = answers.compactMapValues { $0.first?.disk_stats.flatMap(NodeDisks.trouble) }
+        silent = ready.filter { answers[$0.ID] == nil }.map { $0.Description?.Hostname ?? $0.ID }.sorted()
+    }
+
+    var warning: String? {
+        guard let first = silent.first else { return nil }
+        let names = silent.count == 1 ? first : "\(first) and \(silent.count - 1) more"
+        return "disk usage is unknown for \(names): no answer within \(CommandLimits.diskAnswerSeconds) s"
+    }
+
+    static func trouble(of disk: Docker.DiskStats) -> String? {
+        func percent(_ used: UInt64, of all: UInt64) -> Int {
+            all == 0 ? 0 : Int(Double(min(used, all)) * 100 / Double(all))
+        }
+        let space = percent(disk.used_bytes, of: disk.total_bytes)
+        if space >= CommandLimits.fullDiskPercent { return "disk \(space)% full" }
+        let inodes = percent(disk.used_inodes, of: disk.total_inodes)
+        return inodes >= CommandLimits.fullDiskPercent ? "\(inodes)% of inodes used" : nil
+    }
+
+    private static func ask(_ nodes: [String], _ engine: EngineClient) async -> [String: [Docker.ContainerStats]] {
+        let deadline = ContinuousClock.now + .seconds(CommandLimits.diskAnswerSeconds)
+        return await withTaskGroup(of: (String, [Docker.ContainerStats]?).self) { group in
+            var answers: [String: [Docker.ContainerStats]] = [:]
+            for (index, node) in nodes.enumerated() {
+                if index >= CommandLimits.nodesAtOnce, let (id, answer) = await group.next() { answers[id] = answer }
+                guard ContinuousClock.now < deadline else { break }
+                group.addTask {
+                    let answer = try? await machine(node, engine)
+                    return (node, answer)
+                }
+            }
+            for await (id, answer) in group { answers[id] = answer }
+            return answers
+        }
+    }
+
+    private static func machine(_ node: String, _ engine: EngineClient) async throws -> [Docker.ContainerStats] {
+        // No service has this name, so the node measures no container.
+        let query = try EngineClient.filters([("service", "-")]) + [("machine", "1"), ("one-shot", "1")]
+        let answer = try await engine.answer(
+            "GET", ["nodes", node, "stats"], query, within: CommandLimits.diskAnswerSeconds)
+        return try await engine.decoded(answer, as: [Docker.ContainerStats].self)
+    }
+}

@@ -1,0 +1,63 @@
+import DockerSchema
+
+/// The notes of `service ls` on services that are being updated, whose update has failed, or that lack tasks.
+enum ServiceTrouble {
+    /// Returns the notes by service ID. If the tasks cannot be fetched, the notes have only the update's state.
+    static func notes(on services: [Docker.Service], _ engine: EngineClient) async -> [String: String] {
+        let troubled = services.filter { update(of: $0) != nil || lacksTasks($0) }
+        let explained = troubled.filter { $0.JobStatus == nil }.prefix(CommandLimits.explainedServices)
+        let progress = (try? await progress(of: Array(explained), engine)) ?? [:]
+        var notes: [String: String] = [:]
+        for service in troubled { notes[service.ID] = note(on: service, progress[service.ID]) }
+        return notes
+    }
+
+    /// `update paused: 4 running, 1 of 4 updated; web.2: task: non-zero exit (1)`; nil if there is nothing to add to the
+    /// replica count.
+    static func note(on service: Docker.Service, _ progress: ServiceProgress?) -> String? {
+        var update = update(of: service)
+        // A canary's summary begins with that word, and the counts after a rollback are those of the list.
+        if let progress, let state = update, service.UpdateStatus?.State != "rollback_completed" {
+            update = service.isTestingCanary ? progress.summary : "\(state): \(progress.summary)"
+        }
+        let parts = [update, progress?.problems.first].compactMap { $0 }
+        return parts.isEmpty ? nil : parts.joined(separator: "; ")
+    }
+
+    private static func update(of service: Docker.Service) -> String? {
+        guard let status = service.UpdateStatus else { return nil }
+        // The message of a paused job says why its run has failed.
+        if service.JobStatus != nil { return status.State == "paused" ? status.Message : nil }
+        switch status.State {
+        case "updating": return "updating"
+        case "paused": return "update paused"
+        case "rollback_started": return "rolling back"
+        case "rollback_paused": return "rollback paused"
+        // A manual rollback leaves a previous spec.
+        case "rollback_completed" where service.PreviousSpec == nil: return "the last update was rolled back"
+        default: return nil
+        }
+    }
+
+    private static func lacksTasks(_ service: Docker.Service) -> Bool {
+        guard let status = service.ServiceStatus else { return false }
+        return status.RunningTasks + (service.isDoneOnce ? status.CompletedTasks : 0) < status.DesiredTasks
+    }
+
+    private static func progress(
+        of services: [Docker.Service], _ engine: EngineClient
+    ) async throws -> [String: ServiceProgress] {
+        if services.isEmpty { return [:] }
+        let filters = services.map { ("service", $0.ID) }
+        let tasks = try await engine.get(["tasks"], try EngineClient.filters(filters), as: [Docker.Task].self)
+        let fresh = try await engine.get(
+            ["tasks"], try EngineClient.filters(filters + [("_up-to-date", "true")]), as: [Docker.Task].self)
+        let current = Set(fresh.map(\.ID))
+        var progress: [String: ServiceProgress] = [:]
+        for service in services {
+            let own = tasks.filter { $0.ServiceID == service.ID }
+            progress[service.ID] = ServiceProgress(service, tasks: own, current: current)
+        }
+        return progress
+    }
+}
