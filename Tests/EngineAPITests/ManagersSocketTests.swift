@@ -19,9 +19,8 @@ import Testing
         }
     }
 
-    @Test(arguments: ["stats?one-shot=1", "network/check"]) func nodeRoutesAnswerOnlyForThisNode(path: String)
-        async throws
-    {
+    @Test(arguments: ["stats?one-shot=1", "curves", "network/check"])
+    func nodeRoutesAnswerOnlyForThisNode(path: String) async throws {
         try await FakeEngine.serve(scope: .containers) { engine in
             let client = TestClient(engine: engine)
             let (own, other) = (

@@ -55,6 +55,7 @@ private struct FakeMetrics: MetricsPort {
             deviceNames: ["8:0": "/dev/sda"])
     }
 
+    func responses() async -> [RouteResponses] { [] }
     func write(to exposition: inout Exposition) async { exposition.add(RaftMetric.term, 12) }
 }
 

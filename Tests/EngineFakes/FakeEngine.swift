@@ -10,6 +10,8 @@ public struct FakeEngine: Sendable {
     public let registry: FakeRegistry
     public let volumes: FakeVolumes
     public let containers: FakeContainers
+    /// Samples only when a test calls it.
+    public let curves: CurveRecorder
     public let socketPath: String
 
     /// Serves while `body` runs.
@@ -26,16 +28,19 @@ public struct FakeEngine: Sendable {
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
         let images = FakeImages()
+        let containers = FakeContainers(images: images)
         let engine = FakeEngine(
             cluster: FakeCluster(member: member, lines: lines), images: images, registry: FakeRegistry(),
-            volumes: FakeVolumes(),
-            containers: FakeContainers(images: images), socketPath: folder.appendingPathComponent("s.sock").path)
+            volumes: FakeVolumes(), containers: containers,
+            curves: CurveRecorder(containers: containers, metrics: metrics),
+            socketPath: folder.appendingPathComponent("s.sock").path)
         var api = EngineAPI(
             cluster: engine.cluster, images: engine.images, volumes: engine.volumes, node: node,
             containers: engine.containers, files: files, networks: FakeNetworks(), builds: builds, metrics: metrics,
             registry: engine.registry, endContainers: endContainers, check: check)
         api.clusterVolumes = clusterVolumes
         api.backups = backups
+        api.curves = engine.curves
         var logger = Logger(label: "engine")
         logger.logLevel = .error
         let (listening, continuation) = AsyncStream.makeStream(of: Void.self)

@@ -164,6 +164,22 @@ import Testing
         }
         #expect(status(try raw(head + "X-A: " + String(repeating: "x", count: 40_000) + "\r\n\r\n")) == 400)
         #expect(status(try raw(head)) == 408, "a slow client")
+
+        try lab.waitUntil("the curves show n1's requests and n2's task", seconds: 120) {
+            _ = try get("http://shop.test/")
+            let hosts = try curves(of: "n1")["Hosts"] as? [[String: Any]] ?? []
+            let requests = hosts.first { $0["Host"] as? String == "shop.test" }?["Requests"]
+            return try [requests, curves(of: "n2")["CPU"]].allSatisfy { values in
+                (values as? [Any] ?? []).contains { ($0 as? NSNumber)?.doubleValue ?? 0 > 0 }
+            }
+        }
+    }
+
+    /// The curves of the service `web` on a node, as the manager relays them.
+    private func curves(of node: String) throws -> [String: Any] {
+        let id = try lab.on("n1", "node", "inspect", node, "--format", "{{.ID}}")
+        let answer = try lab.api("n1", "/nodes/\(id)/curves?service=shop_web")
+        return try JSONSerialization.jsonObject(with: Data(answer.utf8)) as? [String: Any] ?? [:]
     }
 
     @Test func tlsAndStreamsPassTheRelay() throws {

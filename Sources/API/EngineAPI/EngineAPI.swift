@@ -31,6 +31,8 @@ public struct EngineAPI: Sendable {
     /// Set by the daemon. If nil, the routes of backups answer that they are not supported.
     public var backups: (any BackupPort)?
     let metrics: (any MetricsPort)?
+    /// The daemon runs it.
+    public var curves: CurveRecorder
     let registry: any RegistryPort
     let uploads = RegistryUploads()
     let requests = RequestFigures()
@@ -65,6 +67,7 @@ public struct EngineAPI: Sendable {
         self.remote = remote
         self.builds = builds
         self.metrics = metrics
+        curves = CurveRecorder(containers: containers, metrics: metrics)
         self.registry = registry
         self.check = check
         self.endContainers = endContainers

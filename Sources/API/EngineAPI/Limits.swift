@@ -71,6 +71,15 @@ public enum EngineLimits {
     static let statsPause = Duration.seconds(1)
     /// How long the containers' stats files stay open after a metrics scrape.
     static let meterIdleTimeout = Duration.seconds(150)
+    /// Maximum tasks, services and host names with curves on a node, including those that are gone. A full curve takes
+    /// 13 KB, that of a host name 4 KB.
+    static let taskCurves = 1_200
+    static let serviceCurves = 1_200
+    static let hostCurves = 1_000
+    /// Maximum tasks whose stats files are open at the same time for a sample of the curves.
+    static let curveTasksAtOnce = 16
+    /// Minimum time between two samples of the curves. The kernel's counters are too coarse for rates over less.
+    static let curveSampleGap = Duration.seconds(1)
     /// How long to wait for EOF after an exec exits, because its children may keep the output open. Docker waits as
     /// long.
     static let execEndWait = Duration.seconds(2)

@@ -110,7 +110,7 @@ struct ContainerFigures {
             }
         }
         add(.memory) { usage, _ in usage.memoryBytes }
-        add(.workingSet) { usage, details in usage.memoryBytes - min(usage.memoryBytes, details.inactiveFiles ?? 0) }
+        add(.workingSet) { $0.workingSetBytes($1) }
         add(.residentMemory) { $1.anonymous }
         add(.cache) { $1.files }
         add(.mappedFiles) { $1.mappedFiles }
@@ -208,6 +208,17 @@ struct ContainerFigures {
 
 extension ContainerFigures.Observed {
     fileprivate var hasQuota: Bool { (entry?.limits.quotaMicroseconds ?? 0) > 0 }
+}
+
+extension ContainerUsage {
+    /// The memory without the cache that can be reclaimed at once.
+    var workingSetBytes: UInt64 {
+        workingSetBytes(MemoryDetails(memoryDetails, MemoryPlaces(memoryDetails.names)))
+    }
+
+    fileprivate func workingSetBytes(_ details: MemoryDetails) -> UInt64 {
+        memoryBytes - min(memoryBytes, details.inactiveFiles ?? 0)
+    }
 }
 
 /// The indexes of the relevant counters in memory.stat. Cgroup v1 prefixes the hierarchical counters with `total_`.

@@ -115,8 +115,8 @@ final class RequestFigures: Sendable {
     /// The words that end routes, as opposed to object names. An object with such a name is counted under that word,
     /// which is harmless.
     private static let words: Set<String> = [
-        "archive", "attach", "backup", "backups", "cancel", "changes", "check", "connect", "create", "df", "disconnect",
-        "drain", "exec", "export",
+        "archive", "attach", "backup", "backups", "cancel", "changes", "check", "connect", "create", "curves", "df",
+        "disconnect", "drain", "exec", "export",
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "move", "pause",
         "placement", "promote",
         "prune", "push", "rebalance", "recover", "remove", "rename", "repositories", "resize", "restart", "restore",

@@ -7,6 +7,8 @@ public protocol MetricsPort: Sendable {
     /// The cluster as this manager knows it; nil on other nodes.
     func cluster() -> ClusterReading?
     func machine() async -> MachineReading
+    /// Empty unless this is an entry node whose proxy answers.
+    func responses() async -> [RouteResponses]
     /// Writes the metrics for the node's identity, Raft, networks, images and the daemon's process.
     func write(to exposition: inout Exposition) async
 }
@@ -22,6 +24,25 @@ public struct ClusterReading: Sendable {
         self.tables = tables
         self.isLeader = isLeader
         self.endedTasks = endedTasks
+    }
+}
+
+/// The responses of a route of the front door since the proxy's last reload.
+public struct RouteResponses: Sendable {
+    /// The first of the route's host names.
+    public var host: String
+    public var path: String
+    public var service: String
+    public var responses: UInt64
+    /// Responses with a status of 500 or above.
+    public var errors: UInt64
+
+    public init(host: String, path: String = "", service: String, responses: UInt64, errors: UInt64) {
+        self.host = host
+        self.path = path
+        self.service = service
+        self.responses = responses
+        self.errors = errors
     }
 }
 
@@ -47,6 +68,8 @@ public struct MachineReading: Sendable {
 
     public var usage: ContainerUsage
     public var swapBytes: UInt64 = 0
+    /// The interface to the node's containers. It counts their outside traffic again, in the opposite direction.
+    public var containerLink: String?
     /// The disk that holds the node's state; nil if it cannot be queried.
     public var disk: Disk?
     /// Keyed by device number, such as `8:1`.

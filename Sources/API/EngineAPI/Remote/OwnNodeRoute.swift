@@ -7,11 +7,12 @@ import Primitives
 /// On a manager, ``RemoteRequests`` forwards requests for other nodes. This route serves those for the local node.
 struct OwnNodeRoute: SubjectRoute {
     enum Subject: CaseIterable, Sendable {
-        case stats, networkCheck, accessLog
+        case stats, curves, networkCheck, accessLog
 
         private var path: [String] {
             switch self {
             case .stats: ["stats"]
+            case .curves: ["curves"]
             case .networkCheck: ["network", "check"]
             case .accessLog: ["http", "logs"]
             }
@@ -47,6 +48,7 @@ struct OwnNodeRoute: SubjectRoute {
         }
         return switch subject {
         case .stats: try await api.nodeStats(exchange)
+        case .curves: try await api.nodeCurves(exchange)
         case .networkCheck: try await api.networkCheck()
         case .accessLog: try await api.accessLog(exchange)
         }

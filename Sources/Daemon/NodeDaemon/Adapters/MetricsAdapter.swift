@@ -32,6 +32,14 @@ struct MetricsAdapter: MetricsPort {
 
     func machine() async -> MachineReading { MachineFigures.read(diskOf: state) }
 
+    func responses() async -> [RouteResponses] {
+        await node.responses().map { route in
+            RouteResponses(
+                host: route.host, path: route.path, service: route.service,
+                responses: route.counts.values.reduce(0, &+), errors: route.counts["5xx"] ?? 0)
+        }
+    }
+
     func write(to exposition: inout Exposition) async {
         let runtime = daemon.runtime
         exposition.add(EngineMetric.isManager, runtime?.manager != nil)

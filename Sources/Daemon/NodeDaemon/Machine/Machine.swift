@@ -280,6 +280,7 @@ final class Machine: NodePort {
 
     var containerCounts: RuntimeMetrics { runtime.figures }
     func networkCounters() async throws -> NetworkCounters { try await network.counters() }
+    func responses() async -> [ResponseCounts] { await network.responses() }
     func writeResponses(to exposition: inout Exposition) async { await network.writeResponses(to: &exposition) }
 
     /// The overlay MTU in bytes, as derived from this machine's underlay.

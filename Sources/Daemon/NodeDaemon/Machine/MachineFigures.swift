@@ -1,6 +1,7 @@
 import EngineAPI
 import Glibc
 import LinuxSystem
+import NodeNetwork
 import Primitives
 
 /// Reads machine-wide resource usage from the kernel.
@@ -18,6 +19,7 @@ enum MachineFigures {
             in: (try? File.readText("/proc/diskstats")) ?? "", whole: Set((try? File.names(in: "/sys/block")) ?? []))
         var reading = MachineReading(usage: usage, disk: disk(of: folder, devices), deviceNames: devices)
         reading.swapBytes = sizes(in: memory)["SwapTotal"] ?? 0
+        reading.containerLink = NodeNetwork.hostLink
         return reading
     }
 

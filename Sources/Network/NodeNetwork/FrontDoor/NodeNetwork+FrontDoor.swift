@@ -2,6 +2,16 @@ public import ClusterModel
 import Primitives
 public import Telemetry
 
+/// The responses of a route since the proxy's last reload.
+public struct ResponseCounts: Sendable {
+    /// The first of the route's host names.
+    public let host: String
+    public let path: String
+    public let service: String
+    /// By class, such as `2xx`.
+    public let counts: [String: UInt64]
+}
+
 extension ClusterNetwork {
     /// Whether the node answers at the front door's ports, and what is wrong.
     public var doorStatus: DoorStatus { machine.proxy.status }
@@ -48,12 +58,21 @@ extension NodeNetwork {
         timer.cancel()
     }
 
+    /// Empty unless this is a serving entry node.
+    public nonisolated func responses() async -> [ResponseCounts] {
+        await proxy.responses().map { route, counts in
+            ResponseCounts(
+                host: route.settings.hosts[0].description, path: route.settings.path, service: route.service,
+                counts: counts)
+        }
+    }
+
     public nonisolated func writeResponses(to exposition: inout Exposition) async {
-        let responses = await proxy.responses()
+        let routes = await responses()
         exposition.add(NetworkMetric.responses) { samples in
-            for (route, counts) in responses {
-                let (host, path) = (route.settings.hosts[0].description, route.settings.path)
-                for (code, count) in counts.sorted(by: { $0.key < $1.key }) {
+            for route in routes {
+                let (host, path) = (route.host, route.path)
+                for (code, count) in route.counts.sorted(by: { $0.key < $1.key }) {
                     samples.add(count, ["host": host, "path": path, "service_name": route.service, "code": code])
                 }
             }
