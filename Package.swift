@@ -102,6 +102,7 @@ let nioPosix = product("NIOPosix", of: "swift-nio")
 let nioReloading = product("NIOCertificateReloading", of: "swift-nio-extras")
 let nioSSL = product("NIOSSL", of: "swift-nio-ssl")
 let nioTLS = product("NIOTLS", of: "swift-nio")
+let nioWebSocket = product("NIOWebSocket", of: "swift-nio")
 let protobuf = product("SwiftProtobuf", of: "swift-protobuf")
 let x509 = product("X509", of: "swift-certificates")
 let yams = product("Yams", of: "Yams")
@@ -316,6 +317,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
+            nioWebSocket,
         ], resources: ["html", "js", "css"].map { .embedInCode("Dashboard/Page/page.\($0)") }),
     program("swarmctl", ["SwarmCommands"]),
     tests(

@@ -85,6 +85,24 @@ enum CommandLimits {
     /// Concurrent sessions. A new one evicts the oldest.
     static let dashboardSessions = 100
     static let dashboardSessionSeconds: Int64 = 24 * 3600
+    /// Shells that are open at once, in all browsers together.
+    static let dashboardShells = 32
+    /// Timeout for starting a shell, and the size of its output before it reports its process ID.
+    static let shellStartSeconds = 60
+    static let shellStartBytes = 64 << 10
+    /// Interval at which an idle shell's login and connection are checked.
+    static let shellCheckSeconds = 1
+    /// Time between SIGHUP and SIGKILL for a shell whose browser has left.
+    static let shellHangUpSeconds = 5
+    /// Size of a WebSocket message from the browser, and the number of its frames.
+    static let socketMessageBytes = 64 << 10
+    static let socketMessageFrames = 1_024
+    /// Ping interval. Proxies commonly close a connection after 60 idle seconds.
+    static let socketPingSeconds: Int64 = 20
+    /// Consecutive unanswered pings after which the browser counts as gone.
+    static let socketUnansweredPings = 6
+    /// Timeout for the browser's answer to a close frame.
+    static let socketCloseSeconds: Int64 = 30
     /// Minimum password length: the password gives control of the cluster.
     static let dashboardPasswordCharacters = 12
     /// Rate limit for wrong passwords: the burst, then the seconds per attempt. First per client, then for all clients

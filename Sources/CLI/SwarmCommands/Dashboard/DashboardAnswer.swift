@@ -8,6 +8,8 @@ struct DashboardAnswer: Sendable {
         case whole([UInt8])
         /// Streamed until the client disconnects.
         case stream(AsyncThrowingStream<[UInt8], any Error>)
+        /// Served after an upgrade of the connection, whose handshake replaces ``head``.
+        case socket(@Sendable (DashboardSocket) async -> Void)
     }
 
     var status = HTTPResponseStatus.ok

@@ -10,7 +10,7 @@ struct DashboardRequest: Sendable {
 }
 
 /// Serves one request, then closes the connection. A disconnect cancels the work for the request.
-final class DashboardConnection: ChannelInboundHandler {
+final class DashboardConnection: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = HTTPServerRequestPart
 
     private let answer: @Sendable (DashboardRequest) async -> DashboardAnswer
@@ -43,20 +43,23 @@ final class DashboardConnection: ChannelInboundHandler {
         case .end:
             guard let request else { return }
             let channel = context.channel
-            let hasBody = request.head.method != .HEAD
             work = Task { [answer] in
                 // Browsers may close a connection at any time.
-                try? await DashboardConnection.send(await answer(request), on: channel, hasBody: hasBody)
+                try? await DashboardConnection.send(await answer(request), to: request.head, on: channel)
                 channel.close(promise: nil)
             }
         }
     }
 
     /// Writes with backpressure.
-    private static func send(_ answer: DashboardAnswer, on channel: any Channel, hasBody: Bool) async throws {
+    static func send(_ answer: DashboardAnswer, to head: HTTPRequestHead, on channel: any Channel) async throws {
+        if case .socket(let serve) = answer.body {
+            return try await DashboardSocket.upgrade(channel, for: head, goesOn: answer.goesOn, serve)
+        }
         try await channel.writeAndFlush(answer.head).get()
-        guard hasBody else { return }
+        guard head.method != .HEAD else { return }
         switch answer.body {
+        case .socket: break
         case .whole(let bytes): try await channel.writeAndFlush(ByteBuffer(bytes: bytes)).get()
         case .stream(let pieces):
             do {

@@ -9,9 +9,11 @@ struct DashboardCaller: Hashable {
         case file
         case login
         case cluster
+        /// A shell counts as a change, although WebSockets open with `GET`.
+        case shell
     }
 
-    /// Whether the method changes state, like `POST`.
+    /// Whether the request changes state, like `POST`.
     var isChange: Bool
     /// The header `Host`; nil where there is none, or more than one.
     var host: String?

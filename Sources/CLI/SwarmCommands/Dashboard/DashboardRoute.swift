@@ -7,6 +7,8 @@ enum DashboardRoute: Hashable {
     case cluster, events
     /// By service ID.
     case service(String), logs(String)
+    /// By task ID.
+    case shell(String)
     case change(DashboardChange)
     case logIn(password: String), logOut
 
@@ -32,6 +34,7 @@ enum DashboardRoute: Hashable {
             self = .file(file)
         case ("GET", 2, "services"): self = .service(words[1])
         case ("GET", 3, "services") where words[2] == "logs": self = .logs(words[1])
+        case ("GET", 3, "tasks") where words[2] == "shell": self = .shell(words[1])
         case ("POST", 1, "login"):
             guard let login = try? DockerJSON.decode(Login.self, from: body) else { return nil }
             self = .logIn(password: login.password)
@@ -47,6 +50,7 @@ enum DashboardRoute: Hashable {
         switch self {
         case .file: .file
         case .logIn: .login
+        case .shell: .shell
         default: .cluster
         }
     }

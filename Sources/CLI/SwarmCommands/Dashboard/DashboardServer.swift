@@ -11,6 +11,7 @@ final class DashboardServer: Sendable {
     private let look: DashboardBackend
     private let access: Mutex<DashboardGuard>
     private let certificate: DashboardCertificate?
+    private let shells = DashboardShells()
     private let start = ContinuousClock.now
     /// The path and query of the URL that opens the dashboard.
     let link: String
@@ -95,7 +96,7 @@ final class DashboardServer: Sendable {
         }
         guard let route else { return .text("page not found", .notFound) }
         do {
-            var answer = try await answer(route, caller, since: query["since"])
+            var answer = try await answer(route, caller, query)
             answer.goesOn = { self.access.withLock { $0.isIn(caller, at: self.now) } }
             return answer
         } catch {
@@ -108,7 +109,7 @@ final class DashboardServer: Sendable {
     private var now: Duration { ContinuousClock.now - start }
 
     private func answer(
-        _ route: DashboardRoute, _ caller: DashboardCaller, since: String?
+        _ route: DashboardRoute, _ caller: DashboardCaller, _ query: DashboardQuery
     ) async throws -> DashboardAnswer {
         switch route {
         case .file(let file): return DashboardAnswer(type: file.type, body: .whole(Array(file.text.utf8)))
@@ -118,8 +119,11 @@ final class DashboardServer: Sendable {
             return try .json(picture)
         case .service(let id): return try .json(try await look.service(id))
         case .change(let change): return try .json(try await look.perform(change))
-        case .events: return .lines(try await engine.eventLines(since: since))
-        case .logs(let id): return .lines(try await engine.logLines(ofService: id, since: since))
+        case .events: return .lines(try await engine.eventLines(since: query["since"]))
+        case .logs(let id): return .lines(try await engine.logLines(ofService: id, since: query["since"]))
+        case .shell(let id):
+            let size = ShellSize(columns: query["columns"], rows: query["rows"])
+            return shells.answer(TaskShell(engine: engine, taskID: id), size, for: caller.address)
         case .logIn(let password): return logIn(password, caller)
         case .logOut:
             access.withLock { $0.logOut(caller) }
@@ -168,7 +172,7 @@ private struct DashboardQuery {
 extension DashboardCaller {
     fileprivate init(_ request: DashboardRequest, token: String?, wish: Wish) {
         let head = request.head
-        isChange = head.method != .GET && head.method != .HEAD
+        isChange = wish == .shell || head.method != .GET && head.method != .HEAD
         let hosts = head.headers["host"]
         host = hosts.count == 1 ? hosts[0] : nil
         origin = head.headers.first(name: "origin")

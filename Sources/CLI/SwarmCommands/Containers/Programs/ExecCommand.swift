@@ -53,7 +53,7 @@ struct ExecCommand: ProgramCommand {
         let ending = try await engine.hijack("POST", ["exec", id, "start"], [], start) { connection in
             try await copying.copy(&connection)
         }
-        if ending == .ended { try ExitCode.pass(try await exitCode(id, engine)) }
+        if ending == .ended { try ExitCode.pass(try await engine.exitCode(ofExec: id)) }
     }
 
     /// Creates the exec and returns its ID. `name` may also be a service with a single running task.
@@ -72,15 +72,6 @@ struct ExecCommand: ProgramCommand {
         }
     }
 
-    private func exitCode(_ id: String, _ engine: EngineClient) async throws -> Int32? {
-        // A program may close its output before it exits.
-        while true {
-            let state = try await engine.get(["exec", id, "json"], as: Docker.Exec.self)
-            guard state.Running else { return state.ExitCode }
-            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
-        }
-    }
-
     func request(_ surroundings: Surroundings) throws -> Docker.ExecCreate {
         var request = Docker.ExecCreate()
         request.AttachStdin = interactive && !detach
@@ -94,5 +85,17 @@ struct ExecCommand: ProgramCommand {
         request.WorkingDir = workdir
         request.ConsoleSize = tty ? LocalTerminal.size.map { [$0.rows, $0.columns] } : nil
         return request
+    }
+}
+
+extension EngineClient {
+    /// Waits until the exec has exited.
+    func exitCode(ofExec id: String) async throws -> Int32? {
+        // A program may close its output before it exits.
+        while true {
+            let state = try await get(["exec", id, "json"], as: Docker.Exec.self)
+            guard state.Running else { return state.ExitCode }
+            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
+        }
     }
 }
