@@ -28,6 +28,8 @@ public enum StackLabels {
     public static let namespace = "com.docker.stack.namespace"
     /// On a service: its image as the file has it, without a digest.
     public static let image = "com.docker.stack.image"
+    /// On a service: the keys of its `depends_on`, separated by commas. Not a Docker label.
+    public static let dependencies = "swarm.depends-on"
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
     /// cannot be read back. Not a Docker label.
     public static let content = "swarm.stack.content"

@@ -82,6 +82,8 @@ enum CommandLimits {
     static let dashboardMissedLines = 2_000
     /// Chunks buffered for a slow browser. Must exceed ``dashboardMissedLines``, which arrive at once.
     static let dashboardPieces = 4_096
+    /// Repositories of the cluster's registry that the dashboard lists, each with a request of its own.
+    static let dashboardRepositories = 500
     /// Concurrent sessions. A new one evicts the oldest.
     static let dashboardSessions = 100
     static let dashboardSessionSeconds: Int64 = 24 * 3600

@@ -245,7 +245,7 @@ extension ServiceReader {
         }
     }
 
-    private static let blockLimits: [String: BlockLimit.Kind] = [
+    static let blockLimits: [String: BlockLimit.Kind] = [
         "weight_device": .weight, "device_read_bps": .readBytes, "device_write_bps": .writtenBytes,
         "device_read_iops": .reads, "device_write_iops": .writes,
     ]

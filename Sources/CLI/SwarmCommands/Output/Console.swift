@@ -2,8 +2,11 @@ import Foundation
 
 /// The process's terminal.
 enum Console {
-    static var isTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
-    static var isErrorTerminal: Bool { isatty(STDERR_FILENO) == 1 }
+    /// Receives the current task's output and errors in place of the terminal.
+    @TaskLocal static var sink: (@Sendable (String) -> Void)?
+
+    static var isTerminal: Bool { sink == nil && isatty(STDOUT_FILENO) == 1 }
+    static var isErrorTerminal: Bool { sink == nil && isatty(STDERR_FILENO) == 1 }
 
     /// The terminal's width; nil if standard output is not a terminal.
     static var width: Int? {
@@ -77,6 +80,7 @@ enum Console {
     private static func write(_ text: String, to handle: FileHandle) { write(Data(text.utf8), to: handle) }
 
     private static func write(_ data: Data, to handle: FileHandle) {
+        if let sink { return sink(String(decoding: data, as: UTF8.self)) }
         do {
             try data.withUnsafeBytes(OutputWriter(handle.fileDescriptor).writeBlocking)
         } catch {

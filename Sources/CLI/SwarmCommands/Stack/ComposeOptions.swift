@@ -43,7 +43,7 @@ struct ComposeOptions: ParsableArguments {
     /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
     /// - Throws: ``CommandFailure`` for a warning under `--strict`.
     func report(_ warnings: [ComposeWarning], strictly refusal: String) throws {
-        for line in WarningSummary.lines(warnings) { Console.error("WARNING: \(line)") }
+        warnings.print()
         guard !strict || warnings.isEmpty else {
             let count = warnings.count == 1 ? "1 warning" : "\(warnings.count) warnings"
             throw CommandFailure("\(refusal), because of \(count) and --strict")
@@ -100,5 +100,11 @@ struct ComposeOptions: ParsableArguments {
         } catch {
             throw CommandFailure("cannot read \(file): \(error)")
         }
+    }
+}
+
+extension [ComposeWarning] {
+    func print() {
+        for line in WarningSummary.lines(self) { Console.error("WARNING: \(line)") }
     }
 }

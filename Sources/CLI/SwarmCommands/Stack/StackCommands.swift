@@ -73,22 +73,10 @@ struct StackDeploy: EngineCommand {
             if preview.isRefused { throw ExitCode(1) }
             return
         }
-        let beginning = ContinuousClock.now
         let notes = deployment.notes
         let interruption = await CommandInterruption { notes.text }
         defer { interruption.end() }
-        do {
-            try await deployment.run(prunes: target.prune)
-            guard !wait.detach else { return }
-            try await StackWait(
-                engine: engine, stack: plan.name, options: wait, requested: deployment.requested,
-                notes: deployment.notes, beginning: beginning
-            ).run()
-            if onFailure == .rollback { try await deployment.finish(prunes: target.prune) }
-        } catch let failure as CommandFailure where onFailure == .rollback {
-            throw await deployment.undone(after: failure)
-        }
-        await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
+        try await deployment.runAndWait(prunes: target.prune)
     }
 }
 

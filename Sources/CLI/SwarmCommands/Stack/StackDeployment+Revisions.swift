@@ -40,14 +40,7 @@ extension StackDeployment {
     ///
     /// - Throws: if they cannot be fetched. Pruning must not continue then, because a removed secret cannot be
     ///   restored.
-    func rememberedSpecs() async throws -> [Docker.ServiceSpec] {
-        do {
-            return try await engine.revisions(ofStack: plan.name).flatMap(\.Services)
-        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
-            // No revisions: the stack has none, the daemon is too old, or a node cannot read them yet.
-            return []
-        }
-    }
+    func rememberedSpecs() async throws -> [Docker.ServiceSpec] { try await engine.rememberedSpecs(ofStack: plan.name) }
 
     /// Rolls the stack back to its state before the deployment.
     ///
@@ -115,6 +108,16 @@ extension EngineClient {
         return try await newer {
             try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self)
         }.Number
+    }
+
+    /// The service specs of all revisions of the stack.
+    func rememberedSpecs(ofStack name: String) async throws -> [Docker.ServiceSpec] {
+        do {
+            return try await revisions(ofStack: name).flatMap(\.Services)
+        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
+            // No revisions: the stack has none, the daemon is too old, or a node cannot read them yet.
+            return []
+        }
     }
 
     /// Newest first.

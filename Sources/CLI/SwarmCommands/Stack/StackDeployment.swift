@@ -46,6 +46,23 @@ struct StackDeployment {
         self.undoes = undoes
     }
 
+    /// Deploys, and waits for the services and their routes unless `--detach` is given.
+    mutating func runAndWait(prunes: Bool) async throws {
+        let beginning = ContinuousClock.now
+        do {
+            try await run(prunes: prunes)
+            guard !wait.detach else { return }
+            try await StackWait(
+                engine: engine, stack: plan.name, options: wait, requested: requested, notes: notes,
+                beginning: beginning
+            ).run()
+            if undoes { try await finish(prunes: prunes) }
+        } catch let failure as CommandFailure where undoes {
+            throw await undone(after: failure)
+        }
+        await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
+    }
+
     mutating func run(prunes: Bool) async throws {
         try await fetchAfterConcurrentJobs()
         if prunes { try checkPruning() }

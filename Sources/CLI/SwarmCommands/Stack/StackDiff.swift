@@ -58,14 +58,18 @@ struct StackTarget: ParsableArguments {
     func plan(_ files: ComposeOptions, strictly refusal: String) throws -> StackPlan {
         let plan = try files.plan(stack: name)
         try files.report(plan.warnings, strictly: refusal)
-        guard !plan.services.isEmpty || !plan.secrets.isEmpty || !plan.configs.isEmpty || plan.hasNoServicesOnPurpose
-        else {
+        guard !plan.isBlank else {
             let names = try files.names.joined(separator: ", ")
             throw CommandFailure(
                 "\(names): no services to deploy: add some under services:, or enable their profile with --profile")
         }
         return plan
     }
+}
+
+extension StackPlan {
+    /// Whether it has nothing to deploy, which is probably a mistake.
+    var isBlank: Bool { services.isEmpty && secrets.isEmpty && configs.isEmpty && !hasNoServicesOnPurpose }
 }
 
 extension StackPreview {

@@ -170,7 +170,7 @@ struct StackObjects {
         return !hasLabels && !hasPolicies && wanted.task.removeVolumeLabels() && current == wanted
     }
 
-    private var references: References {
+    var references: References {
         let (secrets, configs) = (secrets, configs)
         return References(
             network: { text throws(Failure) in try Self.identifier(text) },
@@ -215,19 +215,23 @@ struct StackObjects {
     ///
     /// - Parameter remembered: the specs of the stack's revisions.
     func unused(_ plan: StackPlan, remembered: [Docker.ServiceSpec]) -> [Unused] {
-        var used: Set<String> = []
-        for spec in services.map(\.Spec) + services.compactMap(\.PreviousSpec) + remembered {
-            let task = spec.TaskTemplate
-            used.formUnion((task?.Networks ?? []).compactMap(\.Target))
-            used.formUnion((task?.ContainerSpec?.Secrets ?? []).compactMap(\.SecretID))
-            used.formUnion((task?.ContainerSpec?.Configs ?? []).compactMap(\.ConfigID))
-            let named = ServiceSpec(routesOf: spec).httpRoutes.flatMap(\.secrets)
-            used.formUnion(secrets.filter { named.contains($0.Spec.Name ?? "") }.map(\.ID))
-        }
+        let used = Set(
+            (services.map(\.Spec) + services.compactMap(\.PreviousSpec) + remembered).flatMap(self.used(by:)))
         var planned = Set(plan.networks.map { "networks/" + $0.name })
         planned.formUnion(plan.secrets.map { "secrets/" + $0.name })
         planned.formUnion(plan.configs.map { "configs/" + $0.name })
         return all(of: plan.name).filter { !used.contains($0.id) && !planned.contains("\($0.kind)/\($0.name)") }
+    }
+
+    /// The IDs of the networks, secrets and configs that a spec needs, also for its routes.
+    func used(by spec: Docker.ServiceSpec) -> Set<String> {
+        let task = spec.TaskTemplate
+        var used = Set((task?.Networks ?? []).compactMap(\.Target))
+        used.formUnion((task?.ContainerSpec?.Secrets ?? []).compactMap(\.SecretID))
+        used.formUnion((task?.ContainerSpec?.Configs ?? []).compactMap(\.ConfigID))
+        let named = ServiceSpec(routesOf: spec).httpRoutes.flatMap(\.secrets)
+        if !named.isEmpty { used.formUnion(secrets.filter { named.contains($0.Spec.Name ?? "") }.map(\.ID)) }
+        return used
     }
 
     /// The networks, secrets and configs that bear the stack's label.

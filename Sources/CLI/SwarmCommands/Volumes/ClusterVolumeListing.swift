@@ -17,7 +17,7 @@ enum ClusterVolumeListing {
 
     static func rows(of list: Docker.ClusterVolumeList, now: Timestamp) -> [[String: String]] {
         let transfers = Dictionary(list.Transfers.map { ($0.ID, $0) }) { first, _ in first }
-        return list.Volumes.sorted { ($0.Node, $0.Name) < ($1.Node, $1.Name) }.map { volume in
+        return list.sortedVolumes.map { volume in
             [
                 "Node": volume.Node, "Name": volume.Name, "Reference": "\(volume.Node)/\(volume.Name)",
                 "Size": volume.Size.map(Humanize.size) ?? "", "UsedBy": users(of: volume),
@@ -71,6 +71,10 @@ enum ClusterVolumeListing {
         if count == 0 { return nil }
         return "other nodes have \(count) \(count == 1 ? "volume" : "volumes"): see `swarmctl volume ls --cluster`"
     }
+}
+
+extension Docker.ClusterVolumeList {
+    var sortedVolumes: [Docker.ClusterVolume] { Volumes.sorted { ($0.Node, $0.Name) < ($1.Node, $1.Name) } }
 }
 
 extension Docker.VolumeTransfer {

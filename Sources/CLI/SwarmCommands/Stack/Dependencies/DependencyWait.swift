@@ -86,7 +86,7 @@ struct DependencyWait {
 
 extension StackPlan {
     /// The label that lists a service's dependencies. The managers read it to roll back in dependency order.
-    static let dependenciesLabel = "swarm.depends-on"
+    static let dependenciesLabel = StackLabels.dependencies
 
     mutating func labelDependencies() {
         for index in services.indices where !services[index].dependencies.isEmpty {

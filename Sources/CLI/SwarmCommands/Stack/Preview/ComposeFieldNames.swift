@@ -87,18 +87,7 @@ enum ComposeFieldNames {
     }
 
     /// `1m30s`.
-    static func duration(_ nanoseconds: Int64) -> String {
-        let units: [(String, Int64)] = [
-            ("h", 3_600_000_000_000), ("m", 60_000_000_000), ("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1000),
-            ("ns", 1),
-        ]
-        var (text, rest) = ("", nanoseconds)
-        for (unit, size) in units where rest >= size {
-            text += "\(rest / size)\(unit)"
-            rest %= size
-        }
-        return text.isEmpty ? "0s" : text
-    }
+    static func duration(_ nanoseconds: Int64) -> String { DurationText.text(nanoseconds) }
 
     private static func trimmed(_ number: Double) -> String {
         let text = String(number)

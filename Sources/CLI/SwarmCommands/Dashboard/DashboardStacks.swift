@@ -1,0 +1,216 @@
+import ArgumentParser
+import ClusterModel
+import Compose
+import DockerSchema
+import Synchronization
+
+/// A compose text from the page.
+struct DashboardStackDraft: Codable, Hashable {
+    var name: String
+    var compose: String
+    /// The ``DashboardStackPreview/seen`` of the preview that the user has confirmed.
+    var seen: String?
+    /// Whether the stack's services and objects that the text lacks are removed, as with `--prune`.
+    var prune: Bool?
+
+    fileprivate var prunes: Bool { prune == true }
+
+    /// - Throws: ``CommandFailure`` with line and column.
+    fileprivate func plan() throws -> StackPlan {
+        let plan: StackPlan
+        do {
+            plan = try ComposeLoader.load(
+                standalone: ComposeFile(name: "compose.yml", bytes: Array(compose.utf8)), stack: name)
+        } catch { throw CommandFailure(error.description) }
+        guard !plan.isBlank else { throw CommandFailure("no services to deploy: add some under services:") }
+        return plan
+    }
+
+    /// A hash of the draft and of the objects that its deployment concerns. Valid only in this process.
+    fileprivate func fingerprint(_ plan: StackPlan, _ objects: StackObjects) -> String {
+        var hasher = Hasher()
+        hasher.combine([name, compose, "\(prunes)"])
+        let names = Set(
+            plan.services.map(\.spec.name) + plan.networks.map(\.name) + (plan.secrets + plan.configs).map(\.name))
+        func isConcerned(_ object: String?, _ labels: [String: String]?) -> Bool {
+            labels?[StackLabels.namespace] == name || names.contains(object ?? "")
+        }
+        var specs: [String: Docker.ServiceSpec] = [:]
+        for service in objects.services where isConcerned(service.Spec.Name, service.Spec.Labels) {
+            if service.isPreDeploy { continue }
+            var spec = service.Spec
+            // The autoscaler changes the count at any time.
+            if ServiceSpec(routesOf: spec).isAutoscaled { spec.Mode = nil }
+            specs[service.ID] = spec
+        }
+        hasher.combine(specs)
+        hasher.combine(Set(objects.networks.filter { isConcerned($0.Name, $0.Labels) }.map(\.Id)))
+        hasher.combine(Set((objects.secrets + objects.configs).filter { isConcerned($0.Spec.Name, $0.Spec.Labels) }))
+        return String(UInt(bitPattern: hasher.finalize()), radix: 16)
+    }
+}
+
+/// A deployed stack as a compose text.
+struct DashboardStackSource: Codable, Hashable {
+    var compose: String
+    /// What the text lacks.
+    var notes: [String]
+
+    init(_ stack: String, _ objects: StackObjects) throws {
+        notes = [
+            "This text is written from the running services. The cluster does not keep comments, build, x-pre-deploy "
+                + "and the conditions of depends_on: if the stack needs them, add them again."
+        ]
+        var specs: [String: ServiceSpec] = [:]
+        for service in objects.services(of: stack) where !service.isPreDeploy {
+            var spec = try ServiceSpec(service.Spec, resolving: objects.references)
+            guard spec.name.hasPrefix("\(stack)_") else {
+                notes.append("Service \(spec.name) is not in the text, because its name does not begin with \(stack)_.")
+                continue
+            }
+            // A deployment keeps the digest only if the text names the image as the last deployment did.
+            if let named = spec.labels[StackLabels.image],
+                StackImage(spec.task.container.image).isMeant(by: StackImage(named))
+            {
+                spec.task.container.image = named
+            }
+            if spec.task.container.image.contains("@") {
+                notes.append("The image of \(spec.name) has a digest: remove @sha256:… if you change its tag.")
+            }
+            specs[String(spec.name.dropFirst(stack.count + 1))] = spec
+        }
+        compose = StackWriter.text(of: stack, services: specs, networks: objects.networks)
+    }
+
+    /// Notes what a deployment of the unchanged text would change.
+    mutating func note(_ preview: StackPreview) {
+        for service in preview.services where service.action != .none {
+            let fields = service.changes.map(\.field).joined(separator: ", ")
+            notes.append(
+                "Even without an edit, this text updates service \(service.name)"
+                    + (fields.isEmpty ? "" : " (\(fields))") + ": see the preview.")
+        }
+    }
+}
+
+struct DashboardStackPreview: Codable, Hashable {
+    /// The output of `stack diff`, with its warnings.
+    var text: String
+    var isSame: Bool
+    /// Identifies the draft and the stack's state, see ``DashboardStackDraft/seen``.
+    var seen: String
+    /// The command that deploys the same text.
+    var command: String
+}
+
+extension EngineClient {
+    func stackSource(_ name: String) async throws -> DashboardStackSource {
+        let objects = try await stackObjects()
+        guard !objects.services(of: name).isEmpty else {
+            var failure = CommandFailure("stack \(name) has no services")
+            failure.httpStatus = 404
+            throw failure
+        }
+        var source = try DashboardStackSource(name, objects)
+        do {
+            var deployment = try deployment(of: try DashboardStackDraft(name: name, compose: source.compose).plan())
+            // The preview that precedes a deployment shows the warnings.
+            source.note(try await Console.$sink.withValue({ _ in }) { try await deployment.preview(prunes: false) })
+        } catch {
+            source.notes.append("This text could not be compared with the stack: \(CommandFailure.text(of: error))")
+        }
+        return source
+    }
+
+    func preview(_ draft: DashboardStackDraft) async throws -> DashboardStackPreview {
+        let plan = try draft.plan()
+        var deployment = try deployment(of: plan)
+        try await deployment.refuseNewRepositories()
+        // The fingerprint is taken first, so that a concurrent change invalidates it.
+        let seen = draft.fingerprint(plan, try await stackObjects())
+        let output = Mutex("")
+        let isSame = try await Console.$sink.withValue({ text in output.withLock { $0 += text } }) {
+            plan.warnings.print()
+            let preview = try await deployment.preview(prunes: draft.prunes)
+            try preview.print(asJSON: false)
+            let kept = deployment.surplusServices.compactMap(\.Spec.Name)
+            if !kept.isEmpty { Console.line("Not in the text, but kept: \(kept.joined(separator: ", "))") }
+            return !preview.hasChanges
+        }
+        return DashboardStackPreview(
+            text: output.withLock { $0 }, isSame: isSame, seen: seen,
+            command: "swarmctl stack deploy -c compose.yml --resolve-image changed \(draft.prunes ? "--prune " : "")"
+                + plan.name)
+    }
+
+    /// Starts the deployment, which continues if the stream's reader goes away.
+    ///
+    /// - Returns: ``DashboardLine``s with its output. The last line is a problem or `{"done":true}`.
+    /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview.
+    func deploy(_ draft: DashboardStackDraft) async throws -> AsyncThrowingStream<[UInt8], any Error> {
+        let plan = try draft.plan()
+        try await checkSeen(draft, plan)
+        // A slow reader loses old lines, never the outcome.
+        let (lines, continuation) = AsyncThrowingStream.makeStream(
+            of: [UInt8].self, bufferingPolicy: .bufferingNewest(CommandLimits.dashboardPieces))
+        let sink: @Sendable (String) -> Void = { text in
+            for line in text.split(separator: "\n") {
+                continuation.yield(with: Result { try DashboardLine(text: String(line)).bytes })
+            }
+        }
+        // The task is never cancelled. It ends anyway, because the deployment's waits have a timeout.
+        Task {
+            do {
+                try await Console.$sink.withValue(sink) { try await run(draft, plan) }
+                continuation.yield(Array("{\"done\":true}\n".utf8))
+            } catch {
+                continuation.yield(with: Result { try DashboardLine(problem: CommandFailure.text(of: error)).bytes })
+            }
+            continuation.finish()
+        }
+        return lines
+    }
+
+    private func run(_ draft: DashboardStackDraft, _ plan: StackPlan) async throws {
+        var deployment = try deployment(of: plan)
+        // Another deployment may change the stack while this one waits for its job.
+        try await deployment.fetchAfterConcurrentJobs()
+        try await checkSeen(draft, plan)
+        try await deployment.refuseNewRepositories()
+        try await deployment.runAndWait(prunes: draft.prunes)
+    }
+
+    private func checkSeen(_ draft: DashboardStackDraft, _ plan: StackPlan) async throws {
+        guard let seen = draft.seen else { throw CommandFailure("nothing was deployed: preview the changes first") }
+        guard seen == draft.fingerprint(plan, try await stackObjects()) else {
+            throw CommandFailure(
+                "nothing was deployed, because the text or stack \(plan.name) has changed since the preview: preview "
+                    + "the changes again")
+        }
+    }
+
+    /// Only changed images are resolved, so that an edit does not also deploy a tag that has moved.
+    private func deployment(of plan: StackPlan) throws -> StackDeployment {
+        StackDeployment(
+            engine: self, plan: plan, resolution: .changed, registry: try RegistryAuthOptions.parse([]),
+            wait: try WaitOptions.parse([]))
+    }
+
+    func stackObjects() async throws -> StackObjects {
+        var objects = StackObjects()
+        try await objects.look(self)
+        objects.services = try await get(["services"], as: [Docker.Service].self)
+        return objects
+    }
+}
+
+extension StackDeployment {
+    /// Adding a backup repository would take credentials from the dashboard's environment, and print a password only
+    /// once.
+    fileprivate func refuseNewRepositories() async throws {
+        guard let location = try await missingRepositories().first else { return }
+        throw CommandFailure(
+            "x-backup names the repository \(location), which the cluster does not have: add it first with "
+                + "`swarmctl volume repository add`")
+    }
+}

@@ -1,0 +1,236 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import EngineFakes
+import Testing
+
+@testable import SwarmCommands
+
+/// Stacks that are edited, previewed and deployed in the dashboard.
+@Suite struct DashboardStackTests {
+    private static let small = """
+        services:
+          web: {image: "web:1", environment: {A: 1}, ports: ["8080:80"], deploy: {replicas: 2}}
+        """
+    private static let large = """
+        services:
+          web:
+            image: web:1
+            entrypoint: [/bin/sh, -c]
+            command: ['echo "$$HOME": yes', "", "true"]
+            environment: {A: 1, EMPTY: "", LINES: "a\\nb", PRICE: $$5}
+            healthcheck: {test: exit 0, interval: 90s, retries: 2}
+            stop_grace_period: 1500ms
+            post_start: [{command: [touch, /up], user: "7"}]
+            ports: ["8080:80", "53:53/udp", "81", {target: 82, published: 8082, mode: host}]
+            volumes:
+            - data:/data
+            - theirs:/theirs:ro,nocopy
+            - /srv/www:/www:ro
+            - /cache
+            - {type: bind, source: /mnt, target: /mnt, bind: {propagation: rslave}}
+            tmpfs: ["/tmp:size=64M,mode=700", "/work:exec,uid=7"]
+            networks: {default: {}, back: {aliases: [www]}}
+            secrets: [{source: key, uid: "7", mode: 0400}]
+            configs: [conf]
+            depends_on: [db]
+            labels: {replicas: "007"}
+            user: "7:8"
+            init: true
+            oom_score_adj: -5
+            dns: [10.0.0.53]
+            extra_hosts: ["api:10.7.0.1", "six:fd00::1"]
+            cap_add: [NET_ADMIN]
+            sysctls: {net.core.somaxconn: 1024}
+            ulimits: {nofile: {soft: 100, hard: 200}}
+            security_opt: [no-new-privileges, "seccomp=unconfined"]
+            devices: ["/dev/null:/dev/nothing:r"]
+            ipc: none
+            shm_size: 65M
+            memswap_limit: 128M
+            logging: {driver: json-file, options: {max-size: 1m}}
+            deploy:
+              labels: {team: shop}
+              placement: {constraints: [node.role == manager], preferences: [{spread: node.labels.zone}]}
+              resources: {limits: {cpus: 1.25, memory: 64M, pids: 50}, reservations: {cpus: 0.05, memory: 10000001}}
+              restart_policy: {condition: on-failure, delay: 0s, max_attempts: 3}
+              update_config: {parallelism: 0, order: start-first, failure_action: rollback, max_failure_ratio: 0.5}
+          db:
+            image: web:1
+            networks: {back: {ipv4_address: 10.9.0.9}}
+            volumes: ["files:/files"]
+            x-readiness: {tcp: 5432}
+            deploy: {endpoint_mode: vip}
+          agent: {image: "web:1", network_mode: host, deploy: {mode: global}}
+          nightly: {image: "web:1", x-schedule: "0 3 * * *"}
+        networks:
+          back: {internal: true, labels: {zone: b}, ipam: {config: [{subnet: 10.9.0.0/24}]}}
+        volumes:
+          data: {labels: {kind: cache}}
+          theirs: {external: true}
+          files: {name: files, x-standby: 30s}
+        secrets:
+          key: {content: hush-hush}
+        configs:
+          conf: {content: port 80}
+        """
+
+    private func client(_ engine: FakeEngine) throws -> EngineClient {
+        try EngineClient(host: "unix://\(engine.socketPath)", environment: [:])
+    }
+
+    private func previewed(_ text: String, prune: Bool? = nil, _ client: EngineClient) async throws
+        -> DashboardStackDraft
+    {
+        var draft = DashboardStackDraft(name: "app", compose: text, prune: prune)
+        draft.seen = try await client.preview(draft).seen
+        return draft
+    }
+
+    private func lines(_ stream: AsyncThrowingStream<[UInt8], any Error>) async throws -> [JSONValue] {
+        var lines: [JSONValue] = []
+        for try await line in stream { lines.append(try DockerJSON.decode(JSONValue.self, from: line)) }
+        return lines
+    }
+
+    private func refusal(_ body: () async throws -> Void) async -> String {
+        do { try await body() } catch { return CommandFailure.text(of: error) }
+        return "no refusal"
+    }
+
+    private func names(_ engine: FakeEngine) async throws -> [String] {
+        try await engine.cluster.tables().services.sorted.map(\.spec.name).sorted()
+    }
+
+    @Test func `A draft is previewed as by stack diff, deployed, and edited`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            let preview = try await client.preview(DashboardStackDraft(name: "app", compose: Self.small + "\nodd: 1"))
+            let diff = try await ComposeFolder().stack("diff", Self.small, "--resolve-image", "changed", on: engine)
+            #expect(preview.text == "WARNING: compose.yml:3: odd is not supported and ignored\n" + diff.stdout)
+            #expect(!preview.isSame)
+            #expect(preview.command == "swarmctl stack deploy -c compose.yml --resolve-image changed app")
+            #expect(try await names(engine) == [])
+
+            let said = try await lines(try await client.deploy(try await previewed(Self.small, client)))
+            #expect(said.contains(.object(["text": .string("Creating service app_web")])), "\(said)")
+            #expect(said.last == .object(["done": .bool(true)]), "\(said)")
+            let source = try await client.stackSource("app")
+            let text = """
+                services:
+                  web:
+                    image: "web:1"
+                    environment:
+                    - "A=1"
+                    ports:
+                    - "8080:80"
+                    deploy:
+                      replicas: 2
+
+                """
+            #expect(source.compose == text)
+            let edited = try await client.preview(
+                DashboardStackDraft(name: "app", compose: source.compose.replacing("A=1", with: "A=2")))
+            #expect(edited.text.contains("environment.A   1 → 2"), "\(edited)")
+        }
+    }
+
+    @Test func `The text of a deployed stack changes nothing and has no secret`() async throws {
+        try await FakeEngine.serve { engine in
+            let deployed = try await ComposeFolder().stack("deploy", Self.large, "--detach", on: engine)
+            #expect(deployed.status == 0, "\(deployed)")
+            await engine.images.move("web:1", toDigestOf: "e")
+            let source = try await client(engine).stackSource("app")
+            let preview = try await client(engine).preview(DashboardStackDraft(name: "app", compose: source.compose))
+            #expect(preview.isSame && preview.text == "Nothing would change in stack app.\n", "\(preview) \(source)")
+            #expect(source.notes.count == 1 && !source.compose.contains("hush-hush"), "\(source)")
+        }
+    }
+
+    @Test func `A setting that the text cannot express is noted`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            let file = #"services: {job: {image: "web:1", deploy: {mode: replicated-job, replicas: 4}}}"#
+            #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
+            let service = try await client.get(["services", "app_job"], as: Docker.Service.self)
+            var spec = service.Spec
+            spec.Mode?.ReplicatedJob?.MaxConcurrent = 2
+            _ = try await client.updateService(service, to: spec)
+            let notes = try await client.stackSource("app").notes
+            #expect(
+                notes.contains { $0.contains("updates service app_job (Mode.ReplicatedJob.MaxConcurrent)") }, "\(notes)"
+            )
+            #expect(await refusal { _ = try await client.stackSource("other") } == "stack other has no services")
+        }
+    }
+
+    @Test func `Only what was previewed is deployed`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            #expect(try await ComposeFolder().stack("deploy", Self.small, "--detach", on: engine).status == 0)
+            let draft = try await previewed(Self.small.replacing("A: 1", with: "A: 2"), client)
+            var (unseen, edited, pruning) = (draft, draft, draft)
+            unseen.seen = nil
+            edited.compose += "\n  more: {image: \"web:1\"}"
+            pruning.prune = true
+            #expect(await refusal { _ = try await client.deploy(unseen) }.contains("preview the changes first"))
+            for other in [edited, pruning] {
+                #expect(await refusal { _ = try await client.deploy(other) }.contains("changed since the preview"))
+            }
+            #expect(try await CommandLineTool.swarmctl("service", "scale", "-d", "app_web=3", on: engine).status == 0)
+            #expect(await refusal { _ = try await client.deploy(draft) }.contains("changed since the preview"))
+            #expect(
+                try await engine.cluster.tables().service(named: "app_web")?.spec.task.container.environment == ["A=1"])
+        }
+    }
+
+    @Test func `A service that the text lacks is removed only on request`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            let both = Self.small + "\n  old: {image: \"web:1\"}"
+            #expect(try await ComposeFolder().stack("deploy", both, "--detach", on: engine).status == 0)
+            let preview = try await client.preview(DashboardStackDraft(name: "app", compose: Self.small))
+            #expect(preview.text.hasSuffix("Not in the text, but kept: app_old\n"), "\(preview)")
+            _ = try await lines(try await client.deploy(try await previewed(Self.small, client)))
+            #expect(try await names(engine) == ["app_old", "app_web"])
+            _ = try await lines(try await client.deploy(try await previewed(Self.small, prune: true, client)))
+            #expect(try await names(engine) == ["app_web"])
+        }
+    }
+
+    @Test(.timeLimit(.minutes(5))) func `A deployment continues after its reader has gone`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            let draft = try await previewed(Self.small, client)
+            let (gate, opener) = AsyncStream.makeStream(of: Void.self)
+            await engine.cluster.before(creating: "app_default") { for await _ in gate {} }
+            let stream = try await client.deploy(draft)
+            let reader = Task { for try await _ in stream {} }
+            reader.cancel()
+            _ = await reader.result
+            opener.finish()
+            while try await names(engine) != ["app_web"] { try await Task.sleep(for: .milliseconds(20)) }
+        }
+    }
+
+    @Test func `A failed deployment ends with its problem`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            await engine.cluster.failTasks(with: "no table", of: "migrate:1")
+            let file = #"services: {web: {image: "web:1", x-pre-deploy: {command: up, image: "migrate:1"}}}"#
+            let said = try await lines(try await client.deploy(try await previewed(file, client)))
+            #expect(said.last?["problem"] != nil && !said.contains { $0["done"] != nil }, "\(said)")
+        }
+    }
+
+    @Test func `A new backup repository is refused`() async throws {
+        try await FakeEngine.serve { engine in
+            let file = """
+                services: {db: {image: "web:1", volumes: ["data:/data"]}}
+                volumes: {data: {x-backup: /mnt/backup}}
+                """
+            let message = await refusal { _ = try await previewed(file, try client(engine)) }
+            #expect(message.contains("swarmctl volume repository add"), "\(message)")
+        }
+    }
+}
