@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import DockerSchema
+import Foundation
 import NIOCore
 
 /// Fetches the last log lines of services and failed tasks.
@@ -17,7 +18,7 @@ extension EngineClient {
         return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(count).map(String.init)
     }
 
-    /// Appends the log of the newest failed task to a failure, because the exit code alone rarely explains it.
+    /// Appends the log of the task that caused a failure, because the exit code alone rarely explains it.
     ///
     /// - Parameter services: IDs of the services that have not converged.
     func explained(_ failure: CommandFailure, by services: [String]) async -> CommandFailure {
@@ -37,7 +38,7 @@ extension EngineClient {
         let filters = services.map { ("service", $0) }
         guard !services.isEmpty, let query = try? EngineClient.filters(filters),
             let tasks = try? await get(["tasks"], query, as: [Docker.Task].self),
-            let task = tasks.filter({ $0.Status.State == "failed" }).max(by: { $0.CreatedAt < $1.CreatedAt }),
+            let task = await culprit(among: tasks),
             let lines = try? await lastLines(
                 ["tasks", task.ID], CommandLimits.failureLines, isRaw: task.Spec.ContainerSpec?.TTY == true),
             !lines.isEmpty
@@ -46,4 +47,33 @@ extension EngineClient {
         failure.message += "\nThe last lines of \(TaskListing.place(task)):" + lines.map { "\n    " + $0 }.joined()
         return failure
     }
+
+    private func culprit(among tasks: [Docker.Task]) async -> Docker.Task? {
+        var found: [Docker.Task] = []
+        for (id, own) in Dictionary(grouping: tasks, by: { $0.ServiceID ?? "" }) {
+            let hasCanary = own.contains { $0.Canary == true }
+            let service = hasCanary ? try? await get(["services", id], as: Docker.Service.self) : nil
+            if let task = LastWords.culprit(among: own, after: service?.UpdateStatus) { found.append(task) }
+        }
+        return found.max { ($0.CreatedAt, $0.ID) < ($1.CreatedAt, $1.ID) }
+    }
+}
+
+enum LastWords {
+    /// The task whose log explains why a service has not converged: the newest failed one, unless a canary was taken
+    /// back. A canary with errors or slow answers is shut down and has not failed.
+    ///
+    /// - Parameter tasks: all tasks of the service.
+    static func culprit(among tasks: [Docker.Task], after update: Docker.UpdateStatus?) -> Docker.Task? {
+        let newestFirst = tasks.sorted { $0.CreatedAt > $1.CreatedAt }
+        guard let update, update.isCanaryTakenBack else { return newestFirst.first { $0.Status.State == "failed" } }
+        // The message names a canary that has failed.
+        return tasks.first { update.Message?.contains("task \($0.ID)") == true }
+            ?? newestFirst.first { $0.Canary == true }
+    }
+}
+
+extension Docker.UpdateStatus {
+    /// Whether the leader has taken a canary back. The message then gives the reason.
+    var isCanaryTakenBack: Bool { Message?.contains("canary taken back") == true }
 }

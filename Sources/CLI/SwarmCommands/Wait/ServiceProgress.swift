@@ -161,6 +161,8 @@ struct ServiceProgress: Hashable {
     ) -> String? {
         // Only an automatic rollback has a cause. A manual one leaves a previous spec.
         guard service.UpdateStatus?.State == "rollback_completed", service.PreviousSpec == nil else { return nil }
+        // A canary's message keeps its cause, and a failed task with the same spec may be from an earlier attempt.
+        if service.UpdateStatus?.isCanaryTakenBack == true { return nil }
         let outdated = tasks.filter { !current.contains($0.ID) }.sorted { $0.CreatedAt < $1.CreatedAt }
         // The tasks of the failed version are the newest outdated ones.
         guard let newest = outdated.last else { return nil }
