@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import DockerSchema
 public import EngineAPI
 import NIOCore
 public import Primitives
@@ -189,11 +190,14 @@ public actor FakeCluster: ClusterPort {
     }
 
     public nonisolated func logs(
-        of tasks: [TaskID], following service: ServiceID?, options: LogOptions
+        of tasks: [TaskID], following scope: LogScope?, options: LogOptions
     ) -> AsyncThrowingStream<LogLine, any Error> {
         AsyncThrowingStream { continuation in
+            let found = lines.sorted { $0.value < $1.value }.filter { stream, text in
+                stream == .notice || options.grep?.isFound(in: Array(text.utf8)) != false
+            }
             let all = tasks.flatMap { task in
-                lines.sorted { $0.value < $1.value }.suffix(options.tail ?? lines.count).map { stream, text in
+                found.suffix(options.tail ?? lines.count).map { stream, text in
                     LogLine(task: task, node: NodeID(value: 77), stream: stream, time: clock, text: Array(text.utf8))
                 }
             }

@@ -130,6 +130,22 @@ import Testing
         try lab.on("n1", "service", "rm", "spread")
     }
 
+    /// The first match spans two pieces of a long line.
+    @Test func theLogsOfAllNodesAreSearched() throws {
+        let lab = try lab()
+        try lab.on(
+            "n1", "service", "create", "--no-resolve-image", "--name", "sought", "--replicas", "2", "box:1", "sh", "-c",
+            "printf '%16382sHit 1\\n' ''; echo hit 2; echo miss; echo end; exec sleep 1000")
+        func found(_ options: String...) throws -> [String] {
+            let logs = try lab.exec("n1", ["swarmctl", "service", "logs", "--raw", "sought"] + options)
+            return logs.output.split(separator: "\n").map { String($0.suffix(5)) }.sorted()
+        }
+        try lab.waitUntil("both have written their lines") { try found("--grep", "end").count == 2 }
+        #expect(try found("--grep", "HIT") == ["Hit 1", "Hit 1", "hit 2", "hit 2"])
+        #expect(try found("--grep", "hit", "--tail", "1") == ["hit 2"])
+        try lab.on("n1", "service", "rm", "sought")
+    }
+
     /// A client that follows a service's log also sees the output of replacement tasks.
     @Test func r34FollowingServiceLogsIncludesReplacementTasks() throws {
         let lab = try lab()

@@ -250,6 +250,8 @@ import Testing
             NodeCalls.logs, asked,
             "0a100000000000000000000000000000000110012001280031ffffffffffffffff390200000000000000")
         try request(NodeCalls.logs, LogsRequest(tasks: [], stdout: false, stderr: true), "1801")
+        let search = LogsRequest(tasks: [], stdout: false, stderr: true, grep: "a", lastMatches: 0)
+        try request(NodeCalls.logs, search, "18014201614800")
         try answer(
             NodeCalls.logs, LogFrames([frame], isPastOver: true),
             "0a200a100000000000000000000000000000000118022102000000000000002a01ff1001")

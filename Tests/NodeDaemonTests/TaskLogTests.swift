@@ -1,5 +1,7 @@
+import ClusterMessages
 import ClusterModel
 import ClusterState
+import DockerSchema
 import EngineAPI
 import Primitives
 import Testing
@@ -98,6 +100,36 @@ import Testing
         #expect(size(merge) == before)
     }
 
+    // MARK: Searching
+
+    /// An older node would apply `tail` to all lines.
+    @Test func aSearchAsksForTheLastMatchesInPlaceOfATail() throws {
+        var options = LogOptions(tail: 5)
+        options.newest = 3
+        #expect(LogsRequest([], options, resumingAt: nil).tail == 3)
+        options.grep = try LogPattern("hit")
+        let request = LogsRequest([], options, resumingAt: nil)
+        #expect(request.tail == nil && request.lastMatches == 3 && request.grep == "hit")
+        #expect(LogsRequest([], options, resumingAt: .zero).lastMatches == nil)
+    }
+
+    @Test func theLinesOfAnOlderNodeAreSearchedOnTheManager() throws {
+        func frames(_ texts: [(task: UInt128, text: String)], isPastOver: Bool = false) -> LogFrames {
+            let frames = texts.map {
+                LogFrame(task: TaskID(value: $0.task), stream: .stdout, timestamp: .zero, data: Array($0.text.utf8))
+            }
+            return LogFrames(frames, isPastOver: isPastOver)
+        }
+        func texts(_ lines: [LogLine]) -> [String] { lines.map { String(decoding: $0.text, as: UTF8.self) } }
+        let past = frames([(1, "hit 1\n"), (2, "hit 2\n"), (1, "hit 3\n"), (1, "miss\n")])
+        var answer = NodeLogAnswer(of: NodeID(value: 1), grep: try LogPattern("hit"), last: 1)
+        #expect(try answer.add(past).isEmpty)
+        var unfollowed = answer
+        #expect(texts(try unfollowed.end()) == ["hit 2\n", "hit 3\n"])
+        #expect(texts(try answer.add(frames([], isPastOver: true))) == ["hit 2\n", "hit 3\n"])
+        #expect(texts(try answer.add(frames([(2, "miss\n"), (2, "hit 4\n")]))) == ["hit 4\n"])
+    }
+
     // MARK: Followed tasks
 
     private let service = ServiceID(value: 1)
@@ -123,7 +155,7 @@ import Testing
         let spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web:1")))
         try apply([.create(.service(Service(id: service, spec: spec)))])
         try apply((1...5).map { task($0, on: 10 + $0 % 3) })
-        var followed = FollowedTasks((1...5).map { TaskID(value: $0) }, of: service, now: start)
+        var followed = FollowedTasks((1...5).map { TaskID(value: $0) }, of: .service(service), now: start)
         let first = followed.take(in: tables, now: start)
         #expect(first.count == 3 && first.values.joined().count == 5)
         #expect(followed.take(in: tables, now: start).isEmpty, "each is read once")
@@ -140,12 +172,39 @@ import Testing
         #expect(!isOver)
     }
 
+    @Test func theLogsOfAClusterAreLimitedAndRunningTasksComeFirst() throws {
+        var tables = ClusterTables()
+        let scope = LogScope.cluster(stack: nil, node: nil)
+        let limit = try #require(scope.limit)
+        let spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web:1")))
+        let tasks = (1...limit).map { task(UInt128($0), on: 10) } + [task(9_000, on: 11, .failed)]
+        let changes = [.create(.service(Service(id: service, spec: spec)))] + tasks
+        for change in changes { _ = try tables.apply(Transaction([change], time: .zero), at: tables.index + 1).get() }
+        let ids = scope.tasks(in: tables).map(\.id)
+        var once = FollowedTasks(ids, of: scope, follows: false, now: start)
+        #expect(once.take(in: tables, now: start).mapValues(\.count) == [NodeID(value: 10): limit])
+        #expect(once.leftOut == 1)
+
+        var followed = FollowedTasks(ids, of: scope, now: start)
+        _ = followed.take(in: tables, now: start)
+        // One task ends, which makes room for one of two new ones.
+        let later = [
+            .observeTask(TaskID(value: 1), TaskStatus(state: .failed)), task(9_001, on: 12), task(9_002, on: 12),
+        ]
+        _ = try tables.apply(Transaction(later, time: .zero), at: tables.index + 1).get()
+        #expect(followed.take(in: tables, now: start).mapValues(\.count) == [NodeID(value: 12): 1])
+        #expect(followed.leftOut == 2)
+        followed.onEnd(of: scope.tasks(in: tables).map(\.id))
+        let isOver = followed.isOver(in: tables, now: start)
+        #expect(!isOver)
+    }
+
     @Test func aServiceWithoutRunningTasksIsFollowedUntilTheIdleTimeout() throws {
         var tables = ClusterTables()
         let spec = ServiceSpec(name: "job", task: TaskSpec(container: ContainerSpec(image: "job:1")))
         let changes = [.create(.service(Service(id: service, spec: spec))), task(1, on: 1, .complete)]
         _ = try tables.apply(Transaction(changes, time: .zero), at: 1).get()
-        var followed = FollowedTasks([TaskID(value: 1)], of: service, now: start)
+        var followed = FollowedTasks([TaskID(value: 1)], of: .service(service), now: start)
         var alone = FollowedTasks([TaskID(value: 1)], of: nil, now: start)
         for _ in 0..<2 {
             _ = followed.take(in: tables, now: start)

@@ -65,6 +65,8 @@ public enum EngineLimits {
     /// Interval of the keepalive lines by which a build detects that its client has disconnected.
     static let buildKeepAliveInterval = Duration.seconds(2)
     public static let containerNameBytes = 253
+    /// Maximum tasks whose logs `GET /swarm/logs` reads at once. Each takes open files and a buffer on its node.
+    static let mergedLogs = 500
     /// Write batch size for a log that is not followed.
     static let logWriteBytes = 32 << 10
     /// Sampling interval for container stats, as clients expect it.

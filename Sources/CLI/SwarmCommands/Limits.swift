@@ -77,9 +77,11 @@ enum CommandLimits {
     /// Size of a dashboard request, and the timeout for receiving it.
     static let dashboardRequestBytes = 16 << 10
     static let dashboardRequestSeconds: Int64 = 10
-    /// Log lines that the dashboard shows initially, and that it catches up on after an interruption.
+    /// Log lines that the dashboard shows initially, and the most that it shows on request or catches up on.
     static let dashboardLines = 100
     static let dashboardMissedLines = 2_000
+    /// Names of tasks and nodes that one log stream caches.
+    static let dashboardLogNames = 4_096
     /// Chunks buffered for a slow browser. Must exceed ``dashboardMissedLines``, which arrive at once.
     static let dashboardPieces = 4_096
     /// Repositories of the cluster's registry that the dashboard lists, each with a request of its own.

@@ -11,10 +11,14 @@ public struct LogsRequest: StructMessage {
     public var tail: UInt64?
     public var since: Timestamp?
     public var until: Timestamp?
+    /// Send only the lines that contain this text. Nodes older than 0.3.0 ignore it.
+    public var grep: String?
+    /// Number of last matches of each task; nil: all. Not ``tail``, which an older node would apply to all lines.
+    public var lastMatches: UInt64?
 
     public init(
         tasks: [TaskID], stdout: Bool, stderr: Bool, follow: Bool = false, tail: UInt64? = nil,
-        since: Timestamp? = nil, until: Timestamp? = nil
+        since: Timestamp? = nil, until: Timestamp? = nil, grep: String? = nil, lastMatches: UInt64? = nil
     ) {
         self.tasks = tasks
         self.stdout = stdout
@@ -23,6 +27,8 @@ public struct LogsRequest: StructMessage {
         self.tail = tail
         self.since = since
         self.until = until
+        self.grep = grep
+        self.lastMatches = lastMatches
     }
 
     public static let blank = LogsRequest(tasks: [], stdout: false, stderr: false)
@@ -35,6 +41,8 @@ public struct LogsRequest: StructMessage {
         try coder.field(5, "tail", &tail)
         try coder.field(6, "since", &since)
         try coder.field(7, "until", &until)
+        try coder.field(8, "grep", &grep)
+        try coder.field(9, "last_matches", &lastMatches)
     }
 }
 

@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import ClusterWire
 import ContainerRuntime
+import DockerSchema
 public import GRPCCore
 import Primitives
 
@@ -14,7 +15,7 @@ struct LogService: RegistrableRPCService {
     }
 
     private func logs(_ request: LogsRequest, _ response: RPCWriter<LogFrames>) async throws {
-        let query = LogQuery(request)
+        let query = try LogQuery(request)
         var logs: [(task: TaskID, lines: TaskLog.Iterator)] = []
         for task in request.tasks {
             logs.append((task, try runtime.logs(of: task, query).makeAsyncIterator()))
@@ -44,11 +45,13 @@ struct LogService: RegistrableRPCService {
         var merge = TimeMerge<LogFrame>()
         for index in logs.indices { try await advance(&logs[index], as: index, in: &merge) }
         var batch = LogFrames()
+        var bytes = 0
         while let (index, frame) = merge.next() {
             batch.frames.append(frame)
-            if batch.frames.count >= WorkerLimits.logLinesPerMessage {
+            bytes += frame.data.count
+            if batch.frames.count >= WorkerLimits.logLinesPerMessage || bytes >= WorkerLimits.logMessageBytes {
                 try await response.write(batch)
-                batch = LogFrames()
+                (batch, bytes) = (LogFrames(), 0)
             }
             try await advance(&logs[index], as: index, in: &merge)
         }
@@ -72,10 +75,12 @@ extension LogFrame {
 }
 
 extension LogQuery {
-    init(_ request: LogsRequest) {
+    init(_ request: LogsRequest) throws {
+        let grep = try request.grep.map { try LogPattern($0) }
+        let tail = grep == nil ? request.tail : request.lastMatches
         self.init(
             stdout: request.stdout, stderr: request.stderr, follow: request.follow,
-            tail: request.tail.map { Int(clamping: $0) }, since: request.since, until: request.until)
+            tail: tail.map { Int(clamping: $0) }, since: request.since, until: request.until, grep: grep)
     }
 }
 

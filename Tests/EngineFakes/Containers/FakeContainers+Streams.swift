@@ -108,6 +108,7 @@ extension FakeContainers {
                     let hasEnded = entry.streams.hasEnded
                     let log = entry.streams.log
                     var lines = log[sent...].filter { $0.isError ? options.stderr : options.stdout }
+                    if let grep = options.grep { lines = lines.filter { grep.isFound(in: $0.bytes) } }
                     if let tail = options.tail, sent == 0 { lines = lines.suffix(tail) }
                     for line in lines {
                         continuation.yield(ContainerLogLine(isError: line.isError, time: time, bytes: line.bytes))

@@ -160,10 +160,10 @@ import Testing
             _ = try await CommandLineTool.swarmctl(
                 "service", "create", "-d", "--no-resolve-image", "--name", "web", "web:1", on: engine)
             let client = try EngineClient(host: "unix://\(engine.socketPath)", environment: [:])
-            let pieces = try await client.logLines(ofService: "web", since: nil)
+            let pieces = try await client.logLines(of: .service("web"), DashboardLogQuery())
             for try await piece in pieces {
                 let line = try DockerJSON.decode(DashboardLine.self, from: piece)
-                #expect(Timestamp(rfc3339: line.time ?? "") != nil && line.text == "web.1@n1    | hello\n", "\(line)")
+                #expect(Timestamp(rfc3339: line.time ?? "") != nil && line.text == "hello", "\(line)")
                 break
             }
         }

@@ -8,7 +8,8 @@ struct LogFraming {
     var details: Bool
     /// Whether to omit frame headers, as for terminal output.
     var isRaw: Bool
-    var serviceID: (TaskID) -> ServiceID?
+    /// Nil for the lines of several services.
+    var service: ServiceID?
 
     func frame(_ line: LogLine) -> ByteBuffer {
         var payload: [UInt8] = []
@@ -23,10 +24,10 @@ struct LogFraming {
 
     /// The attributes from which `docker service logs` gets the task and node. It rejects lines without them.
     private func attributes(of line: LogLine) -> String {
-        [
-            "com.docker.swarm.node.id=\(line.node?.description ?? "")",
-            "com.docker.swarm.service.id=\(serviceID(line.task)?.description ?? "")",
-            "com.docker.swarm.task.id=\(line.task)",
-        ].joined(separator: ",")
+        var attributes = ["com.docker.swarm.node.id=\(line.node?.description ?? "")"]
+        if let service { attributes.append("com.docker.swarm.service.id=\(service)") }
+        attributes.append("com.docker.swarm.task.id=\(line.task)")
+        if line.stream == .notice { attributes.append("swarm.notice=1") }
+        return attributes.joined(separator: ",")
     }
 }

@@ -10,8 +10,21 @@ extension EngineAPI {
     func serviceLogs(_ name: String, _ exchange: Exchange) async throws -> Response {
         let tables = try await managerTables()
         let service = try Lookup.service(name, in: tables)
-        let tasks = tables.tasks(of: service.id).filter { $0.nodeID != nil }
-        return try logs(of: tasks, in: service.id, isTerminal: service.spec.task.container.terminal, exchange)
+        let scope = LogScope.service(service.id)
+        return try logs(
+            of: scope.tasks(in: tables), in: scope, isTerminal: service.spec.task.container.terminal, exchange)
+    }
+
+    /// The logs of all services, or of a stack or a node. The lines always have frame headers, also those of terminals.
+    func clusterLogs(_ exchange: Exchange) async throws -> Response {
+        let tables = try await managerTables()
+        let stack = exchange.query["stack"]
+        if let stack, LogScope.services(of: stack, in: tables).isEmpty {
+            throw Failure(.notFound, "stack \(stack) not found")
+        }
+        let scope = LogScope.cluster(
+            stack: stack, node: try exchange.query["node"].map { try Lookup.node($0, in: tables).id })
+        return try logs(of: scope.tasks(in: tables), in: scope, isTerminal: false, exchange)
     }
 
     func taskLogs(_ name: String, _ exchange: Exchange) async throws -> Response {
@@ -19,27 +32,29 @@ extension EngineAPI {
         return try logs(of: [task], isTerminal: task.spec.container.terminal, exchange)
     }
 
-    /// - Parameter service: also include the tasks that this service starts later; nil for the given tasks only.
+    /// - Parameter scope: also include the tasks that start later in this scope; nil for the given tasks only.
     private func logs(
-        of tasks: [ClusterTask], in service: ServiceID? = nil, isTerminal: Bool, _ exchange: Exchange
+        of tasks: [ClusterTask], in scope: LogScope? = nil, isTerminal: Bool, _ exchange: Exchange
     ) throws -> Response {
         let query = exchange.query
         let options = try LogOptions(ofTasks: query)
-        let services = Dictionary(tasks.map { ($0.id, $0.serviceID) }) { first, _ in first }
+        let service: ServiceID? =
+            switch scope {
+            case .service(let id)?: id
+            case .cluster?: nil
+            case nil: tasks.first?.serviceID
+            }
         let timestamps = query.flag("timestamps")
         let details = query.flag("details")
-        let lines = cluster.logs(of: tasks.map(\.id), following: service, options: options)
+        let lines = cluster.logs(of: tasks.map(\.id), following: scope, options: options)
         let body = exchange.request.body
         // Since API 1.42 the content type tells whether there are frame headers.
         let type = isTerminal ? "application/vnd.docker.raw-stream" : "application/vnd.docker.multiplexed-stream"
-        var headers: HTTPFields = [.contentType: type]
-        // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
-        if options.follow { headers[.connection] = "close" }
         return Response(
-            status: .ok, headers: headers,
+            status: .ok, headers: options.headers(type: type),
             body: ResponseBody { writer in
                 let framing = LogFraming(
-                    timestamps: timestamps, details: details, isRaw: isTerminal, serviceID: { services[$0] ?? service })
+                    timestamps: timestamps, details: details, isRaw: isTerminal, service: service)
                 if options.follow {
                     // Stop merging the nodes' logs when the client disconnects.
                     try await body.consumeWithCancellationOnInboundClose { _ in

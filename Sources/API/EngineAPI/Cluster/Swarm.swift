@@ -8,7 +8,7 @@ import Primitives
 enum SwarmRoute: SubjectRoute {
     case inspect, initialize, join, leave, update, unlockKey, unlock
     /// Extensions of Docker's API.
-    case recover, backup, restore, networkCheck
+    case recover, backup, restore, networkCheck, logs
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.dropFirst()) {
@@ -23,6 +23,7 @@ enum SwarmRoute: SubjectRoute {
         case (.post, ["backup"]): self = .backup
         case (.post, ["restore"]): self = .restore
         case (.get, ["network", "check"]): self = .networkCheck
+        case (.get, ["logs"]): self = .logs
         default: return nil
         }
     }
@@ -40,6 +41,7 @@ enum SwarmRoute: SubjectRoute {
         case .backup: try await api.swarmBackup(exchange)
         case .restore: try await api.swarmRestore(exchange)
         case .networkCheck: try await api.networkCheck()
+        case .logs: try await api.clusterLogs(exchange)
         }
     }
 }

@@ -15,9 +15,7 @@ extension EngineAPI {
         let writer = ContainerLogWriter(
             isFollowed: options.follow, hasTimes: exchange.query.flag("timestamps"), isRaw: isTerminal,
             details: exchange.query.flag("details") ? container.logDetails : nil)
-        var headers: HTTPFields = [.contentType: exchange.target.streamType(isTerminal: isTerminal)]
-        // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
-        if options.follow { headers[.connection] = "close" }
+        let headers = options.headers(type: exchange.target.streamType(isTerminal: isTerminal))
         let body = exchange.request.body
         return Response(
             status: .ok, headers: headers,
@@ -45,6 +43,16 @@ extension LogOptions {
             throw Failure(.invalidArgument, "Bad parameters: you must choose at least one stream: stdout=1 or stderr=1")
         }
         tail = try LogOptions.lineCount("tail", in: query)
+        if let text = query["grep"] { grep = try LogPattern(text) }
+    }
+
+    /// The headers of the response.
+    func headers(type: String) -> HTTPFields {
+        var headers: HTTPFields = [.contentType: type]
+        // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
+        if follow { headers[.connection] = "close" }
+        if grep != nil, let name = HTTPField.Name(LogPattern.header) { headers[name] = "1" }
+        return headers
     }
 
     /// Reads the options for the merged logs of several tasks, which also include `newest`.

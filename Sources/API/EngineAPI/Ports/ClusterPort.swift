@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+public import DockerSchema
 public import Primitives
 
 /// The cluster as this node sees and changes it; the daemon implements it.
@@ -69,11 +70,11 @@ public protocol ClusterPort: Sendable {
     func managerHealth() async -> [NodeID: ManagerHealth]
 
     /// The tasks' log lines from all nodes, sorted by time, up to now. With `follow`, the stream continues with new
-    /// lines, including those of the service's new tasks, until no more can come.
+    /// lines, including those of the scope's new tasks, until no more can come.
     ///
     /// Lines are read on demand, and ending the iteration stops the readers.
     func logs(
-        of tasks: [TaskID], following service: ServiceID?, options: LogOptions
+        of tasks: [TaskID], following scope: LogScope?, options: LogOptions
     ) -> AsyncThrowingStream<LogLine, any Error>
 
     /// The retained events from `since` on, then new events up to `until`, with no gap in between. A nil `since` means
@@ -264,6 +265,8 @@ public struct LogOptions: Hashable, Sendable {
     public var tail: Int?
     /// Return only this many of the newest lines across all tasks; nil means all.
     public var newest: Int?
+    /// Return only the lines that contain this text. ``tail`` and ``newest`` then count matches.
+    public var grep: LogPattern?
 
     public init(
         stdout: Bool = true, stderr: Bool = true, follow: Bool = false, since: Timestamp? = nil,

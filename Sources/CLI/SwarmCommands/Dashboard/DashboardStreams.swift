@@ -8,6 +8,12 @@ import Primitives
 struct DashboardLine: Codable, Hashable {
     /// The line's RFC 3339 time, from which the page resumes an interrupted stream. Nil for the daemon's own messages.
     var time: String?
+    /// A log line's task, such as `shop_web.2`, and the host name of its node.
+    var task: String?
+    var node: String?
+    /// True for a log line from standard error, otherwise nil.
+    var isError: Bool?
+    /// Without a newline.
     var text: String?
     /// Why the stream ends.
     var problem: String?
@@ -20,15 +26,16 @@ extension EngineClient {
     /// Streams events from `since`, or from now on.
     func eventLines(since: String?) async throws -> AsyncThrowingStream<[UInt8], any Error> {
         let body = try await stream("GET", ["events"], since.map { [("since", $0)] } ?? [])
-        return EngineClient.converted(body) { () in
+        return DashboardLine.stream { send in
             var lines = JSONLines()
-            return { piece in
-                try lines.add(piece.readableBytesView).flatMap { line -> [UInt8] in
-                    let event = try EngineClient.event(in: line)
-                    let text = EngineClient.text(of: event)
-                    let time = Timestamp(nanoseconds: event.timeNano).rfc3339
-                    return text.isEmpty ? [] : try DashboardLine(time: time, text: text).bytes
-                }
+            for try await piece in body {
+                try send(
+                    try lines.add(piece.readableBytesView).compactMap { line in
+                        let event = try EngineClient.event(in: line)
+                        let text = EngineClient.text(of: event)
+                        let time = Timestamp(nanoseconds: event.timeNano).rfc3339
+                        return text.isEmpty ? nil : DashboardLine(time: time, text: text)
+                    })
             }
         }
     }
@@ -61,66 +68,20 @@ extension EngineClient {
         let state = attributes["state"].map { " \($0)" } ?? ""
         return "\(event.`Type`) \(event.Action) \(name)\(state)\(changes.joined())"
     }
+}
 
-    /// Streams a service's log like `swarmctl service logs -f`, starting with the last lines or at `since`.
-    func logLines(ofService id: String, since: String?) async throws -> AsyncThrowingStream<[UInt8], any Error> {
-        let service = try await get(["services", id], as: Docker.Service.self)
-        let isTerminal = service.Spec.TaskTemplate?.ContainerSpec?.TTY == true
-        let tail = since == nil ? CommandLimits.dashboardLines : CommandLimits.dashboardMissedLines
-        var query = [("stdout", "1"), ("stderr", "1"), ("follow", "1"), ("timestamps", "1")]
-        query += [("tail", "\(tail)"), ("newest", "\(tail)")]
-        if let since { query.append(("since", since)) }
-        if !isTerminal { query.append(("details", "1")) }
-        let names = try await logNames(ofService: service.ID)
-        let body = try await stream("GET", ["services", service.ID, "logs"], query)
-        return EngineClient.converted(body) {
-            var frames = LogDemultiplexer(isRaw: false)
-            // A terminal's lines come without headers.
-            var plain = JSONLines()
-            var printer = LogPrinter(
-                names: names, isWhole: false, showsTaskIDs: false, hasTime: true, isRaw: isTerminal)
-            var asked: Set<String> = []
-            return { piece in
-                let bytes = piece.readableBytesView
-                var lines: [UInt8] = []
-                let new =
-                    isTerminal
-                    ? plain.add(bytes).map { LogDemultiplexer.Frame(stream: 1, bytes: $0 + [UInt8(ascii: "\n")]) }
-                    : frames.add(bytes)
-                for frame in new {
-                    // Fetch the names again for a task that was created since the last fetch.
-                    if let task = printer.unknownTask(of: frame), asked.insert(task).inserted {
-                        printer.names = try await logNames(ofService: service.ID)
-                    }
-                    lines += try DashboardLine(printer.text(of: frame), isDaemons: frame.stream == 3).bytes
-                }
-                return lines
-            }
-        }
-    }
-
-    /// The names of the nodes and of the service's tasks, by ID.
-    private func logNames(ofService id: String) async throws -> [String: String] {
-        try await nodeNames().merging(
-            try await get(["tasks"], try EngineClient.filters([("service", id)]), as: [Docker.Task].self)
-                .map { ($0.ID, TaskListing.place($0)) }
-        ) { first, _ in first }
-    }
-
-    /// - Parameter makeConversion: creates the function that converts each chunk of this stream.
-    private static func converted(
-        _ body: HTTPClientResponse.Body,
-        _ makeConversion: @escaping @Sendable () -> (ByteBuffer) async throws -> [UInt8]
+extension DashboardLine {
+    /// - Parameter produce: passes lines to its argument until the stream ends. It is cancelled when the consumer stops
+    ///   reading.
+    static func stream(
+        _ produce: @escaping @Sendable (_ send: ([DashboardLine]) throws -> Void) async throws -> Void
     ) -> AsyncThrowingStream<[UInt8], any Error> {
         AsyncThrowingStream(bufferingPolicy: .bufferingOldest(CommandLimits.dashboardPieces)) { continuation in
-            // The task ends with the response body, or when the consumer stops reading.
             let work = Task {
-                let convert = makeConversion()
                 do {
-                    for try await piece in body {
-                        let bytes = try await convert(piece)
-                        if bytes.isEmpty { continue }
-                        if case .dropped = continuation.yield(bytes) {
+                    try await produce { lines in
+                        if lines.isEmpty { return }
+                        if case .dropped = continuation.yield(try lines.flatMap { try $0.bytes }) {
                             throw CommandFailure("the browser does not keep up")
                         }
                     }
@@ -128,19 +89,6 @@ extension EngineClient {
                 } catch { continuation.finish(throwing: error) }
             }
             continuation.onTermination = { _ in work.cancel() }
-        }
-    }
-}
-
-extension DashboardLine {
-    /// - Parameter bytes: a log line, with its timestamp before the first space.
-    fileprivate init(_ bytes: [UInt8], isDaemons: Bool) {
-        let words =
-            isDaemons ? [] : bytes.split(separator: UInt8(ascii: " "), maxSplits: 1, omittingEmptySubsequences: false)
-        if words.count == 2 {
-            self.init(time: String(decoding: words[0], as: UTF8.self), text: String(decoding: words[1], as: UTF8.self))
-        } else {
-            self.init(text: String(decoding: bytes, as: UTF8.self))
         }
     }
 }

@@ -1,8 +1,6 @@
 import ArgumentParser
-import AsyncHTTPClient
 import DockerSchema
 import Foundation
-import NIOCore
 
 struct ServiceLogs: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -11,6 +9,7 @@ struct ServiceLogs: EngineCommand {
             EXAMPLES
               swarmctl service logs -f web
               swarmctl service logs --tail 20 --since 10m web
+              swarmctl service logs --grep timeout --tail 5 web
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -20,6 +19,7 @@ struct ServiceLogs: EngineCommand {
         name: [.customShort("n"), .long],
         help: "Number of lines to show from the end of all tasks' logs together, or all") var tail = "all"
     @Option(help: "Show logs since this time: RFC 3339, or 10m for ten minutes ago") var since: String?
+    @Option(parsing: .unconditional, help: LogRequest.grepHelp) var grep: String?
     @Flag(name: .shortAndLong, help: "Show timestamps") var timestamps = false
     @Flag(help: "Print the containers' output unchanged, without names") var raw = false
     @Flag(help: "Print IDs of nodes and tasks instead of names") var noResolve = false
@@ -28,22 +28,19 @@ struct ServiceLogs: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let (path, isTerminal) = try await target(engine)
-        // `newest` limits the lines of all tasks together. A 0.1.0 daemon only knows `tail`, which applies per task.
-        var query = [("stdout", "1"), ("stderr", "1"), ("tail", tail), ("newest", tail)]
-        if follow { query.append(("follow", "1")) }
-        if timestamps { query.append(("timestamps", "1")) }
         let isRaw = raw || isTerminal
-        if !isRaw { query.append(("details", "1")) }
-        if let since { query.append(("since", try ServiceLogs.time(since, now: Date()))) }
-        let body = try await engine.stream("GET", path, query)
+        var request = LogRequest(
+            path: path, isTerminal: isTerminal, tail: tail, follows: follow, hasTimes: timestamps, hasDetails: !isRaw)
+        try request.search(for: grep)
+        if let since { request.parameters.append(("since", try ServiceLogs.time(since, now: Date()))) }
+        let response = try await engine.logs(request)
         var printer = LogPrinter(
             names: isRaw || noResolve ? [:] : try await names(engine), isWhole: isWhole, showsTaskIDs: !noTaskIds,
             hasTime: timestamps, isRaw: isRaw)
-        var frames = LogDemultiplexer(isRaw: isTerminal)
         var asked: Set<String> = []
         do {
-            for try await piece in body {
-                for frame in frames.add(piece.readableBytesView) {
+            try await response.read { frames in
+                for frame in frames {
                     // Fetch the names again for a task that was created since the last fetch.
                     if !noResolve, let task = printer.unknownTask(of: frame), asked.insert(task).inserted {
                         printer.names = try await names(engine)
@@ -51,6 +48,8 @@ struct ServiceLogs: EngineCommand {
                     Console.write(bytes: printer.text(of: frame), toError: frame.stream != 1)
                 }
             }
+        } catch let failure as CommandFailure {
+            throw failure
         } catch {
             throw CommandFailure("the connection to the daemon was lost: \(error)")
         }
@@ -137,34 +136,23 @@ struct LogPrinter {
 
     /// Returns the ID of the frame's task if its name is unknown.
     func unknownTask(of frame: LogDemultiplexer.Frame) -> String? {
-        guard let task = fields(of: frame)?.task, names[task] == nil else { return nil }
+        guard let task = record(of: frame)?.task, names[task] == nil else { return nil }
         return task
     }
 
-    /// Returns nil for a line without details. Stream 3 carries the daemon's own messages.
-    private func fields(
-        of frame: LogDemultiplexer.Frame
-    ) -> (time: ArraySlice<UInt8>, task: String, node: String, text: ArraySlice<UInt8>)? {
-        guard !isRaw, frame.stream != 3 else { return nil }
-        let fields = frame.bytes.split(
-            separator: UInt8(ascii: " "), maxSplits: hasTime ? 2 : 1, omittingEmptySubsequences: false)
-        guard fields.count == (hasTime ? 3 : 2) else { return nil }
-        let details = String(decoding: fields[fields.count - 2], as: UTF8.self).split(separator: ",")
-        func detail(_ key: String) -> String {
-            details.first { $0.hasPrefix(key + "=") }.map { String($0.dropFirst(key.count + 1)) } ?? ""
-        }
-        return (
-            fields[0], detail("com.docker.swarm.task.id"), detail("com.docker.swarm.node.id"), fields[fields.count - 1]
-        )
+    /// Returns nil for a line without details.
+    private func record(of frame: LogDemultiplexer.Frame) -> PrefixedLogLine? {
+        isRaw ? nil : PrefixedLogLine(frame, hasTime: hasTime, hasDetails: true)
     }
 
     mutating func text(of frame: LogDemultiplexer.Frame) -> [UInt8] {
-        guard let (time, task, node, text) = fields(of: frame) else { return frame.bytes }
+        guard let record = record(of: frame) else { return frame.bytes }
+        let (task, node) = (record.task, record.node)
         var name = names[task] ?? task
         if showsTaskIDs, names[task] != nil { name += "." + task.shortID(isWhole) }
         name += "@" + (names[node] ?? node)
         width = max(width, name.count)
         let prefix = name + String(repeating: " ", count: width - name.count) + "    | "
-        return (hasTime ? Array(time) + [UInt8(ascii: " ")] : []) + Array(prefix.utf8) + Array(text)
+        return Array(((record.time.map { $0 + " " } ?? "") + prefix).utf8) + record.text
     }
 }

@@ -159,13 +159,13 @@ struct ClusterAdapter: ClusterPort {
     // MARK: Logs
 
     func logs(
-        of tasks: [TaskID], following service: ServiceID?, options: LogOptions
+        of tasks: [TaskID], following scope: LogScope?, options: LogOptions
     ) -> AsyncThrowingStream<LogLine, any Error> {
         do {
             let manager = try manager()
             guard let runtime = daemon.runtime else { return AsyncThrowingStream { $0.finish() } }
             return TaskLogReader(manager: manager, connections: runtime.connections, options: options)
-                .lines(of: tasks, following: service)
+                .lines(of: tasks, following: scope)
         } catch { return AsyncThrowingStream { $0.finish(throwing: error) } }
     }
 

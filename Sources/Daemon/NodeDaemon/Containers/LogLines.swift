@@ -35,6 +35,6 @@ extension LogQuery {
     init(_ options: LogOptions) {
         self.init(
             stdout: options.stdout, stderr: options.stderr, follow: options.follow, tail: options.tail,
-            since: options.since, until: options.until)
+            since: options.since, until: options.until, grep: options.grep)
     }
 }

@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import ClusterState
 import ClusterWire
+import DockerSchema
 import EngineAPI
 import GRPCCore
 import LinuxSystem
@@ -25,18 +26,19 @@ struct TaskLogReader: Sendable {
     /// Streams the tasks' logs: past lines sorted by time across all nodes, then live lines as they arrive. An
     /// unreachable node is reported once, and the other nodes continue.
     ///
-    /// - Parameter service: a service whose new tasks are followed too; nil for only the given tasks.
-    func lines(of tasks: [TaskID], following service: ServiceID?) -> AsyncThrowingStream<LogLine, any Error> {
-        let lines = MergedLineReader(tail: options.newest) { exchange in await feed(exchange, tasks, following: service)
+    /// - Parameter scope: its new tasks are followed too; nil for only the given tasks.
+    func lines(of tasks: [TaskID], following scope: LogScope?) -> AsyncThrowingStream<LogLine, any Error> {
+        let lines = MergedLineReader(tail: options.newest) { exchange in await feed(exchange, tasks, following: scope)
         }
         return AsyncThrowingStream(unfolding: { await lines.next() })
     }
 
-    private func feed(_ exchange: LineExchange, _ tasks: [TaskID], following service: ServiceID?) async {
-        var followed = FollowedTasks(tasks, of: options.follow ? service : nil, now: Clock.now)
+    private func feed(_ exchange: LineExchange, _ tasks: [TaskID], following scope: LogScope?) async {
+        var followed = FollowedTasks(tasks, of: scope, follows: options.follow, now: Clock.now)
         let marks = ReadMarks()
         var count = 0
         var named: Set<NodeID> = []
+        var isLimitNamed = false
         await withTaskGroup(of: Event.self) { group in
             func begin(_ due: [NodeID: [TaskID]]) {
                 for (node, ids) in due.sorted(by: { $0.key < $1.key }) {
@@ -44,6 +46,10 @@ struct TaskLogReader: Sendable {
                     count += 1
                     exchange.open(source)
                     group.addTask { await read(node, ids, marks, into: exchange, as: source) }
+                }
+                if followed.leftOut > 0, !isLimitNamed, let limit = scope?.limit {
+                    isLimitNamed = true
+                    exchange.add(notice: notice(leftOut: followed.leftOut, limit: limit))
                 }
             }
             begin(followed.take(in: manager.tables, now: Clock.now))
@@ -84,14 +90,20 @@ struct TaskLogReader: Sendable {
             }
             // Nodes older than 0.2.0 do not mark the end of the past lines.
             let version = node.description.flatMap { EngineVersion($0.engineVersion) }
-            if options.follow, version.map({ $0 < EngineVersion(0, 2, 0) }) ?? true { exchange.endPast(of: source) }
+            let isLive = options.follow && (version.map { $0 < EngineVersion(0, 2, 0) } ?? true)
+            if isLive { exchange.endPast(of: source) }
             let client = try connections.client(to: address, of: id)
-            try await client.ask(NodeCalls.logs, request(tasks, marks)) { answers in
+            let request = LogsRequest(tasks, options, resumingAt: marks.oldest(of: tasks))
+            let last = isLive ? nil : request.lastMatches.map { Int(clamping: $0) }
+            try await client.ask(NodeCalls.logs, request) { answers in
+                var answer = NodeLogAnswer(of: id, grep: options.grep, last: last)
                 for try await frames in answers {
-                    let lines = frames.frames.map { LogLine($0, of: id) }.filter(marks.isNew)
+                    let lines = try answer.add(frames).filter(marks.isNew)
                     if !lines.isEmpty { await exchange.add(lines, from: source) }
                     if frames.isPastOver { exchange.endPast(of: source) }
                 }
+                let rest = try answer.end().filter(marks.isNew)
+                if !rest.isEmpty { await exchange.add(rest, from: source) }
             }
             return .end(id, tasks)
         } catch {
@@ -107,14 +119,11 @@ struct TaskLogReader: Sendable {
             text: Array("logs of node \(name) cannot be read: \(reason)\n".utf8))
     }
 
-    /// Builds the request. After a broken stream, it resumes after the lines already read.
-    private func request(_ tasks: [TaskID], _ marks: ReadMarks) -> LogsRequest {
-        let resumed = marks.oldest(of: tasks)
-        // The newest N lines overall are among the newest N of each task.
-        let tail = resumed == nil ? [options.tail, options.newest].compactMap(\.self).min() : nil
-        return LogsRequest(
-            tasks: tasks, stdout: options.stdout, stderr: options.stderr, follow: options.follow,
-            tail: tail.map { UInt64(clamping: $0) }, since: resumed ?? options.since, until: options.until)
+    private func notice(leftOut: Int, limit: Int) -> LogLine {
+        let text =
+            "the logs of \(leftOut) of the tasks are left out, because at most \(limit) are read at once: "
+            + "choose a stack, a node or a service\n"
+        return LogLine(task: TaskID(value: 0), node: nil, stream: .notice, time: Clock.wallTime, text: Array(text.utf8))
     }
 }
 
@@ -165,13 +174,5 @@ private final class ReadMarks: Sendable {
             let times = tasks.compactMap { last[$0] }
             return times.count == tasks.count ? times.min() : nil
         }
-    }
-}
-
-extension LogLine {
-    fileprivate init(_ frame: LogFrame, of node: NodeID) {
-        self.init(
-            task: frame.task, node: node, stream: frame.stream == .stderr ? .stderr : .stdout, time: frame.timestamp,
-            text: frame.data)
     }
 }

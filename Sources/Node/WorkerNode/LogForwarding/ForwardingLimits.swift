@@ -11,9 +11,6 @@ enum ForwardingLimits {
     static let markPeriod = Duration.seconds(1)
     /// When a container is removed, its remaining lines are dropped once the collector has accepted none for this long.
     static let farewell = Duration.seconds(10)
-    /// An entry of at least this length without a newline continues in the next one. This is the log's line limit, less
-    /// an incomplete UTF-8 character.
-    static let pieceBytes = (16 << 10) - 3
     /// Retry interval while a datagram socket's queue is full.
     static let queueRetryInterval = Duration.milliseconds(20)
 }

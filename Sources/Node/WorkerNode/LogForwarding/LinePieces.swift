@@ -1,4 +1,5 @@
 import ContainerRuntime
+import DockerSchema
 import Primitives
 
 /// The position of a piece in a line longer than 16 KiB, so that a collector can reassemble the line.
@@ -26,7 +27,7 @@ struct LinePieces {
 
     mutating func line(_ entry: ContainerLogEntry) -> ForwardedLine {
         let endsLine = entry.text.last == UInt8(ascii: "\n")
-        let goesOn = !endsLine && entry.text.count >= ForwardingLimits.pieceBytes
+        let goesOn = LogPieces.continues(after: entry.text)
         var piece = open[entry.stream]
         if goesOn || piece != nil {
             piece = LinePiece(id: piece?.id ?? id(of: entry), ordinal: (piece?.ordinal ?? 0) + 1, isLast: !goesOn)

@@ -1,4 +1,5 @@
 public import ContainerRuntime
+public import DockerSchema
 public import Primitives
 
 /// A container's log lines, read on demand: a slow reader neither blocks the container nor fills memory.
@@ -7,33 +8,63 @@ public struct TaskLog: AsyncSequence, Sendable {
     private let query: LogQuery
 
     public init(_ log: ContainerLog, _ query: LogQuery) {
-        entries = log.entries(tail: query.tail, since: query.since, until: query.until, follow: query.follow)
+        // The last matches may be anywhere in the log.
+        let tail = query.grep == nil || query.tail == 0 ? query.tail : nil
+        entries = log.entries(tail: tail, since: query.since, until: query.until, follow: query.follow)
         self.query = query
     }
 
     public func makeAsyncIterator() -> Iterator { Iterator(lines: entries.makeAsyncIterator(), query: query) }
 
     public struct Iterator: AsyncIteratorProtocol, Sendable {
-        fileprivate var lines: ContainerLog.Iterator
-        fileprivate let query: LogQuery
+        private typealias Search = LogSearch<Int, ContainerLogEntry>
+
+        private var lines: ContainerLog.Iterator
+        private let query: LogQuery
+        private var search: Search?
+        /// Matches that the search has released, and that were not returned yet.
+        private var matches: ArraySlice<Search.Match> = []
+        private var isPastSearched = false
+
+        fileprivate init(lines: ContainerLog.Iterator, query: LogQuery) {
+            self.lines = lines
+            self.query = query
+            search = query.grep.map { Search($0, last: query.tail) }
+        }
 
         /// Opens the log now, so that it can be read completely even if the container is removed meanwhile.
         public mutating func open() async throws { try await lines.open() }
 
         public mutating func next() async throws -> ContainerLogEntry? {
+            if search != nil, let match = try await nextOfPast() { return match }
             while let entry = try await lines.next() {
-                if isWanted(entry) { return entry }
+                if let entry = try select(entry) { return entry }
             }
-            return nil
+            matches += try search?.end() ?? []
+            return matches.popFirst().map(Iterator.entry)
         }
 
         /// The next line that existed when the log was opened. When following, ``next()`` continues after the last of
         /// these.
         mutating func nextOfPast() async throws -> ContainerLogEntry? {
-            while let entry = try await lines.nextOfPast() {
-                if isWanted(entry) { return entry }
+            while !isPastSearched, let entry = try await lines.nextOfPast() {
+                if let entry = try select(entry) { return entry }
             }
-            return nil
+            if search != nil, !isPastSearched {
+                isPastSearched = true
+                matches += (query.follow ? search?.endPast() : try search?.end()) ?? []
+            }
+            return matches.popFirst().map(Iterator.entry)
+        }
+
+        private mutating func select(_ entry: ContainerLogEntry) throws -> ContainerLogEntry? {
+            guard isWanted(entry) else { return nil }
+            guard search != nil else { return entry }
+            return try search?.add(entry.text, entry, of: 0, isError: entry.stream == .stderr).map(Iterator.entry)
+        }
+
+        private static func entry(_ match: Search.Match) -> ContainerLogEntry {
+            ContainerLogEntry(stream: match.label.stream, time: match.label.time, text: match.text)
         }
 
         private func isWanted(_ entry: ContainerLogEntry) -> Bool {
@@ -47,13 +78,15 @@ public struct LogQuery: Hashable, Sendable {
     public var stdout: Bool
     public var stderr: Bool
     public var follow: Bool
-    /// The number of final lines; nil means all.
+    /// The number of final lines, or of final matches of ``grep``; nil means all.
     public var tail: Int?
     public var since: Timestamp?
     public var until: Timestamp?
+    public var grep: LogPattern?
 
     public init(
-        stdout: Bool, stderr: Bool, follow: Bool, tail: Int? = nil, since: Timestamp? = nil, until: Timestamp? = nil
+        stdout: Bool, stderr: Bool, follow: Bool, tail: Int? = nil, since: Timestamp? = nil, until: Timestamp? = nil,
+        grep: LogPattern? = nil
     ) {
         self.stdout = stdout
         self.stderr = stderr
@@ -61,5 +94,6 @@ public struct LogQuery: Hashable, Sendable {
         self.tail = tail
         self.since = since
         self.until = until
+        self.grep = grep
     }
 }

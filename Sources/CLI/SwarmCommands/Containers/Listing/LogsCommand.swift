@@ -13,6 +13,7 @@ struct LogsCommand: EngineCommand {
               swarmctl logs -f web
               swarmctl logs web.2            # a service's second task, on a manager
               swarmctl logs -n 20 --since 10m -t web
+              swarmctl logs --grep timeout web
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -24,6 +25,7 @@ struct LogsCommand: EngineCommand {
         "all"
     @Option(help: "Show logs since this time: RFC 3339, or 10m for ten minutes ago") var since: String?
     @Option(help: "Show logs before this time: RFC 3339, or 10m for ten minutes ago") var until: String?
+    @Option(parsing: .unconditional, help: LogRequest.grepHelp) var grep: String?
     @Flag(name: .shortAndLong, help: "Show timestamps") var timestamps = false
     @Flag(help: "Show the labels and variables that --log-opt adds to the log") var details = false
 
@@ -39,16 +41,25 @@ struct LogsCommand: EngineCommand {
             if let since { arguments += ["--since", since] }
             if follow { arguments.append("--follow") }
             if timestamps { arguments.append("--timestamps") }
-            return try await ServiceLogs.parse(arguments).run(engine)
+            var logs = try ServiceLogs.parse(arguments)
+            logs.grep = grep
+            return try await logs.run(engine)
         }
-        var query = [("stdout", "1"), ("stderr", "1"), ("tail", tail)]
-        query += [("follow", follow), ("timestamps", timestamps), ("details", details)].filter(\.1).map { ($0.0, "1") }
+        var request = LogRequest(
+            path: ContainerName(found.Id).path("logs"), isTerminal: found.Config.Tty == true, tail: tail,
+            follows: follow, hasTimes: timestamps, hasDetails: details)
+        try request.search(for: grep)
         let now = Date()
-        if let since { query.append(("since", try ServiceLogs.time(since, now: now))) }
-        if let until { query.append(("until", try ServiceLogs.time(until, now: now))) }
-        let body = try await engine.stream("GET", ContainerName(found.Id).path("logs"), query)
-        var output = ProgramOutput(hasFrames: found.Config.Tty != true)
+        if let since { request.parameters.append(("since", try ServiceLogs.time(since, now: now))) }
+        if let until { request.parameters.append(("until", try ServiceLogs.time(until, now: now))) }
+        let response = try await engine.logs(request)
         do {
+            guard let body = response.body else {
+                return try await response.read { frames in
+                    for frame in frames { Console.write(bytes: frame.bytes, toError: frame.stream != 1) }
+                }
+            }
+            var output = ProgramOutput(hasFrames: !request.isTerminal)
             for try await piece in body { try await output.write(piece) }
         } catch let failure as CommandFailure {
             throw failure

@@ -1,0 +1,88 @@
+import ArgumentParser
+import AsyncHTTPClient
+import DockerSchema
+import NIOCore
+import NIOHTTP1
+import Primitives
+
+/// A request for the log of a container, or for the merged logs of tasks.
+struct LogRequest: Sendable {
+    static let grepHelp = ArgumentHelp(
+        "Show only lines that contain this text, in upper or lower case; --tail then counts these", valueName: "text")
+
+    var path: [String]
+    /// Whether the response has no frame headers.
+    var isTerminal: Bool
+    /// A number of lines, of all tasks together, or `all`.
+    var tail = "all"
+    var follows = false
+    var hasTimes = false
+    var hasDetails = false
+    var grep: LogPattern?
+    /// Further parameters, such as `since`.
+    var parameters: [(String, String)] = []
+
+    var isOfTasks: Bool { path.first != "containers" }
+
+    var query: [(String, String)] {
+        var query = [("stdout", "1"), ("stderr", "1"), ("tail", tail)]
+        // `newest` limits the lines of all tasks together. A 0.1.0 daemon only knows `tail`, which applies per task.
+        if isOfTasks { query.append(("newest", tail)) }
+        let flags = [("follow", follows), ("timestamps", hasTimes), ("details", hasDetails)]
+        query += flags.filter(\.1).map { ($0.0, "1") }
+        if let grep { query.append(("grep", grep.text)) }
+        return query + parameters
+    }
+
+    /// Sets ``grep``. An empty text is in every line.
+    mutating func search(for text: String?) throws {
+        guard let text, !text.isEmpty else { return }
+        do { grep = try LogPattern(text) } catch { throw CommandFailure(error.message) }
+    }
+}
+
+/// The lines that a ``LogRequest`` asks for, also from a daemon that cannot search.
+struct LogResponse: Sendable {
+    typealias Frame = LogDemultiplexer.Frame
+
+    let engine: EngineClient
+    let request: LogRequest
+    /// Nil if the daemon has ignored `grep`.
+    let body: HTTPClientResponse.Body?
+
+    /// Calls `take` with the frames of each chunk, until the log ends.
+    ///
+    /// - Parameter inLines: makes each frame one line, which a terminal's chunks are not.
+    func read(inLines: Bool = false, _ take: ([Frame]) async throws -> Void) async throws {
+        guard let body else { return try await searchHere(take) }
+        var frames = LogDemultiplexer(isRaw: request.isTerminal)
+        var lines = LogLineSplitter()
+        for try await piece in body {
+            let new = frames.add(piece.readableBytesView)
+            try await take(inLines ? lines.add(new) : new)
+        }
+        try await take(lines.end())
+    }
+
+    /// Fetches all lines and searches them in this process. A followed log does not mark the end of its past lines, so
+    /// the last matches take a request of their own.
+    private func searchHere(_ take: ([Frame]) async throws -> Void) async throws {
+        guard var search = ClientLogSearch(request) else { return }
+        let requests = search.requests
+        for (index, request) in requests.enumerated() {
+            let body = try await engine.stream("GET", request.path, request.query)
+            var frames = LogDemultiplexer(isRaw: request.isTerminal)
+            for try await piece in body { try await take(try search.add(frames.add(piece.readableBytesView))) }
+            try await take(index + 1 < requests.count ? search.endPast() : try search.end())
+        }
+    }
+}
+
+extension EngineClient {
+    /// Returns as soon as the daemon has accepted the request.
+    func logs(_ request: LogRequest) async throws -> LogResponse {
+        let response = try await answer("GET", request.path, request.query)
+        let isIgnored = request.grep != nil && !response.headers.contains(name: LogPattern.header)
+        return LogResponse(engine: self, request: request, body: isIgnored ? nil : response.body)
+    }
+}

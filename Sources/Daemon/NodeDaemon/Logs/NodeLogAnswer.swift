@@ -1,0 +1,54 @@
+import ClusterMessages
+import ClusterModel
+import DockerSchema
+import EngineAPI
+import Primitives
+
+/// Turns a node's answer to a ``LogsRequest`` into lines. It repeats the node's search, because an older node ignores
+/// `grep` and sends all lines.
+struct NodeLogAnswer {
+    private typealias Search = LogSearch<TaskID, LogLine>
+
+    private let node: NodeID
+    private var search: Search?
+
+    /// - Parameter last: the number of last matches of each task; nil for all.
+    init(of node: NodeID, grep: LogPattern?, last: Int?) {
+        self.node = node
+        search = grep.map { Search($0, last: last) }
+    }
+
+    mutating func add(_ frames: LogFrames) throws -> [LogLine] {
+        let lines = frames.frames.map { frame in
+            LogLine(
+                task: frame.task, node: node, stream: frame.stream == .stderr ? .stderr : .stdout,
+                time: frame.timestamp, text: frame.data)
+        }
+        guard search != nil else { return lines }
+        var matches = try lines.compactMap { try search?.add($0.text, $0, of: $0.task, isError: $0.stream == .stderr) }
+        if frames.isPastOver { matches += search?.endPast() ?? [] }
+        return matches.map(NodeLogAnswer.line)
+    }
+
+    /// - Returns: the lines that waited for the end of the answer.
+    mutating func end() throws -> [LogLine] { try search?.end().map(NodeLogAnswer.line) ?? [] }
+
+    private static func line(_ match: Search.Match) -> LogLine {
+        var line = match.label
+        line.text = match.text
+        return line
+    }
+}
+
+extension LogsRequest {
+    /// - Parameter resumed: after a broken stream, the time up to which all tasks' lines were read.
+    init(_ tasks: [TaskID], _ options: LogOptions, resumingAt resumed: Timestamp?) {
+        // The newest N lines overall are among the newest N of each task.
+        let count = resumed == nil ? [options.tail, options.newest].compactMap(\.self).min() : nil
+        let last = count.map { UInt64(clamping: $0) }
+        self.init(
+            tasks: tasks, stdout: options.stdout, stderr: options.stderr, follow: options.follow,
+            tail: options.grep == nil ? last : nil, since: resumed ?? options.since, until: options.until,
+            grep: options.grep?.text, lastMatches: options.grep == nil ? nil : last)
+    }
+}
