@@ -54,6 +54,20 @@ import Testing
         #expect(agent[task.id]?.status.isServing == true)
     }
 
+    @Test mutating func aPreparationReportsEachActivityOnce() {
+        let task = task()
+        _ = assign([.task(task)])
+        func report(_ message: String) -> [Agent.Directive] {
+            [.report(task.id, TaskStatus(state: .preparing, timestamp: clock, message: message))]
+        }
+        #expect(agent.onPreparing(task.id, activity: nil).isEmpty)
+        #expect(agent.onPreparing(task.id, activity: "pulling") == report("pulling"))
+        #expect(agent.onPreparing(task.id, activity: "pulling").isEmpty)
+        #expect(agent.onPreparing(task.id, activity: nil) == report("preparing"))
+        _ = agent.onPrepared(task.id, .success(container), now: start, wallClock: clock)
+        #expect(agent.onPreparing(task.id, activity: "pulling").isEmpty)
+    }
+
     /// A node that is cut off from the managers cannot know that they start a replacement task.
     @Test mutating func r30ATaskWithADisconnectTimeoutStopsWithoutManagerContact() throws {
         let limited = task { $0.stopsAfter = .seconds(60) }

@@ -2,7 +2,7 @@ public import ClusterModel
 public import DockerSchema
 public import EngineAPI
 import NIOCore
-import Primitives
+public import Primitives
 
 /// An image store in memory with one image.
 public actor FakeImages: ImagePort {
@@ -17,6 +17,7 @@ public actor FakeImages: ImagePort {
     /// Registries that no longer respond.
     private var silent: Set<String> = []
     private var isHeld = false
+    private var copy = Result<Bool, Failure>.success(true)
     private var cached: Set<String> = []
 
     public init() {
@@ -86,7 +87,8 @@ public actor FakeImages: ImagePort {
         }
     }
 
-    public func waitForCopy(of digest: String) -> Bool { true }
+    public func waitForCopy(of digest: String) throws -> Bool { try copy.get() }
+    public func answerWaitsForCopies(with result: Result<Bool, Failure>) { copy = result }
 
     public func add(_ record: ImageRecord) { records.append(record) }
 

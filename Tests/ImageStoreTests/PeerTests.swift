@@ -1,6 +1,7 @@
 import NIOCore
 import NIOHTTP1
 import Primitives
+import Synchronization
 import Testing
 
 @testable import ImageStore
@@ -11,11 +12,14 @@ struct Neighbours: ImagePeers {
     var found: FoundImage?
     /// Sent instead of the real content.
     var lie: [UInt8]?
+    /// Called before each successful read.
+    var onRead: @Sendable () async -> Void = {}
 
     func find(_ image: ImageReference) async -> FoundImage? { found }
 
     func read(_ blob: ContentDigest, at offset: Int64, from holder: ImageHolder) async throws -> ByteBuffer {
         guard holder.node != "off" else { throw Failure(.unavailable, "it is off") }
+        await onRead()
         if let lie { return ByteBuffer(bytes: lie) }
         let blob = try await store.open(blob, at: offset)
         return ByteBuffer(bytes: try await blob.next(ImagePeerLimits.readBytes))
@@ -61,6 +65,28 @@ struct PeerTests {
             let unknown = ContentDigest(hashing: [1])
             let failure = await #expect(throws: Failure.self) { _ = try await store.open(unknown, at: 0) }
             #expect(failure?.code == .notFound)
+        }
+    }
+
+    @Test func theProgressOfAPullNamesTheNodeThatAnswers() async throws {
+        let reference = try ImageReference(parsing: "own:1")
+        let path = try folder.write(rootfs("own"), to: "rootfs.tar")
+        let named = ["off", "on"].map { ImageHolder(node: $0, address: "192.0.2.1:2377", hostname: "host-\($0)") }
+        try await withStore(in: folder) { (store) async throws in
+            let image = try await store.importRootfs(.file(path: path), as: reference)
+            try await withStore(in: other) { (second) async throws in
+                let last = Mutex<String?>(nil)
+                var neighbours = Neighbours(
+                    store: store, found: FoundImage(digest: image.manifest, isOfCluster: true, holders: named))
+                neighbours.onRead = {
+                    let progress = await second.progress(ofPull: reference, credentials: nil)
+                    last.withLock { $0 = progress?.text(for: reference) }
+                }
+                await second.ask(neighbours)
+                try await second.pull(reference)
+                #expect(last.withLock { $0 }?.hasPrefix("pulling own:1 from node host-on: 0.0 of ") == true)
+                #expect(await second.progress(ofPull: reference, credentials: nil) == nil)
+            }
         }
     }
 

@@ -41,4 +41,17 @@ import Testing
         }
         #expect(try lab.exec("n1", ["sh", "-c", "kill -s TERM $$"]).status == 128 + SIGTERM)
     }
+
+    @Test func execStartsInTheCallersDirectory() throws {
+        let lab = try Lab(name: "directory", number: 20, managers: 1, workers: 0)
+        defer { try? lab.down() }
+        let exec = ["\(Lab.programs)/swarmctl", "lab", "exec", "--dir", lab.folder, "n1", "--", "pwd", "-P"]
+        #expect(try Command.run(["env", "--chdir=/usr/share"] + exec).output == "/usr/share\n")
+    }
+
+    @Test func swarmctlFailsWithoutProc() throws {
+        let script = #"mount -t tmpfs none /proc && exec "$0" --version"#
+        let result = try Command.run(["unshare", "--mount", "sh", "-c", script, "\(Lab.programs)/swarmctl"])
+        #expect(result.status == 1 && result.errors.contains("/proc is not mounted"), "\(result)")
+    }
 }

@@ -77,6 +77,40 @@ import Testing
         #expect(queue.takeBatch().count == 1 && queue.isEmpty)
     }
 
+    private func progress(_ text: String) -> TaskStatus { TaskStatus(state: .preparing, message: text) }
+
+    @Test mutating func progressOfAThousandTasksIsWrittenInTurnsAtABoundedRate() {
+        let tasks = (0..<1000).map { _ in TaskID(using: &random) }
+        var queue = ObservationQueue()
+        var now = Instant(nanoseconds: 1)
+        let size = LeaderLimits.progressReportsPerInterval
+        for round in 0..<tasks.count / size {
+            let status = progress("pulling: \(round)")
+            queue.add(tasks.map { .observeTask($0, status) })
+            for _ in 0..<3 { queue.turn(at: now) }
+            #expect(queue.takeBatch() == tasks[(round * size)...].prefix(size).map { .observeTask($0, status) })
+            queue.onWritten()
+            now = now + LeaderLimits.progressReportInterval
+        }
+    }
+
+    @Test mutating func aNewStateDoesNotWaitForItsTasksProgress() {
+        let tasks = (0..<1000).map { _ in TaskID(using: &random) }
+        var queue = ObservationQueue()
+        queue.add(tasks.map { .observeTask($0, progress("pulling")) })
+        let (started, ready) = (
+            Change.observeTask(tasks[0], status(.running)), Change.observeTask(tasks[999], status(.ready))
+        )
+        queue.add([started, ready])
+        #expect(queue.takeBatch() == [started])
+        queue.onWritten()
+        let now = Instant(nanoseconds: 1)
+        queue.turn(at: now)
+        queue.turn(at: now + LeaderLimits.preparationReportDelay)
+        let batch = queue.takeBatch()
+        #expect(batch.last == ready && batch.count == LeaderLimits.progressReportsPerInterval + 1 && queue.isEmpty)
+    }
+
     @Test mutating func anAlreadyStoredStatusIsSkippedUnlessAnotherIsPending() throws {
         let id = TaskID(using: &random)
         let task = ClusterTask(

@@ -237,6 +237,10 @@ import Testing
         try answer(
             NodeCalls.findImage, ImageLocation(digest: "d", isOfCluster: true, holders: [holder]),
             "0a016410011a170a10000000000000000000000000000000031203613a31")
+        let named = ImageLocation.Holder(node: holder.node, address: "a:1", hostname: "n1")
+        try answer(
+            NodeCalls.findImage, ImageLocation(digest: "d", isOfCluster: true, holders: [named]),
+            "0a016410011a1b0a10000000000000000000000000000000031203613a311a026e31")
         try request(NodeCalls.readBlob, BlobRequest(digest: "d", offset: 300, count: 4), "0a016410ac021804")
         try answer(NodeCalls.readBlob, ValueMessage<[UInt8]>([1, 2]), "0a020102")
     }

@@ -53,6 +53,20 @@ import Testing
         }
     }
 
+    @Test func otherContainerCommandsTakeAServiceOrNameTheRightCommand() async throws {
+        try await FakeEngine.serve { engine in
+            _ = try await swarmctl("service", "create", "-d", "--name", "db", "web:1", on: engine)
+            let restart = try await swarmctl("restart", "db", on: engine)
+            #expect(
+                restart.stderr == "swarmctl: db is a service: `swarmctl service update --force db` replaces its tasks\n"
+            )
+            #expect(try await swarmctl("rm", "db", on: engine).stderr.contains("`swarmctl service rm db`"))
+            // The fake has no files of tasks, so its error shows which container was asked for.
+            let copy = try await swarmctl("cp", "db:/etc", "-", on: engine)
+            #expect(copy.stderr == "swarmctl: No such container: db.1\n", "\(copy)")
+        }
+    }
+
     @Test func prettyInspectionSummarizesServicesAndNodes() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl(

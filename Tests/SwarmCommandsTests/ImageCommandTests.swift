@@ -2,6 +2,7 @@ import Archives
 import EngineFakes
 import Foundation
 import ImageContents
+import Primitives
 import Testing
 
 @testable import SwarmCommands
@@ -52,6 +53,15 @@ struct ImageCommandTests {
             let removed = try await swarmctl("rmi", "--no-prune", "lost:1", "web:1", on: engine)
             #expect(removed.status == 1 && removed.stdout.contains("Untagged: web:1"), "\(removed)")
             #expect(try await swarmctl("rmi", "-f", "lost:1", on: engine).status == 0)
+        }
+    }
+
+    @Test(arguments: [Result<Bool, Failure>.success(false), .failure(Failure(.resourceExhausted, "no room"))])
+    func aPushFailsIfNoOtherManagerGetsACopy(copy: Result<Bool, Failure>) async throws {
+        try await FakeEngine.serve { engine in
+            await engine.images.answerWaitsForCopies(with: copy)
+            let push = try await CommandLineTool.swarmctl("push", "web:1", on: engine)
+            #expect(push.status == 1 && push.stderr.contains("web:1 is on this manager only: no "), "\(push)")
         }
     }
 }

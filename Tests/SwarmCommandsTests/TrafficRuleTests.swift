@@ -79,6 +79,21 @@ import Testing
         #expect(rows.filter { $0["CurrentState"]?.hasSuffix("(canary)") == true }.map { $0["ID"] } == ["c"])
     }
 
+    @Test func scalingBesideAManualCanaryWaitsForTheReplicas() throws {
+        let manual = try service(promoteAfter: "manual", Self.testing)
+        var all = try tasks(canary: "running")
+        func progress() -> ServiceProgress {
+            var progress = ServiceProgress(manual, tasks: all, current: ["c"])
+            progress.waitForReplicas(of: manual, tasks: all)
+            return progress
+        }
+        #expect(progress().verdict == .converged)
+        all[1].Status.State = "pending"
+        all[1].Status.Err = "no suitable node"
+        #expect(progress().verdict == .working && progress().summary == "1/2 running beside the canary")
+        #expect(progress().problems == ["web.2: no suitable node"])
+    }
+
     @Test func aSleepingServiceLacksNoTasks() throws {
         let asleep = try service(#""AsleepSince":"2026-01-01T00:00:00Z""#)
         let progress = ServiceProgress(asleep, tasks: [], current: [])

@@ -3,6 +3,8 @@ enum CommandLimits {
     /// Size of a response that is not a stream.
     static let answerBytes = 64 << 20
     static let connectSeconds: Int64 = 10
+    /// How long a waiting command retries after its daemon has gone away.
+    static let restartSeconds = 30
     /// Time without output before a command says what it is waiting for.
     static let silenceSeconds = 3
     /// Time before a command says that it waits for a registry lookup, which times out after ``imageAnswerSeconds``.

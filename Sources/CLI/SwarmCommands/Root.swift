@@ -206,6 +206,8 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
     var httpStatus: Int?
     /// Whether another command has overwritten this one's change, so that a rollback would undo the other's work.
     var isOvertaken = false
+    /// Set if the daemon went away.
+    var disconnection: Disconnection?
 
     init(_ message: String, status: Status = .refused) {
         self.status = status
@@ -240,15 +242,19 @@ protocol EngineCommand: AsyncParsableCommand {
 
 extension EngineCommand {
     mutating func run() async throws {
-        let engine = try connection.engine()
+        var engine = try connection.engine()
+        if self is any WaitingCommand { engine.restart = DaemonRestart() }
         do {
             try await run(engine)
         } catch var failure as CommandFailure where failure.message.contains("No such container: ") {
-            if let tasks = await engine.tasks(insteadOf: failure) {
+            if let tasks = await engine.tasks(insteadOf: failure, for: self) {
                 failure.message = tasks
             } else if await engine.isWorker {
                 failure.message += "\nThis node is a worker: tasks on other nodes are reached from a manager"
             }
+            throw failure
+        } catch var failure as CommandFailure where failure.disconnection != nil {
+            if let progress = CommandInterruption.progress { failure.message += "\n" + progress }
             throw failure
         }
     }

@@ -62,10 +62,13 @@ public struct ImageLocation: StructMessage {
     public struct Holder: StructMessage {
         public var node: NodeID
         public var address: String
+        /// For messages. Older managers leave it empty.
+        public var hostname: String
 
-        public init(node: NodeID, address: String) {
+        public init(node: NodeID, address: String, hostname: String = "") {
             self.node = node
             self.address = address
+            self.hostname = hostname
         }
 
         public static let blank = Holder(node: NodeID(value: 0), address: "")
@@ -73,6 +76,7 @@ public struct ImageLocation: StructMessage {
         public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
             try coder.field(1, "node", &node)
             try coder.field(2, "address", &address)
+            try coder.field(3, "hostname", &hostname)
         }
     }
 

@@ -8,6 +8,9 @@ public enum LeaderLimits {
     static let assignmentBatch = Duration.milliseconds(50)
     /// A report that a task is being prepared is delayed by one to two times this, unless the task starts first.
     static let preparationReportDelay = Duration.milliseconds(100)
+    /// At most this many progress reports of preparing tasks are written per interval, in the whole cluster.
+    static let progressReportsPerInterval = 50
+    static let progressReportInterval = Duration.seconds(1)
     /// Delay before retrying a write of agent reports.
     static let reportRetry = Duration.milliseconds(50)
     /// A warning is logged after each run of this many consecutive refusals.

@@ -361,7 +361,8 @@ extension Manager {
         return ImageLocation(
             digest: found.digest, isOfCluster: found.isOfCluster,
             holders: (users + found.keepers.shuffled()).compactMap { id in
-                tables.nodes[id]?.agentAddress.map { ImageLocation.Holder(node: id, address: $0) }
+                guard let holder = tables.nodes[id], let address = holder.agentAddress else { return nil }
+                return ImageLocation.Holder(node: id, address: address, hostname: holder.hostname)
             })
     }
 }

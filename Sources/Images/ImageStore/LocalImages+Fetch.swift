@@ -7,12 +7,14 @@ extension LocalImages {
     func performPull(
         _ reference: ImageReference, _ platform: ImagePlatform?, from target: RegistryClient.Target, _ hub: ProgressHub
     ) async throws -> ImageSummary {
+        hub.begin(at: reference.registry, target.origin)
         let top = try await registry.manifest(reference.manifestName, of: target)
         hub.report(.resolved(top.digest))
         let (chosen, innerIndexes) = try await choose(from: top, platform, target)
         guard case .image(let manifest, let mediaType) = chosen.document else {
             throw Failure(.internal, "an index was taken for an image")
         }
+        hub.expect(manifest.layers)
         let configBytes = try await configuration(manifest.config, target)
         let config = try ImageConfig(decoding: configBytes)
         guard config.diffIDs.count == manifest.layers.count else {

@@ -22,10 +22,31 @@ public typealias ImageProgressHandler = @Sendable (ImageProgress) -> Void
 /// Distributes progress events to all callers that wait for the same pull.
 final class ProgressHub: Sendable {
     private let handlers = Mutex<[ImageProgressHandler]>([])
+    private let state = Mutex<(progress: PullProgress, origin: PeerOrigin?)>((PullProgress(), nil))
+
+    var progress: PullProgress {
+        var (progress, origin) = state.withLock { $0 }
+        if let holder = origin?.currentHolder {
+            progress.source = "node " + (holder.hostname.isEmpty ? holder.address : holder.hostname)
+        }
+        return progress
+    }
+
+    /// Resets the progress for an attempt at the registry, or at other nodes if there is an `origin`.
+    func begin(at registry: String, _ origin: PeerOrigin?) {
+        var progress = PullProgress()
+        progress.source = origin == nil ? registry : nil
+        state.withLock { $0 = (progress, origin) }
+    }
+
+    func expect(_ layers: [ContentDescriptor]) {
+        state.withLock { $0.progress.sizes = Dictionary(layers.map { ($0.digest, $0.size) }) { first, _ in first } }
+    }
 
     func add(_ handler: @escaping ImageProgressHandler) { handlers.withLock { $0.append(handler) } }
 
     func report(_ progress: ImageProgress) {
+        state.withLock { $0.progress.note(progress) }
         for handler in handlers.withLock({ $0 }) { handler(progress) }
     }
 }
@@ -66,6 +87,11 @@ extension LocalImages {
         }
         pulls[key] = (task, hub)
         return try await LocalImages.outcome(of: task)
+    }
+
+    /// The progress of the pull for this machine's platform; nil if none is under way.
+    public func progress(ofPull reference: ImageReference, credentials: RegistryCredentials?) -> PullProgress? {
+        pulls[PullKey(reference: reference, platform: nil, credentials: credentials)]?.observers.progress
     }
 
     /// Waits for the task until the caller is cancelled. `Task.value` alone ignores the caller's cancellation.

@@ -234,6 +234,17 @@ public struct Agent: Sendable {
 
     // MARK: Results
 
+    /// Reports what a slow preparation is doing. The record is not saved, because a restarted daemon prepares anew.
+    ///
+    /// - Parameter activity: nil if there is nothing specific to report.
+    public mutating func onPreparing(_ id: TaskID, activity: String?) -> [Directive] {
+        guard var status = records[id]?.status, records[id]?.phase == .preparing else { return [] }
+        let message = activity ?? "preparing"
+        guard exchange(&status.message, with: message) != message else { return [] }
+        records[id]?.status = status
+        return [.report(id, status)]
+    }
+
     /// - Parameters:
     ///   - imageHealthcheck: the health check defined by the image.
     ///   - hasEmptyStorage: see ``Healthcheck/withDockerProbeInterval``.

@@ -16,6 +16,9 @@ enum WorkerLimits {
     static let outgoingMessages = 10_000
     /// Task statuses per message.
     static let statusesPerMessage = 200
+    /// Interval between reports of what preparing tasks are doing, and how long a step lasts before it is reported.
+    static let preparationReportInterval = Duration.seconds(1)
+    static let slowStepTime = Duration.milliseconds(750)
     /// Heartbeat intervals vary by this fraction, so that a thousand agents do not send at once.
     static let heartbeatJitter = 0.1
     /// Maximum size of a task's record.

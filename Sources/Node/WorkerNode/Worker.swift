@@ -14,6 +14,8 @@ public actor Worker {
     private var agent = Agent()
     private var work: [TaskID: Task<Void, Never>] = [:]
     private var waits: [TaskID: Task<Void, Never>] = [:]
+    private var preparations: [TaskID: Preparation] = [:]
+    private var preparationReports: Task<Void, Never>?
     /// The latest admission change. Each waits for the previous one, which keeps them in order.
     private var admission: Task<Void, Never>?
     private var alarm = Alarm()
@@ -91,6 +93,7 @@ public actor Worker {
         alarm.cancel()
         networkAlarm.cancel()
         trafficReports?.cancel()
+        preparationReports?.cancel()
         session?.finish()
         resumeShutdownWaiters()
     }
@@ -348,17 +351,34 @@ public actor Worker {
     private func run(_ body: @escaping @Sendable () async -> Void) { Task { await body() } }
 
     private func prepare(_ task: ClusterTask, _ secrets: [Secret], _ configs: [Config]) {
+        let steps = Preparation()
+        preparations[task.id] = steps
+        if preparationReports == nil { preparationReports = Task { await reportPreparations() } }
         work[task.id] = Task { [runtime] in
             let result: Result<PreparedContainer, Failure>
             do {
-                result = .success(try await runtime.prepare(task, secrets: secrets, configs: configs))
+                result = .success(try await runtime.prepare(task, secrets: secrets, configs: configs, steps))
             } catch { result = .failure(Failure(wrapping: error)) }
             self.prepared(task.id, result)
         }
     }
 
+    /// Reports the activities of all preparations in one batch per interval, until none is left.
+    private func reportPreparations() async {
+        while !preparations.isEmpty, (try? await Task.sleep(for: WorkerLimits.preparationReportInterval)) != nil {
+            var activities: [(task: TaskID, text: String?)] = []
+            for (id, steps) in preparations {
+                let text = await runtime.activity(of: steps.slowStep)
+                activities.append((id, text))
+            }
+            perform(activities.flatMap { agent.onPreparing($0.task, activity: $0.text) })
+        }
+        preparationReports = nil
+    }
+
     private func prepared(_ id: TaskID, _ result: Result<PreparedContainer, Failure>) {
         work[id] = nil
+        preparations[id] = nil
         let prepared = try? result.get()
         perform(
             agent.onPrepared(

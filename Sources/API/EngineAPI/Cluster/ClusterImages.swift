@@ -45,7 +45,10 @@ extension EngineAPI {
             let manifest = try await share(record, as: name)
             do {
                 if try await !images.waitForCopy(of: manifest.digest) {
-                    progress(APIImageProgress(status: "No other manager has a copy yet: see the log of their swarmd"))
+                    fault = Failure(
+                        .unavailable,
+                        "\(name.text) is on this manager only: no other manager has a copy yet; see the log of their swarmd"
+                    )
                 }
             } catch let failure as Failure where failure.code == .resourceExhausted {
                 fault = Failure(failure.code, "\(name.text) is on this manager only: \(failure.message)")

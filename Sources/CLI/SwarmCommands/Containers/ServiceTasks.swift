@@ -15,11 +15,33 @@ extension EngineClient {
             .map { (TaskListing.place($0), $0.NodeID.map { nodes[$0] ?? $0 } ?? "") }
     }
 
-    /// Returns a message that suggests task names if the missing container is a service; otherwise nil.
-    func tasks(insteadOf failure: CommandFailure) async -> String? {
+    /// The only running task of the service with this name, unless a container has the name. Otherwise the name itself.
+    func containerOrOnlyTask(_ name: ContainerName) async -> ContainerName {
+        do {
+            try await send("GET", name.path("json"))
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            if let tasks = await runningTasks(ofService: name.text), tasks.count == 1 {
+                return ContainerName(tasks[0].name)
+            }
+        } catch {
+            // The command's own request reports the error.
+        }
+        return name
+    }
+
+    /// Returns a message that suggests task names, or the command for services, if the missing container is a service; otherwise nil.
+    func tasks(insteadOf failure: CommandFailure, for command: any EngineCommand) async -> String? {
         guard let start = failure.message.firstRange(of: "No such container: ")?.upperBound else { return nil }
         let name = String(failure.message[start...].prefix { !$0.isWhitespace })
         guard let tasks = await runningTasks(ofService: name) else { return nil }
+        // Tasks refuse these commands too.
+        switch command {
+        case is RestartCommand, is StartCommand:
+            return "\(name) is a service: `swarmctl service update --force \(name)` replaces its tasks"
+        case is RemoveCommand: return "\(name) is a service: `swarmctl service rm \(name)` removes it"
+        case is ContainerUpdateCommand: return "\(name) is a service: `swarmctl service update \(name)` changes it"
+        default: break
+        }
         guard !tasks.isEmpty else {
             return "\(name) is a service without running tasks: `swarmctl service ps \(name)` shows why"
         }

@@ -15,6 +15,8 @@ struct EngineClient: Sendable {
     private let base: String
     private let http: HTTPClient
     private let certificates: ClientCertificates?
+    /// Retries ``send(_:_:_:_:headers:)`` while the daemon restarts; nil fails at once. Streams are never retried.
+    var restart: DaemonRestart?
 
     enum Endpoint: Hashable, Sendable {
         case socket(String)
@@ -82,8 +84,17 @@ struct EngineClient: Sendable {
             content = .bytes(ByteBuffer(bytes: try DockerJSON.encode(body)))
             headers.append(("Content-Type", "application/json"))
         }
-        let response = try await answer(method, path, query, headers: headers, body: content)
-        return try await EngineClient.collect(response)
+        func attempt() async throws -> [UInt8] {
+            try await EngineClient.collect(try await answer(method, path, query, headers: headers, body: content))
+        }
+        let isRead = method == "GET"
+        do {
+            guard let restart else { return try await attempt() }
+            return try await restart.outlast(isRead: isRead, attempt)
+        } catch var failure as CommandFailure where !isRead && failure.disconnection == .duringRequest {
+            failure.message += "\nThe request may have been carried out, so it was not sent again"
+            throw failure
+        }
     }
 
     /// Removes the named objects and prints each name. `kind` is the first part of their API path.
@@ -136,9 +147,11 @@ struct EngineClient: Sendable {
     }
 
     func unreachable(_ error: any Error) -> CommandFailure {
-        CommandFailure(
+        var failure = CommandFailure(
             "cannot reach the daemon at \(address): \(EngineClient.reason(error)). Is swarmd running (`systemctl status "
                 + "swarmd` shows why not), and are you allowed to use its socket?", status: .unreachable)
+        failure.disconnection = Disconnection(error)
+        return failure
     }
 
     static func target(_ path: [String], _ query: [(String, String)]) -> String {
@@ -162,7 +175,10 @@ struct EngineClient: Sendable {
         do {
             return Array(try await response.body.collect(upTo: CommandLimits.answerBytes).readableBytesView)
         } catch {
-            throw CommandFailure("the connection to the daemon was lost: \(reason(error))")
+            var failure = CommandFailure("the connection to the daemon was lost: \(reason(error))")
+            // The response has begun, so the daemon has seen the request.
+            if Disconnection(error) != nil { failure.disconnection = .duringRequest }
+            throw failure
         }
     }
 

@@ -97,7 +97,9 @@ extension LabCommand {
             }
             // Prefer the programs of this build over installed ones.
             let path = "PATH=\(CurrentProcess.folder):/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-            throw ExitCode(try options.control().run(on: node, ["env", path] + arguments))
+            // Entering a mount namespace resets the working directory. Nodes have their own /run, so it may be missing.
+            let enter = ["sh", "-c", #"cd "$0" 2>/dev/null; exec "$@""#, (try? LabFolder.absolute(".")) ?? "/"]
+            throw ExitCode(try options.control().run(on: node, enter + ["env", path] + arguments))
         }
     }
 

@@ -43,7 +43,7 @@ enum TaskListing {
             last = short
             let image = task.Spec.ContainerSpec?.Image ?? ""
             let error = task.Status.Err ?? ""
-            let note = isTable ? dataNote(task, now: now) : nil
+            let note = isTable ? task.activity ?? dataNote(task, now: now) : nil
             let quoted = error.isEmpty ? nil : isTable ? "\"\(error)\"" : error
             let ports = task.Status.PortStatus?.Ports ?? []
             return [

@@ -62,6 +62,8 @@ extension StackDeployment {
             return failure
         }
         notes.undo()
+        // The daemon is back, and the message below describes the outcome.
+        failure.disconnection = nil
         do {
             _ = try await engine.rollBackStack(plan.name, to: number, forgets: true)
             say("Rolling back stack \(plan.name)")

@@ -46,8 +46,8 @@ extension StackDeployment {
             }
             if left.count == open.count {
                 if let look = progress.look {
-                    let line = StackProgress(look, requested, of: plan.services.count).line(progress.waits)
-                    progress.printer.show(line, problems: [])
+                    let stack = StackProgress(look, requested, of: plan.services.count)
+                    progress.printer.show(stack.line(progress.waits), problems: [], activity: stack.activity)
                 }
                 try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
             }

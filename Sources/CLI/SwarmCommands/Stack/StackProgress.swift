@@ -46,6 +46,7 @@ struct StackProgress {
     /// A summary of each service that has not converged: `app_web: 3 running, 1 of 3 updated`.
     var incomplete: [String] { services.filter { !$0.isDone }.map { "\($0.name): \($0.progress.summary)" } }
     var problems: [String] { services.filter { !$0.isDone }.flatMap(\.progress.problems) }
+    var activity: TaskActivity? { services.lazy.compactMap(\.progress.activities.first).first }
 
     /// A line of progress: `2 of 5 services ready; app_web: 3 running, 1 of 3 updated`.
     ///

@@ -30,7 +30,10 @@ struct StackWait {
             }
             let progress = StackProgress(look, requested)
             notes?.show(complete: progress.complete, open: progress.incomplete)
-            if progress.isWorking { printer.show(progress.line(progress.incomplete), problems: progress.problems) }
+            if progress.isWorking {
+                printer.show(
+                    progress.line(progress.incomplete), problems: progress.problems, activity: progress.activity)
+            }
             if !progress.isWorking, !progress.failures.isEmpty {
                 printer.end()
                 throw await engine.explained(
@@ -52,7 +55,7 @@ struct StackWait {
                 printer.end()
                 let text =
                     [progress.incomplete.joined(separator: ", ")].filter { !$0.isEmpty } + progress.failures
-                    + TaskProblems.grouped(progress.problems)
+                    + TaskProblems.grouped(progress.problems) + (progress.activity.map { [$0.line] } ?? [])
                 let failure = CommandFailure(
                     "stack \(stack): not complete after \(Humanize.seconds(limit)): \(text.joined(separator: "; "))",
                     status: .timedOut)

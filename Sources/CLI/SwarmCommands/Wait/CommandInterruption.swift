@@ -1,13 +1,19 @@
 import Foundation
+import Synchronization
 
 /// On SIGINT or SIGTERM, prints the command's progress and exits without doing anything else.
 final class CommandInterruption: Sendable {
     private let task: Task<Void, Never>
+    private static let describe = Mutex<(@Sendable () -> String)?>(nil)
+
+    /// The progress of this process's command, which is also printed when the command loses its daemon.
+    static var progress: String? { describe.withLock { $0 }?() }
 
     /// Returns once the signal handlers are installed.
     ///
     /// - Parameter text: describes the progress.
     init(_ text: @escaping @Sendable () -> String) async {
+        CommandInterruption.describe.withLock { $0 = text }
         let signals = await ProcessSignals([SIGINT, SIGTERM])
         task = Task {
             for await number in signals.numbers {

@@ -30,6 +30,9 @@ struct RequestedSpec: Hashable {
     /// The service's present spec is the requested one.
     init(_ service: Docker.Service) { self.init(service.Spec, version: service.Version) }
 
+    /// Whether the command changes the number of replicas.
+    var scales: Bool { former.map { $0.Mode?.Replicated?.Replicas != spec.Mode?.Replicated?.Replicas } ?? false }
+
     /// Adopts the spec as the managers stored it, for example with the image's digest, unless the service has changed
     /// since.
     mutating func note(_ service: Docker.Service) {

@@ -15,6 +15,7 @@ struct ServiceProgress: Hashable {
     var summary: String
     /// The errors of tasks that are not running, such as `web.3: no suitable node …`: the newest per slot, sorted.
     var problems: [String]
+    var activities: [TaskActivity] = []
     /// The running tasks, for reporting their nodes.
     var running: [Docker.Task]
     /// `3 running`, or `1 running, 2 complete` if completed tasks are not restarted.
@@ -51,6 +52,7 @@ struct ServiceProgress: Hashable {
         let ended = tasks.filter { current.contains($0.ID) && $0.Status.State == "complete" }
         let goal = service.Spec.Mode?.Replicated.map { Int($0.Replicas ?? 1) } ?? max(1, fresh.count)
         problems = ServiceProgress.problems(of: service, tasks: tasks, current: current, running: running)
+        activities = TaskActivity.all(of: tasks)
         let isOnce = service.Spec.TaskTemplate?.RestartPolicy?.Condition ?? "any" != "any"
         // A completed task keeps its desired state, because nothing replaces it.
         let unfinished = wanted.filter { $0.Status.State != "complete" }
@@ -101,6 +103,19 @@ struct ServiceProgress: Hashable {
             outcome = "\(old.count) running and \(running.count) canary"
             running = old.sorted { ServiceProgress.placeKey($0) < ServiceProgress.placeKey($1) } + running
         }
+    }
+
+    /// Keeps a command that scales waiting while a canary awaits its promotion: the replicas are the tasks beside it.
+    mutating func waitForReplicas(of service: Docker.Service, tasks: [Docker.Task]) {
+        guard awaitsPromotion, let goal = service.Spec.Mode?.Replicated.map({ Int(clamping: $0.Replicas ?? 1) }) else {
+            return
+        }
+        let replicas = tasks.filter { $0.Canary != true && ["running", "ready"].contains($0.DesiredState) }
+        let serving = replicas.filter(\.isRunningAndReady)
+        summary = "\(serving.count)/\(goal) running beside the canary"
+        guard serving.count != goal || replicas.count != goal else { return }
+        verdict = .working
+        problems = ServiceProgress.problems(of: service, tasks: tasks, current: Set(tasks.map(\.ID)), running: serving)
     }
 
     /// The commands that end a canary which awaits its promotion; otherwise nil.
@@ -249,6 +264,7 @@ extension ServiceProgress {
         }
         outcome = "\(complete) complete"
         verdict = complete >= goal ? .converged : .working
+        activities = TaskActivity.all(of: own)
         isJob = true
         completed = complete
         guard let update = service.UpdateStatus, let message = update.Message else { return }

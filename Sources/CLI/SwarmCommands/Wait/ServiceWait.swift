@@ -55,7 +55,8 @@ struct ServiceWait {
         while true {
             let (name, progress) = try await look(at: service, &requested)
             notes?.reach(.made(progress: progress.summary))
-            printer.show("\(name): \(progress.summary)", problems: progress.problems)
+            printer.show(
+                "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first)
             switch progress.verdict {
             case .failed(let reason):
                 printer.end()
@@ -74,7 +75,9 @@ struct ServiceWait {
             canaryTime = max(canaryTime, progress.canaryTime)
             if let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
                 printer.end()
-                let problems = TaskProblems.grouped(progress.problems).map { "; " + $0 }.joined()
+                let problems = TaskProblems.grouped(progress.problems + progress.activities.prefix(1).map(\.line)).map {
+                    "; " + $0
+                }.joined()
                 let failure = CommandFailure(
                     "\(name): not complete after \(Humanize.seconds(limit)): \(progress.summary)\(problems)",
                     status: .timedOut)
@@ -93,6 +96,16 @@ struct ServiceWait {
     private func look(
         at service: String, _ requested: inout RequestedSpec?
     ) async throws -> (String, ServiceProgress) {
+        do {
+            return try await poll(service, &requested)
+        } catch var failure as CommandFailure where failure.disconnection != nil && notes == nil {
+            failure.message +=
+                "\nThe cluster goes on with the change: `swarmctl service ps \(service)` shows how far it is"
+            throw failure
+        }
+    }
+
+    private func poll(_ service: String, _ requested: inout RequestedSpec?) async throws -> (String, ServiceProgress) {
         let object = try await engine.get(["services", service], as: Docker.Service.self)
         requested?.note(object)
         let standing = requested?.standing(of: object)
@@ -108,6 +121,7 @@ struct ServiceWait {
         var progress = ServiceProgress(
             object, tasks: tasks, current: Set(current.map(\.ID)), isAsRequested: standing == .requested,
             expectsRun: expectsRun)
+        if waitsForEnds || requested?.scales == true { progress.waitForReplicas(of: object, tasks: tasks) }
         if waitsForEnds, progress.verdict == .converged { progress.waitForEnds(of: try await leaving(tasks)) }
         return (object.Spec.Name ?? service, progress)
     }
@@ -147,11 +161,24 @@ struct ProgressPrinter {
         return onTerminal ? line != last : printed.insert(line).inserted
     }
 
-    mutating func show(_ text: String, problems: [String]) {
-        let line = ([text] + problems.prefix(1)).joined(separator: "; ")
+    /// Joins the text with the first problem, or else with the activity.
+    ///
+    /// - Parameter width: the terminal's usable columns; nil without a terminal. The text is cut before the activity,
+    ///   whose end changes.
+    static func line(_ text: String, problems: [String], activity: TaskActivity?, width: Int?) -> String {
+        guard problems.isEmpty, let activity else { return ([text] + problems.prefix(1)).joined(separator: "; ") }
+        guard let width else { return "\(text); \(activity.steadyLine)" }
+        let room = width - activity.line.count - "; ".count
+        if text.count <= room { return "\(text); \(activity.line)" }
+        return room < CommandLimits.columnCharacters ? activity.line : "\(text.prefix(room - 1))…; \(activity.line)"
+    }
+
+    mutating func show(_ text: String, problems: [String], activity: TaskActivity? = nil) {
+        let width = Console.isTerminal ? (Console.width ?? 80) - 1 : nil
+        let line = ProgressPrinter.line(text, problems: problems, activity: activity, width: width)
         guard !isQuiet, isNew(line, onTerminal: Console.isTerminal) else { return }
-        if Console.isTerminal {
-            Console.status(String(line.prefix((Console.width ?? 80) - 1)))
+        if let width {
+            Console.status(String(line.prefix(width)))
         } else {
             Console.line(line)
         }

@@ -7,6 +7,9 @@ import Primitives
 ///
 /// Reports that a task is being prepared are delayed briefly: nothing acts on them, and most tasks have started by
 /// then. Errors are not delayed, nor is the `ready` report that lets a task's predecessor stop.
+///
+/// Progress reports, such as the bytes of a pull, are rate-limited: the more tasks send them, the less often each is
+/// written.
 struct ObservationQueue {
     private enum Subject: Hashable {
         case task(TaskID)
@@ -22,6 +25,11 @@ struct ObservationQueue {
     /// Subjects delayed in the current turn and in the previous one. A turn lasts `preparationReportDelay`.
     private var restingSince: (thisTurn: [Subject], lastTurn: [Subject]) = ([], [])
     private var nextTurn = Instant(nanoseconds: 0)
+    /// Subjects whose only pending report is progress: in `newest`, but not in `order` or `resting`.
+    private var progressing: Set<Subject> = []
+    /// The same in order of arrival. Entries that have left `progressing` are skipped.
+    private var progressOrder: Deque<Subject> = []
+    private var nextProgressTurn = Instant(nanoseconds: 0)
     /// Reduced after a batch that was too large.
     private var batchLimit = StateLimits.changesPerTransaction
 
@@ -36,9 +44,14 @@ struct ObservationQueue {
             let older = newest[subject]
             let newer = older.map { Self.merged($0, change) } ?? change
             newest[subject] = newer
+            if Self.isProgress(newer) {
+                if older == nil, progressing.insert(subject).inserted { progressOrder.append(subject) }
+                continue
+            }
+            let isUnqueued = older == nil || progressing.remove(subject) != nil
             if !Self.isOfPreparation(newer, isAwaited: isAwaited) {
-                if older == nil || resting.remove(subject) != nil { order.append(subject) }
-            } else if older == nil {
+                if isUnqueued || resting.remove(subject) != nil { order.append(subject) }
+            } else if isUnqueued {
                 resting.insert(subject)
                 restingSince.thisTurn.append(subject)
             }
@@ -47,10 +60,20 @@ struct ObservationQueue {
 
     /// Queues the reports that have been delayed for a whole turn.
     mutating func turn(at now: Instant) {
+        releaseProgress(at: now)
         guard now >= nextTurn else { return }
         nextTurn = now + LeaderLimits.preparationReportDelay
         for subject in restingSince.lastTurn where resting.remove(subject) != nil { order.append(subject) }
         restingSince = ([], restingSince.thisTurn)
+    }
+
+    private mutating func releaseProgress(at now: Instant) {
+        guard now >= nextProgressTurn, !progressOrder.isEmpty else { return }
+        nextProgressTurn = now + LeaderLimits.progressReportInterval
+        let limit = order.count + LeaderLimits.progressReportsPerInterval
+        while order.count < limit, let subject = progressOrder.popFirst() {
+            if progressing.remove(subject) != nil { order.append(subject) }
+        }
     }
 
     /// Whether a change must be written; false for a task status that is already stored, unless another is pending.
@@ -118,6 +141,12 @@ struct ObservationQueue {
     private static func isOfPreparation(_ change: Change, isAwaited: (TaskID) -> Bool) -> Bool {
         guard case .observeTask(let id, let status) = change else { return false }
         return status.state < .starting && status.error.isEmpty && !(status.state == .ready && isAwaited(id))
+    }
+
+    /// Whether the report describes the activity of a preparing task. Otherwise its message only names the state.
+    private static func isProgress(_ change: Change) -> Bool {
+        guard case .observeTask(_, let status) = change, status.state == .preparing else { return false }
+        return status.error.isEmpty && !status.message.isEmpty && status.message != status.state.name
     }
 
     /// A task's status never goes back; a node's description stays until there is a new one.

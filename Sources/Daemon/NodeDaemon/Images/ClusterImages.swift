@@ -139,6 +139,8 @@ extension FoundImage {
         guard let digest = ContentDigest(answer.digest) else { return nil }
         self.init(
             digest: digest, isOfCluster: answer.isOfCluster,
-            holders: answer.holders.map { ImageHolder(node: $0.node.description, address: $0.address) })
+            holders: answer.holders.map {
+                ImageHolder(node: $0.node.description, address: $0.address, hostname: $0.hostname)
+            })
     }
 }

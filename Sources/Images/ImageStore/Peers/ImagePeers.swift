@@ -37,8 +37,11 @@ public struct ImageHolder: Hashable, Sendable {
     public var node: String
     /// `HOST:PORT`
     public var address: String
+    /// For messages; empty if unknown.
+    public var hostname: String
 
-    public init(node: String, address: String) {
+    public init(node: String, address: String, hostname: String = "") {
+        self.hostname = hostname
         self.node = node
         self.address = address
     }

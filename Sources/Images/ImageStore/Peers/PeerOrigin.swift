@@ -19,6 +19,9 @@ final class PeerOrigin: Hashable, Sendable {
         self.holders = Mutex(holders)
     }
 
+    /// The node that is asked next.
+    var currentHolder: ImageHolder? { holders.withLock { $0.first } }
+
     static func == (a: PeerOrigin, b: PeerOrigin) -> Bool { a === b }
     func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 

@@ -133,13 +133,15 @@ public final class ContainerTasks: Sendable {
     // MARK: Lifecycle
 
     /// Pulls the image and creates the container without starting it. Honours cancellation.
-    func prepare(_ task: ClusterTask, secrets: [Secret], configs: [Config]) async throws -> PreparedContainer {
+    func prepare(_ task: ClusterTask, secrets: [Secret], configs: [Config], _ steps: Preparation) async throws
+        -> PreparedContainer
+    {
         let id = ContainerTasks.containerID(of: task.id)
         var own = asOnThisNode(task)
         let log = task.spec.logDriver
         own.spec.logDriver = logs.driver(named: log?.name, options: log?.options ?? [:])
-        let image = try await image(task.spec.container.image, for: task)
-        let mounted = try await mountedImages(of: own)
+        let image = try await image(task.spec.container.image, for: task, steps)
+        let mounted = try await mountedImages(of: own, steps)
         let exposedPort = try task.spec.exposedPort(among: image.config.exposedPorts)
         try records.save(image: image.id, mounted: mounted.values.sorted(), of: task.id)
         try Task.checkCancellation()
@@ -150,6 +152,7 @@ public final class ContainerTasks: Sendable {
             secrets: secrets, configs: configs)
         // Remove leftovers of an interrupted attempt.
         try await runtime.remove(id)
+        steps.begin(.volumes(own.spec.container.mounts.compactMap { VolumeRequest($0, of: own)?.name }))
         let configuration = try await host.configuration(plan) { configuration in
             configuration.takeNames(
                 in: task.spec.predefinedNetwork, own.spec.container, resolverFile: network.resolverFile(for: task))
@@ -157,6 +160,7 @@ public final class ContainerTasks: Sendable {
         }
         await reportMissing(configuration.limits, of: task)
         let made = try await host.make(configuration, for: task)
+        steps.begin(nil)
         do {
             if task.spec.hasInterfaces {
                 try await host.connect(made)
@@ -380,12 +384,13 @@ extension ContainerTasks {
 extension ContainerTasks {
     /// Pulls an image unless it is present. A present tag is not checked for updates: a service's reference is normally
     /// pinned by digest.
-    func image(_ name: String, for task: ClusterTask) async throws -> ImageSummary {
+    func image(_ name: String, for task: ClusterTask, _ steps: Preparation) async throws -> ImageSummary {
         let reference = try ImageReference(parsing: name)
         if await images.contains(reference) { return try await images.inspect(name) }
         let account = task.spec.container.account(for: name, among: task.logins)
-        return try await images.pull(
-            reference, credentials: account.map { RegistryCredentials(username: $0.username, password: $0.password) })
+        let credentials = account.map { RegistryCredentials(username: $0.username, password: $0.password) }
+        steps.begin(.pull(reference, credentials))
+        return try await images.pull(reference, credentials: credentials)
     }
 
     /// The images that unfinished tasks run or mount, and those of each service's last finished task here. A
@@ -402,11 +407,11 @@ extension ContainerTasks {
     }
 
     /// The ids of the images that the task mounts, by target path.
-    func mountedImages(of task: ClusterTask) async throws -> [String: ContentDigest] {
+    func mountedImages(of task: ClusterTask, _ steps: Preparation) async throws -> [String: ContentDigest] {
         var found: [String: ContentDigest] = [:]
         for mount in task.spec.container.mounts {
             guard case .image(let name) = mount.source else { continue }
-            found[mount.target] = try await image(name, for: task).id
+            found[mount.target] = try await image(name, for: task, steps).id
         }
         return found
     }

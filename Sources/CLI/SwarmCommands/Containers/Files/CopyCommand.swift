@@ -11,7 +11,7 @@ struct CopyCommand: EngineCommand {
         commandName: "cp", abstract: "Copy files between a container and this machine",
         discussion: """
             End the source with /. to copy a folder's content without the folder itself. Use - to read or write a tar archive on \
-            standard input or output.
+            standard input or output. On a manager, CONTAINER may be a task (web.2), or a service with a single task.
 
             EXAMPLES
               swarmctl cp web:/etc/nginx/nginx.conf .
@@ -27,7 +27,9 @@ struct CopyCommand: EngineCommand {
     @Argument(help: "CONTAINER:PATH, PATH or -") var destination: String
 
     func run(_ engine: EngineClient) async throws {
-        switch (CopyEndpoint(source), CopyEndpoint(destination)) {
+        let from = await resolved(source, engine)
+        let to = await resolved(destination, engine)
+        switch (from, to) {
         case (.container(let name, let path), .here(let target)):
             try await copyOut(ContainerArchiveClient(engine: engine, name: name), path, to: target)
         case (.container(let name, let path), .stream):
@@ -49,6 +51,13 @@ struct CopyCommand: EngineCommand {
             throw CommandFailure("cannot copy between two containers: copy to this machine first")
         default: throw CommandFailure("source or destination must be CONTAINER:PATH")
         }
+    }
+
+    private func resolved(_ argument: String, _ engine: EngineClient) async -> CopyEndpoint {
+        let endpoint = CopyEndpoint(argument)
+        guard case .container(let name, let path) = endpoint else { return endpoint }
+        let container = await engine.containerOrOnlyTask(name)
+        return .container(container, path)
     }
 
     private func copyOut(_ files: ContainerArchiveClient, _ path: String, to target: String) async throws {

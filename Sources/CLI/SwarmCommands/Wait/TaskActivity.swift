@@ -1,0 +1,28 @@
+import DockerSchema
+
+extension Docker.Task {
+    /// What a preparing task is doing: `pulling web:2 from node n1: 12.3 of 80.0 MB`. Nil if its node does not say.
+    var activity: String? {
+        guard Status.State == "preparing", !["shutdown", "remove"].contains(DesiredState) else { return nil }
+        // The daemon appends other notes after a semicolon.
+        let text = (Status.Message ?? "").prefix { $0 != ";" }
+        return text.isEmpty || text == Status.State ? nil : String(text)
+    }
+}
+
+/// The activity of one preparing task, for a progress line.
+struct TaskActivity: Hashable {
+    /// `web.1`
+    var place: String
+    var text: String
+
+    var line: String { "\(place): \(text)" }
+    /// The line without its byte counts, which would add a line per second to a log.
+    var steadyLine: String { "\(place): \(text.split(separator: ": ").first ?? "")" }
+
+    /// The activities of the tasks, ordered by slot.
+    static func all(of tasks: [Docker.Task]) -> [TaskActivity] {
+        tasks.filter { $0.activity != nil }.sorted { ($0.Slot ?? 0, $0.ID) < ($1.Slot ?? 0, $1.ID) }
+            .map { TaskActivity(place: TaskListing.place($0), text: $0.activity ?? "") }
+    }
+}

@@ -1,0 +1,52 @@
+import ClusterModel
+import ImageStore
+import LinuxSystem
+import Primitives
+import Synchronization
+
+/// The current step of a task's preparation, which the worker samples for the task's status message.
+final class Preparation: Sendable {
+    enum Step: Sendable {
+        case pull(ImageReference, RegistryCredentials?)
+        /// Mounting, filling and binding these volumes. Each of the three can block on a share's server.
+        case volumes([String])
+    }
+
+    private let current = Mutex<(step: Step, since: Instant)?>(nil)
+
+    /// - Parameter step: nil for work that is not reported.
+    func begin(_ step: Step?) { current.withLock { $0 = step.map { ($0, Clock.now) } } }
+
+    /// The step, once it has lasted long enough to be worth a write to the managers' log.
+    var slowStep: Step? {
+        guard let (step, since) = current.withLock({ $0 }), Clock.now - since >= WorkerLimits.slowStepTime else {
+            return nil
+        }
+        return step
+    }
+}
+
+extension ContainerTasks {
+    /// Describes a step for users; nil if there is nothing specific to say.
+    func activity(of step: Preparation.Step?) async -> String? {
+        switch step {
+        case .pull(let image, let credentials):
+            await images.progress(ofPull: image, credentials: credentials)?.text(for: image)
+        // Only the volumes' records are read: their data directories may block.
+        case .volumes(let names): Preparation.activity(awaiting: names.compactMap { try? volumes.folders.find($0) })
+        case nil: nil
+        }
+    }
+}
+
+extension Preparation {
+    /// `waiting for volume data (server nas)`; nil unless a volume depends on a file server or a plugin.
+    static func activity(awaiting volumes: [Volume]) -> String? {
+        let remote = volumes.compactMap { volume -> String? in
+            guard volume.definition.driver.isEmpty else { return "\(volume.name) (plugin \(volume.definition.driver))" }
+            guard let mount = try? LocalVolumeMount(volume.definition.options) else { return nil }
+            return MountArguments(mount).server.map { "\(volume.name) (server \($0))" }
+        }
+        return remote.isEmpty ? nil : "waiting for volume " + remote.joined(separator: " or ")
+    }
+}
