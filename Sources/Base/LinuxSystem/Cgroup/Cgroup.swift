@@ -258,6 +258,8 @@ public struct Cgroup: Hashable, Sendable {
     }
 
     private static func removeFolder(_ folder: String) throws(Failure) {
+        // Most groups have no children, and finding that out takes a stat(2) for each of their files.
+        if rmdir(folder) == 0 { return }
         for child in children(of: folder) { try removeFolder(child) }
         if rmdir(folder) == -1, Errno.current != .noSuchFile { throw Failure(path: folder, errno: Errno.current) }
     }
