@@ -87,17 +87,18 @@ public struct Swarmctl: AsyncParsableCommand {
         "tag": "tag",
     ]
 
+    private static let connectionOptions = ["-H", "--host", "--tlscacert", "--tlscert", "--tlskey"]
+
     /// Normalizes the arguments. As with `docker`, connection options may come first; they are moved after the command,
     /// which parses them.
     static func placed(_ arguments: [String]) throws -> [String] {
-        let names = ["-H", "--host", "--tlscacert", "--tlscert", "--tlskey"]
         var options: [String] = []
         var rest = arguments[...]
         while let option = rest.first {
-            if names.contains(option), rest.count > 1 {
+            if connectionOptions.contains(option), rest.count > 1 {
                 options += rest.prefix(2)
                 rest = rest.dropFirst(2)
-            } else if names.dropFirst().contains(where: { option.hasPrefix($0 + "=") }) {
+            } else if connectionOptions.dropFirst().contains(where: { option.hasPrefix($0 + "=") }) {
                 options.append(option)
                 rest = rest.dropFirst()
             } else {
@@ -139,6 +140,25 @@ public struct Swarmctl: AsyncParsableCommand {
         return (names, type)
     }
 
+    /// Parses a command without the tree of all commands, which takes ArgumentParser 4 ms to build.
+    ///
+    /// - Returns: nil for groups, help and errors, whose texts need the tree.
+    static func parsedAlone(_ arguments: [String]) -> (any ParsableCommand)? {
+        let (names, type) = command(in: arguments[...])
+        guard let type, type.configuration.subcommands.isEmpty,
+            let parsed = try? type.parseAsRoot(Array(arguments.dropFirst(names.count)))
+        else { return nil }
+        return Swift.type(of: parsed) == type ? parsed : nil
+    }
+
+    /// Whether the command is slow to parse, and certain to use the daemon that the environment names.
+    ///
+    /// - Parameter arguments: as ``placed(_:)`` returns them, with each option on its own.
+    static func connectsEarly(_ arguments: [String]) -> Bool {
+        command(in: arguments[...]).1 is any ProgramCommand.Type
+            && !arguments.contains { connectionOptions.contains(String($0.prefix { $0 != "=" })) }
+    }
+
     /// Runs what the process's arguments ask for, and exits.
     public static func launch() async -> Never {
         var type: (any ParsableCommand.Type)?
@@ -156,7 +176,8 @@ public struct Swarmctl: AsyncParsableCommand {
         do {
             let arguments = try placed(given)
             type = command(in: arguments[...]).1
-            var command = try parseAsRoot(arguments)
+            if connectsEarly(arguments) { EngineClient.connectInBackground() }
+            var command = try parsedAlone(arguments) ?? parseAsRoot(arguments)
             if var asynchronous = command as? any AsyncParsableCommand {
                 try await asynchronous.run()
             } else {

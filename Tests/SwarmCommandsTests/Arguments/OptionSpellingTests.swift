@@ -21,7 +21,7 @@ import Testing
     }
 
     /// A switch missing from the hard-coded list would consume the next word as its value.
-    @Test(arguments: [CreateCommand.self, RunCommand.self] as [any ProgramCommand.Type])
+    @Test(arguments: [CreateCommand.self, RunCommand.self, ExecCommand.self] as [any ProgramCommand.Type])
     func theHardCodedSwitchListMatchesTheParser(command: any ProgramCommand.Type) throws {
         let said = try OptionSpelling(of: command)
         #expect(Set(command.spelling?.switches ?? []) == Set(said.switches) && command.spelling?.endAtWord == true)

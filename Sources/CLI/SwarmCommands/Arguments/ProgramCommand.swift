@@ -4,7 +4,7 @@ import ArgumentParser
 protocol ProgramCommand: EngineCommand {
     /// The arguments after the options.
     var words: [String] { get }
-    /// A predefined spelling, for commands with so many options that ArgumentParser takes 10 ms to describe them.
+    /// A predefined spelling, because ArgumentParser takes up to 10 ms to describe a command's options.
     static var spelling: OptionSpelling? { get }
 }
 

@@ -62,15 +62,21 @@ enum HTTPClients {
     private static let clients = Mutex<[ClientCertificates?: HTTPClient]>([:])
 
     static func client(_ certificates: ClientCertificates?) throws -> HTTPClient {
-        if let known = clients.withLock({ $0[certificates] }) { return known }
+        // One lock for lookup and creation: a second client would be released without a shutdown.
+        try clients.withLock { clients in
+            let client = try clients[certificates] ?? makeClient(certificates)
+            clients[certificates] = client
+            return client
+        }
+    }
+
+    private static func makeClient(_ certificates: ClientCertificates?) throws -> HTTPClient {
         var configuration = HTTPClient.Configuration()
         configuration.tlsConfiguration = try certificates?.tls()
         configuration.timeout.connect = .seconds(CommandLimits.connectSeconds)
         // Fail at once if the daemon is not listening; retrying is up to the user.
         configuration.connectionPool.retryConnectionEstablishment = false
         configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = CommandLimits.connections
-        let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
-        clients.withLock { $0[certificates] = client }
-        return client
+        return HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
     }
 }

@@ -55,6 +55,18 @@ struct EngineClient: Sendable {
         }
     }
 
+    /// Pings the environment's daemon from another thread, if it is at a socket. The HTTP client's first request takes
+    /// 8 ms of CPU time, which then overlaps with parsing the command line; later requests reuse the connection.
+    static func connectInBackground() {
+        let environment = ProcessInfo.processInfo.environment
+        Task.detached {
+            // Errors are ignored: the command's own first request reports them.
+            guard let engine = try? EngineClient(host: nil, environment: environment), case .socket = engine.endpoint
+            else { return }
+            _ = try? await engine.send("GET", ["_ping"])
+        }
+    }
+
     func tls() throws -> TLSConfiguration { try certificates?.tls() ?? .makeClientConfiguration() }
 
     func get<Value: Decodable>(

@@ -15,6 +15,12 @@ struct ExecCommand: ProgramCommand {
               swarmctl exec -u postgres db pg_dump shop > shop.sql
             """, helpNames: .long)
 
+    static let spelling: OptionSpelling? = OptionSpelling(
+        switches: [
+            .init(["help"]), .init(["interactive"], "i"), .init(["tty"], "t"), .init(["detach"], "d"),
+            .init(["privileged"]),
+        ], endAtWord: true)
+
     @OptionGroup var connection: ConnectionOptions
     @Flag(name: .shortAndLong, help: "Keep standard input open") var interactive = false
     @Flag(name: .shortAndLong, help: "Allocate a terminal") var tty = false
