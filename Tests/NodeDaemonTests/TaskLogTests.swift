@@ -40,6 +40,12 @@ import Testing
         #expect(times(none.take()) == [99])
     }
 
+    @Test func theLargestTailIsAllLines() {
+        var merge = merge(tail: .max)
+        for node in 0..<3 { merge.close(node) }
+        #expect(times(merge.take()) == Array(0..<60))
+    }
+
     @Test func backlogLinesAreEmittedOnceNoOlderLineCanArrive() {
         var merge = merge(tail: nil)
         #expect(times(merge.take()) == Array(0..<58), "node 0 may have one before 58")

@@ -91,7 +91,7 @@ struct LineMerge: Sendable {
             }
             newest.append(line)
             // Trim in batches, because each removal shifts the whole array.
-            if newest.count > 2 * tail { newest.removeFirst(newest.count - tail) }
+            if newest.count - tail > tail { newest.removeFirst(newest.count - tail) }
         }
         guard silent.isEmpty else { return }
         isPastOver = true
