@@ -128,12 +128,24 @@ import Testing
         }
         func texts(_ lines: [LogLine]) -> [String] { lines.map { String(decoding: $0.text, as: UTF8.self) } }
         let past = frames([(1, "hit 1\n"), (2, "hit 2\n"), (1, "hit 3\n"), (1, "miss\n")])
-        var answer = NodeLogAnswer(of: NodeID(value: 1), grep: try LogPattern("hit"), last: 1)
+        let tasks = [TaskID(value: 1), TaskID(value: 2)]
+        var answer = NodeLogAnswer(of: NodeID(value: 1), tasks: tasks, grep: try LogPattern("hit"), last: 1)
         #expect(try answer.add(past).isEmpty)
         var unfollowed = answer
         #expect(texts(try unfollowed.end()) == ["hit 2\n", "hit 3\n"])
         #expect(texts(try answer.add(frames([], isPastOver: true))) == ["hit 2\n", "hit 3\n"])
         #expect(texts(try answer.add(frames([(2, "miss\n"), (2, "hit 4\n")]))) == ["hit 4\n"])
+    }
+
+    @Test(arguments: [nil, "hit"]) func linesOfTasksThatWereNotRequestedAreDropped(grep: String?) throws {
+        let (own, other) = (TaskID(value: 1), TaskID(value: 2))
+        var answer = NodeLogAnswer(
+            of: NodeID(value: 1), tasks: [own], grep: try grep.map { try LogPattern($0) }, last: 1)
+        let frames = [other, own].map {
+            LogFrame(task: $0, stream: .stdout, timestamp: .zero, data: Array("hit\n".utf8))
+        }
+        let lines = try answer.add(LogFrames(frames)) + answer.end()
+        #expect(lines.map(\.task) == [own])
     }
 
     // MARK: Followed tasks

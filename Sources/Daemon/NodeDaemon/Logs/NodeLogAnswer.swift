@@ -10,16 +10,21 @@ struct NodeLogAnswer {
     private typealias Search = LogSearch<TaskID, LogLine>
 
     private let node: NodeID
+    private let tasks: Set<TaskID>
     private var search: Search?
 
-    /// - Parameter last: the number of last matches of each task; nil for all.
-    init(of node: NodeID, grep: LogPattern?, last: Int?) {
+    /// - Parameters:
+    ///   - tasks: the requested tasks. Lines of others are dropped: the search keeps memory for each task, and a node
+    ///     must not speak for the tasks of another.
+    ///   - last: the number of last matches of each task; nil for all.
+    init(of node: NodeID, tasks: [TaskID], grep: LogPattern?, last: Int?) {
         self.node = node
+        self.tasks = Set(tasks)
         search = grep.map { Search($0, last: last) }
     }
 
     mutating func add(_ frames: LogFrames) throws -> [LogLine] {
-        let lines = frames.frames.map { frame in
+        let lines = frames.frames.filter { tasks.contains($0.task) }.map { frame in
             LogLine(
                 task: frame.task, node: node, stream: frame.stream == .stderr ? .stderr : .stdout,
                 time: frame.timestamp, text: frame.data)

@@ -96,7 +96,7 @@ struct TaskLogReader: Sendable {
             let request = LogsRequest(tasks, options, resumingAt: marks.oldest(of: tasks))
             let last = isLive ? nil : request.lastMatches.map { Int(clamping: $0) }
             try await client.ask(NodeCalls.logs, request) { answers in
-                var answer = NodeLogAnswer(of: id, grep: options.grep, last: last)
+                var answer = NodeLogAnswer(of: id, tasks: tasks, grep: options.grep, last: last)
                 for try await frames in answers {
                     let lines = try answer.add(frames).filter(marks.isNew)
                     if !lines.isEmpty { await exchange.add(lines, from: source) }
