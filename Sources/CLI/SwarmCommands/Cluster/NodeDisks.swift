@@ -33,6 +33,11 @@ struct NodeDisks {
         return inodes >= CommandLimits.fullDiskPercent ? "\(inodes)% of inodes used" : nil
     }
 
+    /// Whether the node or the manager is too old for the request, which is no reason for a warning.
+    static func isUnsupported(_ error: any Error) -> Bool {
+        [400, 403, 404].contains((error as? CommandFailure)?.httpStatus)
+    }
+
     private static func ask(_ nodes: [String], _ engine: EngineClient) async -> [String: [Docker.ContainerStats]] {
         let deadline = ContinuousClock.now + .seconds(CommandLimits.diskAnswerSeconds)
         return await withTaskGroup(of: (String, [Docker.ContainerStats]?).self) { group in
@@ -41,8 +46,9 @@ struct NodeDisks {
                 if index >= CommandLimits.nodesAtOnce, let (id, answer) = await group.next() { answers[id] = answer }
                 guard ContinuousClock.now < deadline else { break }
                 group.addTask {
-                    let answer = try? await machine(node, engine)
-                    return (node, answer)
+                    do {
+                        return (node, try await machine(node, engine))
+                    } catch { return (node, isUnsupported(error) ? [] : nil) }
                 }
             }
             for await (id, answer) in group { answers[id] = answer }
