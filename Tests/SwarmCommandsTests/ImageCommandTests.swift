@@ -62,6 +62,9 @@ struct ImageCommandTests {
             await engine.images.answerWaitsForCopies(with: copy)
             let push = try await CommandLineTool.swarmctl("push", "web:1", on: engine)
             #expect(push.status == 1 && push.stderr.contains("web:1 is on this manager only: no "), "\(push)")
+            // A deployment goes on, because its tasks can pull from this manager.
+            try await ImagePush.pushToCluster(
+                "web:1", try EngineClient(host: "unix://\(engine.socketPath)", environment: [:]))
         }
     }
 }
