@@ -73,7 +73,7 @@ extension FrontDoorTests {
         try lab.waitUntil("the login of Traefik's labels is accepted") {
             try request("unsee.prom.test", "-u", "ann:secret").contains("served by unsee\n")
         }
-        #expect(try request("unsee.prom.test").hasPrefix("HTTP/1.1 401"))
+        #expect(try request("unsee.prom.test", "--max-time", "20").hasPrefix("HTTP/1.1 401"))
     }
 
     private func deploy(_ stack: CorpusStack, in lab: Lab) throws {

@@ -56,8 +56,8 @@ extension FrontDoorTests {
         try deploy(keys)
         try lab.waitUntil("it sleeps") { try isAsleep() }
         #expect(try get("http://shop.test/a", "-d", "body").contains("version 1, /a, 4 bytes"))
-        // curl reports 28 if it has ended the stream itself.
-        let stream = try get("http://shop.test/events", "-N", "--max-time", "7", "-w", "%{exitcode}")
+        // curl reports 28 if it has ended the stream itself. Its time includes a wake, should the service sleep again.
+        let stream = try get("http://shop.test/events", "-N", "--max-time", "15", "-w", "%{exitcode}")
         #expect(stream.hasSuffix("data: first\n\n28"), "\(stream)")
         try lab.waitUntil("it sleeps again") { try isAsleep() }
     }

@@ -113,14 +113,16 @@ final class Lab: Sendable {
         return text.split(separator: "\n").compactMap { TaskRow(String($0)) }
     }
 
-    /// Waits for a condition, with a deadline.
+    /// Waits for a condition, with a deadline. The last check begins after the deadline, in case the machine stalled.
     func waitUntil(
         _ what: String, seconds: Double = 30, _ condition: () throws -> Bool,
         sourceLocation: SourceLocation = #_sourceLocation
     ) throws {
         let deadline = Date().addingTimeInterval(seconds)
         var problem = ""
-        while Date() < deadline {
+        var isLast = false
+        while !isLast {
+            isLast = Date() >= deadline
             do {
                 if try condition() { return }
                 problem = ""

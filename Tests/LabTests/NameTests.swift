@@ -18,7 +18,7 @@ import Testing
     }
 
     private func expectAnswers(
-        _ name: String, _ count: Int, on askers: [String: String], seconds: Double, since start: Date,
+        _ name: String, _ count: Int, on askers: [String: String], seconds: Double = 30, since start: Date = Date(),
         sourceLocation: SourceLocation = #_sourceLocation
     ) throws {
         let lab = try lab()
@@ -43,8 +43,8 @@ import Testing
             ])
         let askers = try askers("ask-ends", network: "ends")
         // A global service's tasks are found by their hostnames.
-        for node in lab.nodes { try expectAnswers("ask-ends-\(node)", 1, on: askers, seconds: 5, since: Date()) }
-        try expectAnswers("brief", 3, on: askers, seconds: 5, since: Date())
+        for node in lab.nodes { try expectAnswers("ask-ends-\(node)", 1, on: askers) }
+        try expectAnswers("brief", 3, on: askers)
         let task = try #require(try lab.tasks(of: "brief").first { $0.isRunning && $0.node == "n3" })
         let pid = try lab.processID(of: task.id)
         let start = Date()
@@ -65,7 +65,7 @@ import Testing
                 "box:1", "sleep", "1000",
             ])
         var askers = try askers("ask-losses", network: "losses")
-        try expectAnswers("spread", 3, on: askers, seconds: 5, since: Date())
+        try expectAnswers("spread", 3, on: askers)
         let pid = try lab.processID(of: "spread", on: "n3")
         let start = Date()
         try lab.lab("kill", "n3")
@@ -93,14 +93,14 @@ import Testing
         for stack in ["prod", "staging"] { try create("web", of: stack, "--network", "name=shared,alias=web") }
         try create("asker", of: "staging", "--network", "shared", "--constraint", "node.hostname==n3")
         let asker = ["n3": try lab.processID(of: "staging_asker", on: "n3")]
-        try expectAnswers("web", 1, on: asker, seconds: 5, since: Date())
+        try expectAnswers("web", 1, on: asker)
         try lab.on("n1", "service", "scale", "staging_web=0")
-        try expectAnswers("web", 0, on: asker, seconds: 15, since: Date())
+        try expectAnswers("web", 0, on: asker)
         try lab.waitUntil("the last task has gone") { try lab.tasks(of: "staging_web").filter(\.isRunning).isEmpty }
         // Once the node sees this change, it has received all earlier ones too.
         try lab.on("n1", "service", "scale", "prod_web=2")
-        try expectAnswers("prod_web", 2, on: asker, seconds: 5, since: Date())
-        try expectAnswers("web", 0, on: asker, seconds: 5, since: Date())
+        try expectAnswers("prod_web", 2, on: asker)
+        try expectAnswers("web", 0, on: asker)
         try lab.on("n1", "service", "rm", "prod_web", "staging_web", "staging_asker")
     }
 

@@ -22,6 +22,7 @@ import Testing
             count += 1
             try:
                 peer = socket.create_connection((host, port), timeout=2)
+                peer.settimeout(15)  # A late answer is not a lost one.
                 peer.sendall(b"GET / HTTP/1.0\\r\\n\\r\\n")
                 answer = b""
                 while True:

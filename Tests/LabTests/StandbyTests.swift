@@ -10,7 +10,8 @@ import Testing
         let lab = stack.lab
         let written = try stack.rows(on: "n2").count
         try lab.waitUntil("the copy follows") { try stack.rows(on: "n3").count > written + 200 }
-        #expect(try lab.on("n1", "volume", "ls", "--cluster").contains("n3"))
+        // The rows arrive before the manager learns that the copy can take over.
+        try lab.awaitVolumeList(with: "standby on n3, as of")
         let copied = try stack.rows(on: "n3").count
 
         try lab.lab("partition", "n2")

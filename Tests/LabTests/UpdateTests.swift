@@ -6,9 +6,12 @@ extension AppTests {
     @Suite(.serialized) struct UpdateTests {
         /// Serves its version on port 80. Healthy unless the version is `bad`.
         private static let server = """
-            mkdir -p /www; echo "$VERSION" > /www/index.html; [ "$VERSION" = bad ] || touch /tmp/ok
+            mkdir -p /www; echo "$VERSION" > /www/index.html; touch /tmp/ok
             exec httpd -f -p 80 -h /www
             """
+
+        /// Waits for the server's start: two failed checks, 400 ms in all, would make a good version unhealthy.
+        private static let check = #"[ "$VERSION" != bad ] && until [ -e /tmp/ok ]; do usleep 10000; done"#
 
         private func create(_ name: String, port: Int, _ arguments: String...) throws {
             let lab = try AppTests.lab()
@@ -16,7 +19,7 @@ extension AppTests {
                 "n1",
                 [
                     "swarmctl", "service", "create", "--no-resolve-image", "--name", name, "--publish", "\(port):80",
-                    "--env", "VERSION=good", "--health-cmd", "test -e /tmp/ok", "--health-interval", "200ms",
+                    "--env", "VERSION=good", "--health-cmd", UpdateTests.check, "--health-interval", "200ms",
                     "--health-retries", "2", "--update-monitor", "1s", "--rollback-monitor", "1s", "--restart-delay",
                     "200ms", "--stop-grace-period", "1s",
                 ] + arguments + ["box:1", "sh", "-c", UpdateTests.server])
@@ -28,8 +31,8 @@ extension AppTests {
             let lab = try AppTests.lab()
             return try lab.nodes.flatMap { node in
                 try (0..<4).map { _ in
-                    let result = try lab.exec(
-                        "outside", ["curl", "-sS", "--max-time", "3", "http://\(lab.address(of: node)):\(port)/"])
+                    let curl = ["curl", "-sS", "--connect-timeout", "3", "--max-time", "20"]
+                    let result = try lab.exec("outside", curl + ["http://\(lab.address(of: node)):\(port)/"])
                     return result.output.trimmingCharacters(in: .whitespacesAndNewlines) + result.errors
                 }
             }

@@ -11,6 +11,8 @@ struct VolumeBackupTests {
     private var repository: String { "\(lab.folder)/repository" }
     private var passwordFile: String { "\(lab.folder)/password" }
     private var restic: String { "restic --no-cache -r \(repository) -p \(passwordFile)" }
+    /// Takes no lock, because the node locks the repository for its keep rules at a time of its own.
+    private var reader: String { "\(restic) --no-lock" }
 
     init() throws { lab = try #require(Lab.current) }
 
@@ -28,7 +30,7 @@ struct VolumeBackupTests {
                 deploy: {placement: {constraints: [node.hostname==n2]}}
             volumes:
               data:
-                x-backup: {to: "\(repository)", keep: 7d, before: "echo dumped >/data/dump", freeze: 10s}
+                x-backup: {to: "\(repository)", keep: 7d, before: "echo dumped >/data/dump", freeze: 60s}
             """
         let file = "\(lab.folder)/compose.yml"
         try text.write(toFile: file, atomically: true, encoding: .utf8)
@@ -43,9 +45,9 @@ struct VolumeBackupTests {
         // The node may still hold the lock of its keep rules.
         try lab.waitUntil("restic finds no error") { try lab.exec("n1", ["sh", "-c", "\(restic) check"]).status == 0 }
         let out = "\(lab.folder)/plain"
-        #expect(try lab.script("n1", "\(restic) snapshots --tag scheduled").contains("created=20"))
+        #expect(try lab.script("n1", "\(reader) snapshots --tag scheduled").contains("created=20"))
         let files = try lab.script(
-            "n1", "\(restic) restore latest --target \(out) >&2; cd \(out)/_data; cat mark dump rows")
+            "n1", "\(reader) restore latest --target \(out) >&2; cd \(out)/_data; cat mark dump rows")
         #expect(files.hasPrefix("first\ndumped\nrow\n"))
         #expect(try lab.refusal("n1", "swarmctl volume repository rm -f \(repository)").contains("in use by shop_db"))
     }
@@ -92,7 +94,7 @@ struct VolumeBackupTests {
         try lab.script("n1", "\(add) --password-file \(passwordFile); swarmctl volume restore shop_data")
         #expect(try lab.script("n1", "cat \(Lab.data("shop_data"))/mark") == "first")
         let file = "\(lab.folder)/cluster.backup"
-        try lab.script("n1", "\(restic) dump --tag cluster latest cluster.backup >\(file); swarmctl leave --force")
+        try lab.script("n1", "\(reader) dump --tag cluster latest cluster.backup >\(file); swarmctl leave --force")
         try lab.on("n1", "restore", "--key-file", "\(lab.folder)/key", "--advertise-addr", lab.address(of: "n1"), file)
         #expect(try lab.on("n1", "service", "ls", "--format", "{{.Name}}") == "shop_db")
     }

@@ -95,13 +95,16 @@ struct CountingStack {
         let said = try stack.lab.exec("n1", ["swarmctl", "volume", "move", stack.volume, "n3"])
         try #require(said.status == 0, "\(said.errors)\(said.output)")
         #expect((said.errors + said.output).contains("whole_log"), "it names the volume that goes along")
-        #expect(try stack.task()?.node == "n3")
-        #expect(try stack.shell(on: "n3", Self.listing) == before)
-        // The old node keeps its data until the task has run for a while, and nothing may use it.
+        // The old node keeps its data only until the task has run for 10 s, and nothing may use it.
         let old = try stack.rows(on: "n2")
         #expect(old.count > written)
-        let refused = try stack.lab.exec("n2", ["swarmctl", "run", "--rm", "-v", "whole_data:/d", "box:1", "true"])
-        #expect(refused.errors.contains("has moved"))
+        try stack.lab.waitUntil("the old node says that the volume has moved") {
+            let refused = try stack.lab.exec("n2", ["swarmctl", "run", "--rm", "-v", "whole_data:/d", "box:1", "true"])
+            #expect(refused.status != 0)
+            return refused.errors.contains("has moved")
+        }
+        #expect(try stack.task()?.node == "n3")
+        #expect(try stack.shell(on: "n3", Self.listing) == before)
         try stack.awaitWriting(on: "n3")
         try stack.expectRows(on: "n3", atLeast: old.count + 1)
         try stack.lab.waitUntil("the old copies are deleted") { try stack.volumes(on: "n2").isEmpty }
@@ -114,11 +117,12 @@ struct CountingStack {
         let sum = try stack.shell(on: "n2", "head -c 24000000 /dev/urandom >file; md5sum file")
         let first = try #require(try stack.task())
         func awaitCopy(ofMegabytes count: Int) throws {
-            try lab.waitUntil("\(count) MB have arrived") {
+            try lab.waitUntil("\(count) MB have arrived", seconds: 60) {
                 Int(try stack.shell(on: "n3", "du -m file | cut -f 1 | tr -d '\\n'")) ?? 0 >= count
             }
         }
-        try lab.on("n1", "volume", "move", "--detach", "--bwlimit", "2M", stack.volume, "n3")
+        // The limits keep each move from ending before the test has interrupted it.
+        try lab.on("n1", "volume", "move", "--detach", "--bwlimit", "512K", stack.volume, "n3")
         try awaitCopy(ofMegabytes: 1)
         let refused = try lab.exec("n3", ["swarmctl", "run", "--rm", "-v", "broken_data:/d", "box:1", "true"])
         #expect(refused.errors.contains("is a copy"))
@@ -126,15 +130,15 @@ struct CountingStack {
         try lab.waitUntil("the partial copy is deleted") { try stack.volumes(on: "n3").isEmpty }
         #expect(try stack.task()?.id == first.id)
 
-        try lab.on("n1", "volume", "move", "--detach", "--bwlimit", "3M", stack.volume, "n3")
-        for (megabytes, node) in [(2, "n3"), (8, "n2")] {
+        try lab.on("n1", "volume", "move", "--detach", "--bwlimit", "1M", stack.volume, "n3")
+        for (megabytes, node) in [(2, "n3"), (6, "n2")] {
             try awaitCopy(ofMegabytes: megabytes)
             try lab.lab("kill", node)
             try lab.lab("start", node)
         }
         #expect(try stack.task()?.id == first.id)
         let written = try stack.rows(on: "n2").count
-        try stack.awaitWriting(on: "n3", seconds: 60)
+        try stack.awaitWriting(on: "n3", seconds: 90)
         #expect(try stack.shell(on: "n3", "md5sum file") == sum)
         try stack.expectRows(on: "n3", atLeast: written)
         try stack.remove()
