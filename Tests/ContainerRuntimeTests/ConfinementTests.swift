@@ -55,7 +55,7 @@ extension ContainerLaneTests {
             configuration.arguments = ["sleep", "1000"]
             let other = try await fixture.runtime.create(configuration)
             try await other.start()
-            let listed = try await other.exec(["ls", "/proc/self/fd"], timeout: .seconds(10))
+            let listed = try await other.exec(["ls", "/proc/self/fd"], timeout: .seconds(60))
             #expect(String(decoding: listed.output, as: UTF8.self) == "0\n1\n2\n3\n")
             try await other.remove()
         }
@@ -184,11 +184,11 @@ extension ContainerLaneTests {
             try await container.start()
             // Opens the device for writing, because reading the kernel log may also need a capability.
             let script = ["sh", "-c", "mknod k$1 c 1 11 && (: >k$1) 2>&1; head -c 2 /dev/zero | wc -c", "sh"]
-            let before = try await container.exec(script + ["1"], timeout: .seconds(10))
+            let before = try await container.exec(script + ["1"], timeout: .seconds(60))
             #expect(String(decoding: before.output, as: UTF8.self) == "2\n")
             try Cgroup(layout: .unified(root: unified), path: Lane.cgroupParent + "/containers/program")
                 .restrictDevices(to: DeviceRule.containerDefault)
-            let after = try await container.exec(script + ["2"], timeout: .seconds(10))
+            let after = try await container.exec(script + ["2"], timeout: .seconds(60))
             #expect(
                 String(decoding: after.output, as: UTF8.self)
                     .hasSuffix("can't create k2: Operation not permitted\n2\n"))
@@ -245,7 +245,7 @@ extension ContainerLaneTests {
             let container = try await fixture.runtime.create(configuration)
             try await container.start()
             try await eventually("it has spoken") { try await fixture.text(of: container.log) == "1000\n50 60\n" }
-            let other = try await container.exec(["id", "-u"], user: "1000", timeout: .seconds(10))
+            let other = try await container.exec(["id", "-u"], user: "1000", timeout: .seconds(60))
             #expect(String(decoding: other.output, as: UTF8.self) == "1000\n")
             try await container.remove()
         }

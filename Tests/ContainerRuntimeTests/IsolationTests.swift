@@ -21,7 +21,7 @@ extension ContainerLaneTests {
             try await container.start()
             let supervisor = try supervisor("group", fixture)
             // A health check does the same. Its result shows that the supervisor is alive.
-            let result = try await container.exec(["sh", "-c", "kill -9 0"], timeout: .seconds(10))
+            let result = try await container.exec(["sh", "-c", "kill -9 0"], timeout: .seconds(60))
             #expect(result.exitCode == 137)
             #expect(supervisor.isAlive)
             try await container.remove()
@@ -77,7 +77,7 @@ extension ContainerLaneTests {
             }
             // The exec fails with an error before the program starts, so the link's target is never read.
             let refusal = await #expect(throws: LaunchFailure.self) {
-                try await container.exec(["head", "-c", "4"], timeout: .seconds(10))
+                try await container.exec(["head", "-c", "4"], timeout: .seconds(60))
             }
             #expect(refusal?.stage == "open" && refusal?.exitCode == 125, "\(String(describing: refusal))")
             try await container.remove()

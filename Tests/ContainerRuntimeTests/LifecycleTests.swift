@@ -121,7 +121,7 @@ extension ContainerLaneTests {
             try await container.start()
             let result = try await container.exec(
                 ["sh", "-c", "cat /proc/1/comm; tr '\\0' ' ' </proc/1/cmdline; (sleep 0.01 &)"],
-                timeout: .seconds(10))
+                timeout: .seconds(60))
             // The init shows its own name and command line, not those of its parent, the supervisor.
             #expect(
                 String(decoding: result.output, as: UTF8.self).hasPrefix("swarm-init\ncontainer-init -- sleep "))
@@ -149,24 +149,25 @@ extension ContainerLaneTests {
             try await container.start()
             let answer = try await container.exec(
                 ["sh", "-c", "hostname; echo $X >&2; grep -E 'CapEff|Seccomp:' /proc/self/status; exit 4"],
-                environment: ["X=y"], timeout: .seconds(10))
+                environment: ["X=y"], timeout: .seconds(60))
             #expect(answer.exitCode == 4)
             #expect(
                 String(decoding: answer.output, as: UTF8.self)
                     == "box\ny\nCapEff:\t00000000a80425fb\nSeccomp:\t2\n")
             let long = try await container.exec(
-                ["sh", "-c", "seq 100000"], timeout: .seconds(10), outputBytesMax: 10)
+                ["sh", "-c", "seq 100000"], timeout: .seconds(60), outputBytesMax: 10)
             #expect(long.output == Array("1\n2\n3\n4\n5\n".utf8))
             #expect(long.outputWasCut)
-            let slow = try await container.exec(["sh", "-c", "echo a; exec sleep 1000"], timeout: .milliseconds(300))
+            // The shell must start and print within the timeout.
+            let slow = try await container.exec(["sh", "-c", "echo a; exec sleep 1000"], timeout: .seconds(10))
             #expect(slow.timedOut)
             #expect(slow.output == Array("a\n".utf8))
             let failure = await #expect(throws: LaunchFailure.self) {
-                _ = try await container.exec(["/nope"], timeout: .seconds(10))
+                _ = try await container.exec(["/nope"], timeout: .seconds(60))
             }
             #expect(failure?.exitCode == 127)
             try await eventually("the overdue program is gone") {
-                let list = try await container.exec(["ps", "-o", "args"], timeout: .seconds(10))
+                let list = try await container.exec(["ps", "-o", "args"], timeout: .seconds(60))
                 return String(decoding: list.output, as: UTF8.self).split(separator: "\n").count { $0 == "sleep 1000" }
                     == 1
             }

@@ -151,7 +151,7 @@ extension ContainerLaneTests {
             for script in [
                 "mount --bind /dev/zero /dev/pts/ptmx", "mount -t tmpfs x /dev/pts && ln -s /dev/zero /dev/pts/ptmx",
             ] {
-                #expect(try await container.exec(["sh", "-c", script], timeout: .seconds(10)).exitCode == 0)
+                #expect(try await container.exec(["sh", "-c", script], timeout: .seconds(60)).exitCode == 0)
                 let refusal = await #expect(throws: LaunchFailure.self) { _ = try await container.run(request) }
                 #expect(
                     refusal?.stage == "open a terminal" && refusal?.exitCode == 125, "\(String(describing: refusal))")

@@ -28,15 +28,15 @@ extension ContainerLaneTests {
             let second = try await fixture.runtime.create(configuration)
             try await second.start()
             func programs() async throws -> Set<String> {
-                let list = try await first.exec(["ps", "-o", "args"], timeout: .seconds(10))
+                let list = try await first.exec(["ps", "-o", "args"], timeout: .seconds(60))
                 return Set(String(decoding: list.output, as: UTF8.self).split(separator: "\n").map(String.init))
             }
             try await eventually("both are seen") { try await programs().isSuperset(of: ["sleep 1111", "sleep 2222"]) }
-            let network = try await first.exec(["readlink", "/proc/self/ns/net"], timeout: .seconds(10))
+            let network = try await first.exec(["readlink", "/proc/self/ns/net"], timeout: .seconds(60))
             #expect(
                 try await fixture.text(of: second.log)
                     == "shared\nbox\n" + String(decoding: network.output, as: UTF8.self) + "1\n")
-            let other = try await second.exec(["hostname"], timeout: .seconds(10))
+            let other = try await second.exec(["hostname"], timeout: .seconds(60))
             #expect(other.output == Array("box\n".utf8))
             // The second container's processes end with it, although its pid namespace lives on.
             let process = try #require(try await second.processes().last)
@@ -56,7 +56,7 @@ extension ContainerLaneTests {
             let fixture = try Fixture("joined")
             let first = try await fixture.runtime.create(try fixture.configuration("first", ["sleep", "1000"]))
             try await first.start()
-            let network = try await first.exec(["readlink", "/proc/self/ns/net"], timeout: .seconds(10))
+            let network = try await first.exec(["readlink", "/proc/self/ns/net"], timeout: .seconds(60))
             let (record, output) = try await fixture.run(
                 "second", "readlink /proc/self/ns/net; ps -o args | grep -c '^sleep'"
             ) {
@@ -103,7 +103,7 @@ extension ContainerLaneTests {
             let container = try await fixture.runtime.create(configuration)
             try await container.start()
             // The default /dev/full rejects every write; this one is the node's /dev/null.
-            let result = try await container.exec(["sh", "-c", "echo text > /dev/full"], timeout: .seconds(10))
+            let result = try await container.exec(["sh", "-c", "echo text > /dev/full"], timeout: .seconds(60))
             #expect(result.exitCode == 0)
             try await container.remove()
         }

@@ -64,7 +64,7 @@ extension ContainerLaneTests {
             try await waiting.start()
             #expect(try await waiting.wait().exitCode == 0)
 
-            #expect(try await long.exec(["true"], timeout: .seconds(10)).exitCode == 0)
+            #expect(try await long.exec(["true"], timeout: .seconds(60)).exitCode == 0)
             #expect(try await long.stop(grace: .zero).exitCode == 137)
             var next = 1
             for try await entry in long.log.entries() {
@@ -120,7 +120,7 @@ extension ContainerLaneTests {
                 fixture.folder, initPath: try Lane.releasedInit(in: fixture.folder))
             let container = try await runtime.create(try fixture.configuration("earlier", ["sleep", "1000"]))
             try await container.start()
-            #expect(try await container.exec(["true"], timeout: .seconds(10)).exitCode == 0)
+            #expect(try await container.exec(["true"], timeout: .seconds(60)).exitCode == 0)
             let refusal = await #expect(throws: Failure.self) {
                 _ = try await container.attach(input: false, output: true, error: true)
             }

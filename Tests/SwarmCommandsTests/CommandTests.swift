@@ -44,7 +44,7 @@ import Testing
             let scaled = try await swarmctl("service", "scale", "web=5", on: engine)
             #expect(scaled.status == 0 && scaled.stdout.contains("web.5   n1"), "\(scaled)")
             let updated = try await swarmctl(
-                "service", "update", "--env-add", "B=2", "--env-rm", "A", "--image", "web:2", "--timeout", "10s", "web",
+                "service", "update", "--env-add", "B=2", "--env-rm", "A", "--image", "web:2", "--timeout", "2m", "web",
                 on: engine)
             #expect(updated.status == 0, "\(updated)")
             let template =

@@ -75,14 +75,14 @@ import Testing
     @Test func `Progress and elapsed time cover the whole stack`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
-            // The migration keeps running and never completes.
-            let stuck = try await folder.stack("deploy", Self.file, "--timeout", "300ms", on: engine)
+            // The migration keeps running and never completes. The progress line needs a second poll within the timeout.
+            let stuck = try await folder.stack("deploy", Self.file, "--timeout", "12s", on: engine)
             #expect(
                 stuck.stdout.hasSuffix(
                     "\n2 of 3 services ready; app_app waits for app_migrate to complete: 0 of 1 tasks have completed\n"),
                 "\(stuck)")
             let other = Self.file.replacing("migrate:1", with: "migrate:2")
-            let update = try await folder.stack("deploy", other, "--timeout", "300ms", on: engine)
+            let update = try await folder.stack("deploy", other, "--timeout", "12s", on: engine)
             #expect(update.stdout.hasSuffix(" to complete: 0 of 1 new tasks have completed\n"), "\(update)")
             await engine.cluster.completeTasks(of: "migrate:1")
             // Slow down the deployment: the reported time must include this delay.

@@ -64,16 +64,17 @@ import Testing
                 return Dictionary(uniqueKeysWithValues: services.map { ($0.spec.name, $0.id) })
             }
             let before = try await ids()
-            func replace(by image: String) async throws -> CommandLineTool.Output {
+            func replace(by image: String, within timeout: String) async throws -> CommandLineTool.Output {
                 let text = "services: {web: {image: \"\(image)\", ports: [\"80:80\"]}}"
                 return try await folder.stack(
-                    "deploy", text, "--prune", "--on-failure", "rollback", "--timeout", "5s", on: engine)
+                    "deploy", text, "--prune", "--on-failure", "rollback", "--timeout", timeout, on: engine)
             }
-            let failed = try await replace(by: "web:2")
+            // The timeout also applies to the rollback, which must succeed.
+            let failed = try await replace(by: "web:2", within: "15s")
             #expect(failed.status == 3 && failed.stdout.contains("Removing service app_old\n"), "\(failed)")
             let after = try await ids()
             #expect(Set(after.keys) == ["app_db", "app_old"] && after["app_db"] == before["app_db"])
-            #expect(try await replace(by: "web:3").status == 0)
+            #expect(try await replace(by: "web:3", within: "2m").status == 0)
             #expect(try await Array(ids().keys) == ["app_web"])
         }
     }

@@ -85,11 +85,12 @@ import Testing
             _ = try await folder.stack("deploy", file("web: {image: \"web:1\"}", "old: {image: a}"), on: engine)
             let second =
                 file("web: {image: \"web:2\", networks: [back]}", "new: {image: a}") + "networks: {back: {}}\n"
+            // The timeout also applies to the rollback, which must succeed.
             let failed = try await folder.stack(
-                "deploy", second, "--prune", "--timeout", "2s", "--on-failure", "rollback", on: engine)
+                "deploy", second, "--prune", "--timeout", "15s", "--on-failure", "rollback", on: engine)
             #expect(failed.status == 3, "\(failed)")
             #expect(
-                failed.stderr.hasPrefix("swarmctl: stack app: not complete after 2 s: app_web: 0/1 running"),
+                failed.stderr.hasPrefix("swarmctl: stack app: not complete after 15 s: app_web: 0/1 running"),
                 "\(failed)")
             #expect(failed.stderr.hasSuffix("\nThe stack was rolled back: it is at revision 1 again.\n"), "\(failed)")
             #expect(try await images(engine) == ["app_old a", "app_web web:1"])

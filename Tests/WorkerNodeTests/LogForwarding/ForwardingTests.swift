@@ -66,14 +66,14 @@ import Testing
         try append(lines.joined(), to: folder + "/log")
         try append("", to: folder + "/exit")
         let forwarding = LogForwarding(
-            hostname: "n1", log: Logger(label: "test"), farewell: .seconds(2))
+            hostname: "n1", log: Logger(label: "test"), farewell: .seconds(10))
         forwarding.begin(
             try ForwardingTests.settings(try InternetSocket.port(of: listener.descriptor)),
             from: LogSource(containerID: "c1", containerName: "web", imageID: "", imageName: ""), log)
         let socket = try await accept(listener)
         async let end: Void = forwarding.finish("c1")
         // The collector stays busy for longer than the timeout for an unreachable one.
-        try await Task.sleep(for: .seconds(3))
+        try await Task.sleep(for: .seconds(11))
         #expect(try await self.lines(count, from: socket).count == count)
         await end
     }

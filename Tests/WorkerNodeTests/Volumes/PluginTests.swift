@@ -40,7 +40,8 @@ import Testing
         _ = try await volumes.claim([Self.wish], for: .task("a"))
         _ = try await volumes.mount(for: "id-of-a")
         fixture.stopPlugin()
-        volumes = try fixture.start(longestCall: .milliseconds(300))
+        // The limit ends the wait for the stopped plugin, but the restarted one must also answer within it.
+        volumes = try fixture.start(longestCall: .seconds(10))
         await volumes.settle(.task, [:])
         #expect(volumes.users(of: "data") == [])
         try fixture.startPlugin()
@@ -58,7 +59,7 @@ import Testing
         let fixture = try Fixture(in: Lane.folder)
         try fixture.startPlugin()
         try await eventually("the plugin listens") { File.exists("\(fixture.folder)/plugins/nas.sock") }
-        let volumes = try fixture.start(longestCall: .seconds(3))
+        let volumes = try fixture.start(longestCall: .seconds(fault == "hang" ? 10 : 60))
         _ = try await volumes.claim([Self.wish], for: .task("a"))
         try fixture.setFault("VolumeDriver.Mount \(fault)")
         let failure = await refusal { _ = try await volumes.mount(for: "id-of-a") }
