@@ -35,7 +35,7 @@ extension FakeEngine {
     ) async throws -> Result {
         let engine = FakeEngine(
             cluster: cluster, images: images, registry: registry, volumes: volumes, containers: containers,
-            socketPath: socketPath + "-2")
+            curves: curves, socketPath: socketPath + "-2")
         var api = EngineAPI(
             cluster: cluster, images: images, volumes: volumes, node: FakeNode(), containers: containers,
             files: FakeFiles(), networks: FakeNetworks(), builds: FakeBuilds(), registry: registry, endContainers: {})

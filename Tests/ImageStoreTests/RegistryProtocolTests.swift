@@ -79,10 +79,10 @@ struct RegistryProtocolTests {
     @Test func resolvingADigestFailsInsteadOfRetryingPastItsTimeout() async throws {
         try await withRegistry { request in
             request.uri.contains("/manifests/")
-                ? .init(status: .serviceUnavailable, headers: [("retry-after", "10")]) : .init()
+                ? .init(status: .serviceUnavailable, headers: [("retry-after", "110")]) : .init()
         } _: { (registry, store, reference) async throws in
             let failure = await #expect(throws: Failure.self) {
-                try await store.resolve(reference)
+                try await store.resolve(reference, within: .seconds(100))
             }
             #expect(failure?.message.contains("has not answered") == false, "\(failure)")
             #expect(registry.requests.count { $0.uri.contains("/manifests/") } == 1)

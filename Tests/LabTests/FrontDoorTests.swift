@@ -110,6 +110,9 @@ import Testing
     @Test func aPublishedPortBecomesAHostNameOnEveryNodeThatHasThePortsFree() throws {
         try deploy(#"ports: ["80:8080"]"#)
         let other = try lab.start("n2", ["busybox", "httpd", "-f", "-p", "443"], output: folder + "/other.log")
+        try lab.waitUntil("the other program listens") {
+            try lab.exec("n2", ["ss", "-Hltn", "sport = 443"]).output != ""
+        }
         let printed = try deploy("x-http: shop.test")
         #expect(printed.contains("ports 80 and 443") && printed.contains("http://shop.test: "), "\(printed)")
         #expect(printed.contains("port 443 is in use by busybox (pid \(other))"), "\(printed)")
@@ -200,7 +203,7 @@ import Testing
         let upgrade =
             "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
         #expect(try raw(upgrade, "echo\n").contains("ECHO"))
-        #expect(try get("http://shop.test/events", "-N", "--max-time", "1").contains("data: first"))
+        #expect(try get("http://shop.test/events", "-N", "--max-time", "10").contains("data: first"))
         _ = try Command.run(["truncate", "-s", "50M", folder + "/large"])
         #expect(try get("http://shop.test/", "-T", folder + "/large").contains("52428800 bytes"))
 

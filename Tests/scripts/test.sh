@@ -90,15 +90,17 @@ report() { # report NAME BUDGET_SECONDS
 # Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
 # separate process.
 waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
-# All tests of a process start at once. With too many, each waits longer than its time limit.
-api='^(ClusterWireTests|EngineAPITests|ImageBuildTests|NodeDaemonTests|WorkerNodeTests)\.'
-commands='^(SwarmCommandsTests|ComposeTests)\.'
+# All tests of a process start at once, and one that awaits resumes only after those that compute meanwhile. So that
+# this wait stays far below the product's timeouts, each module with async tests has a process of its own.
+awaiting=$(grep -rlE 'func .*\basync\b' Tests/*Tests | cut -d / -f 2 | sort -u | grep -vE '^(Lab|Simulation)Tests$')
 run "namespaces" 150 --filter "$waiting" &
-run "unit" 120 --skip LabTests --skip SimulationTests --skip "$waiting" --skip "$api" --skip "$commands"
+run "unit" 120 --skip LabTests --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
 wait
-run "api" 100 --filter "$api" --skip "$waiting"
-run "commands" 150 --filter "$commands"
-for name in "unit 120" "api 100" "commands 150" "namespaces 150"; do report $name; done
+for name in "unit 120" "namespaces 150"; do report $name; done
+for module in $awaiting; do
+    run "$module" 100 --filter "^$module\." --skip "$waiting"
+    report "$module" 100
+done
 # Run the simulations alone: they occupy all threads for so long that other tests would time out.
 run "simulation" 100 --filter SimulationTests
 report "simulation" 100
